@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import limits, linux
+from . import limits, linux, shared_files
 from .limits import Limits
 
 _fork = os.fork
@@ -56,6 +56,8 @@ class Jail:
     mounts: Sequence[Mount] = ()
     """Those with a shorter path first."""
     limits: Limits = field(default_factory=Limits)
+    has_locks: bool = True
+    """False: locks on files have no effect, so they tell other jails nothing."""
 
 
 @dataclass(frozen=True)
@@ -270,6 +272,8 @@ def enter(template: Template, jail: Jail, keep: Iterable[int] = ()) -> None:
     limits.apply(jail.limits)
     linux.drop_capabilities()
     linux.forbid_new_privileges()
+    if not jail.has_locks:
+        shared_files.silence()
 
 
 def _close_all_but(keep: Iterable[int]) -> None:

@@ -21,6 +21,7 @@ _OPENED, _THROUGH_LINKS = 4, 0x10
 _EMPTY_PATH, _WITH_ALL_BELOW, _READ_ONLY = 0x1000, 0x8000, 1
 _UNMOUNT_LATER = 2
 _SET_DUMPABLE, _NO_NEW_PRIVILEGES = 4, 38
+_SET_SECCOMP, _FILTER = 22, 2
 _CAPABILITIES_VERSION = 0x2008_0522
 _KEYCTL = 250 if os.uname().machine == "x86_64" else 219
 _JOIN_SESSION_KEYRING = 1
@@ -115,6 +116,13 @@ def set_dumpable() -> None:
 def forbid_new_privileges() -> None:
     """No program that this process starts gets more rights than it has."""
     _control(_NO_NEW_PRIVILEGES, 1)
+
+
+def filter_calls(program: bytes) -> None:
+    """Let a BPF program judge each system call from now on (seccomp(2))."""
+    kept = ctypes.create_string_buffer(program)
+    described = struct.pack("HP", len(program) // 8, ctypes.addressof(kept))
+    _check(_libc.prctl(_SET_SECCOMP, ctypes.c_ulong(_FILTER), described))
 
 
 def drop_capabilities() -> None:

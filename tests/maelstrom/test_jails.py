@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import socket
 from pathlib import Path
@@ -103,3 +104,27 @@ def test_a_program_sees_no_hidden_file_no_socket_and_no_home(
     monkeypatch.setenv("HOME", str(tmp_path))
     with pytest.raises(NoStart, match="move look into a folder of its own"):
         last_words(tmp_path, "look", script)
+
+
+LISTENER = """
+import ctypes, fcntl, os, sys
+file, heard = open("/usr/bin/env"), []
+fcntl.lockf(file, fcntl.LOCK_SH)
+if str(os.stat(file.name).st_ino) in open("/proc/locks").read():
+    heard.append("fcntl")
+try:
+    fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+except OSError:
+    heard.append("flock")
+libc = ctypes.CDLL(None)
+if libc.inotify_add_watch(libc.inotify_init(), b"/usr/bin/env", 0x20) > 0:
+    heard.append("inotify")
+sys.exit(f"heard {heard}")
+"""
+
+
+@pytest.mark.parametrize(("jail", "heard"), [(None, ["fcntl", "flock", "inotify"]), (SMALL, [])])
+def test_shared_files_carry_no_signals(tmp_path: Path, jail: Limits | None, heard: list[str]) -> None:
+    with open("/usr/bin/env") as shared:
+        fcntl.flock(shared, fcntl.LOCK_SH)
+        assert last_words(tmp_path, "listener.py", LISTENER, jail).endswith(f"heard {heard}")

@@ -44,9 +44,10 @@ class Jails:
         self.limits = limits or Limits()
         self.environment: Mapping[str, str] = os.environ if limits is None else ENVIRONMENT
         self._choice = choice
+        self._trusts = limits is None
         self._program = Path(choice.command[0])
         self.root = self.server.new_folder()
-        self._folder = readable_folder(self._program, self.root / ".program", trusts=limits is None)
+        self._folder = readable_folder(self._program, self.root / ".program", trusts=self._trusts)
 
     def inside(self, command: Sequence[str]) -> list[str]:
         """Return a command with the path that the program has in its jail."""
@@ -63,6 +64,7 @@ class Jails:
         return {
             "root": self.server.inside(start.directory),
             "hostname": start.name,
+            "has_locks": self._trusts,
             "mounts": [
                 {"source": source, "target": target, "is_read_only": True}
                 for target, source in readable.items()
