@@ -364,6 +364,7 @@ def _backend(agent: Agent, me: bootstrap.Identity) -> Backend:
         secrets=agent.services.shared_files("secret", agent.swarm.managing),
         configs=agent.services.shared_files("config", agent.swarm.managing),
         events=agent.events,
+        outside=agent.seams.outside,
     )
 
 

@@ -19,6 +19,7 @@ from shoal.node.forming.formation import Formation
 from shoal.node.model.output import Output
 from shoal.node.networks.controller import Controller
 from shoal.node.observe.system import System
+from shoal.node.seams import NoOutside, Outside
 from shoal.node.services.service_logs import ServiceLogs
 from shoal.node.services.services import Services
 from shoal.node.services.shared_files import SharedFiles
@@ -73,3 +74,4 @@ class Backend:
     secrets: SharedFiles
     configs: SharedFiles
     events: Events
+    outside: Outside = NoOutside()  # noqa: RUF009 - it has no state

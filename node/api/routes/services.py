@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec.structs import replace
 
 from shoal.node.api import filters as by
@@ -11,6 +13,9 @@ from shoal.node.api.docker_json import services as service_json
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.api.parse_service import service_spec, version_of
 from shoal.node.api.router import route
+from shoal.node.model.network import ANY_IPV4
+from shoal.node.model.service_spec import ServiceSpec
+from shoal.node.seams import HostPort
 from shoal.node.services.default_values import with_defaults
 
 
@@ -20,6 +25,7 @@ class ServiceRoutes:
     def __init__(self, backend: Backend) -> None:
         self._services = backend.services
         self._tasks = backend.tasks
+        self._outside = backend.outside
 
     @route("GET", "/services")
     async def list(self, request: Request) -> Answer:
@@ -40,8 +46,14 @@ class ServiceRoutes:
     @route("POST", "/services/create")
     async def create(self, request: Request) -> Answer:
         """Create a service."""
-        identity = await self._services.create(service_spec(request.object()))
-        return json_response({"ID": identity, "Warnings": None}, 201)
+        spec = service_spec(request.object())
+        warnings = self._warnings(_published(spec))
+        return json_response({"ID": await self._services.create(spec), "Warnings": warnings}, 201)
+
+    def _warnings(self, ports: set[tuple[int, str]]) -> Sequence[str] | None:
+        """Why programs of the real machine will not reach new ports."""
+        wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
+        return [text for port in wanted if (text := self._outside.obstacle(port))] or None
 
     @route("POST", "/services/{id}/update")
     async def update(self, request: Request, term: str) -> Answer:
@@ -49,9 +61,10 @@ class ServiceRoutes:
         version, spec = version_of(request, "service"), service_spec(request.object())
         if request.text("rollback") == "previous":
             await self._services.roll_back(term, version)
-        else:
-            await self._services.update(term, version, spec)
-        return json_response({"Warnings": None})
+            return json_response({"Warnings": None})
+        warnings = self._warnings(_published(spec) - _published(self._services.find(term).spec))
+        await self._services.update(term, version, spec)
+        return json_response({"Warnings": warnings})
 
     @route("GET", "/services/{id}")
     async def inspect(self, request: Request, term: str) -> Answer:
@@ -80,3 +93,8 @@ class ServiceRoutes:
     async def task(self, _request: Request, term: str) -> Answer:
         """Return one task, by id, name or beginning of an id."""
         return json_response(service_json.task(self._tasks.find(term)))
+
+
+def _published(spec: ServiceSpec) -> set[tuple[int, str]]:
+    ports = spec.endpoint_spec.ports if spec.endpoint_spec is not None else ()
+    return {(one.published_port, one.protocol or "tcp") for one in ports if 0 < one.published_port < 65536}
