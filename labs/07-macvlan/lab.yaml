@@ -42,6 +42,9 @@ checks:
         inspect: {network: <<net>>, on: node-1, field: IPAM.Config.0.IPRange}
         is_not: ""
       - {why: *whole, inspect: {network: <<net>>, on: node-2, field: IPAM.Config.0.IPRange}, is_not: ""}
+      - why: The two ranges overlap. Later, both hosts give out the same address.
+        inspect: {network: <<net>>, on: node-1, field: IPAM.Config.0.IPRange}
+        apart_from: {network: <<net>>, on: node-2, field: IPAM.Config.0.IPRange}
   - name: The own host
     points: 1
     conditions:

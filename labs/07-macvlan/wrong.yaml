@@ -18,3 +18,7 @@ a range on one host only:
   replace: [[--ip-range 192.168.<<octet>>.32/27, ""]]
   loses: [No address is given twice]
   says: gives out the whole subnet
+one range inside the other:
+  replace: [[.64/27, .48/28]]
+  loses: [No address is given twice]
+  says: ranges overlap

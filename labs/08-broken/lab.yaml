@@ -60,7 +60,7 @@ checks:
       - why: <<service>> has other constraints now. Its owner has chosen them, so repair what is around it.
         only: label
         inspect: {service: <<service>>, field: Spec.TaskTemplate.Placement.Constraints}
-        contains: '"node.labels.<<label>>==fast"'
+        is: '["node.labels.<<label>>==fast"]'
       - why: <<client>> has a fixed address for a name. It must ask the service.
         inspect: {container: <<client>>, field: HostConfig.ExtraHosts}
         is: ""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from ipaddress import ip_network
 from typing import Any
 from urllib.parse import quote
 
@@ -48,6 +49,27 @@ async def examine(condition: Condition, stage: Stage) -> Miss | None:
 
 
 async def _inspect(condition: Condition, what: Inspection, stage: Stage) -> Miss | None:
+    if isinstance(value := await _value(what, stage), Miss):
+        return value
+    name = what.container or what.network or what.service
+    seen = f"{what.field} of {name} is {shown(value)[:VALUE_CHARACTERS_MAX] or 'empty'}"
+    if condition.apart_from is not None:
+        if isinstance(other := await _value(condition.apart_from, stage), Miss):
+            return other
+        if not _are_apart(shown(value), shown(other)):
+            return Miss(f"{seen}, and the other is {shown(other)[:VALUE_CHARACTERS_MAX] or 'empty'}")
+    return None if fits(condition, value) else Miss(seen)
+
+
+def _are_apart(one: str, other: str) -> bool:
+    try:
+        return not ip_network(one, strict=False).overlaps(ip_network(other, strict=False))
+    except ValueError:
+        return False
+
+
+async def _value(what: Inspection, stage: Stage) -> Any:
+    """Return a value of `docker inspect`, or a Miss."""
     node, name = what.on or stage.nodes()[0], what.container or what.network or what.service
     path = f"/{'networks' if what.network else 'services'}/{quote(name)}"
     if what.container:
@@ -57,10 +79,7 @@ async def _inspect(condition: Condition, what: Inspection, stage: Stage) -> Miss
     outcome = await stage.request(node, "GET", path)
     if outcome.code != 200:
         return Miss(f"{node}: {complaint(outcome)}")
-    value = _field(json.loads(outcome.text), what.field.removeprefix("."))
-    if fits(condition, value):
-        return None
-    return Miss(f"{what.field} of {name} is {shown(value)[:VALUE_CHARACTERS_MAX] or 'empty'}")
+    return _field(json.loads(outcome.text), what.field.removeprefix("."))
 
 
 def _field(value: Any, path: str) -> Any:

@@ -66,6 +66,8 @@ class Condition(Struct, frozen=True, kw_only=True):
     equals: Value | None = msgspec.field(name="is", default=None)
     is_not: Value | None = None
     contains: str = ""
+    apart_from: Inspection | None = None
+    """Both values are ranges of addresses, and have none in common."""
     run: str = ""
     without: tuple[str, ...] | None = None
     """The run has no mistake of these kinds; by default, of any kind."""

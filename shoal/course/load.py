@@ -153,12 +153,15 @@ def _condition_problems(lab: Lab, one: Condition) -> Iterator[str]:
     if sum(map(bool, (one.steps, one.invariants, one.inspect, one.fact, one.run))) != 1:
         yield "a condition has exactly one of steps, invariants, inspect, fact and run"
     if bool(one.inspect or one.fact) != (
-        one.equals is not None or one.is_not is not None or bool(one.contains)
+        one.equals is not None or one.is_not is not None or bool(one.contains or one.apart_from)
     ):
         yield "inspect and fact go together with is, is_not or contains"
     if (one.traffic and not one.steps) or ((one.without or one.at_most or one.at_least) and not one.run):
         yield "traffic needs steps; without, at_most and at_least need a run"
-    if one.inspect and sum(map(bool, (one.inspect.container, one.inspect.network, one.inspect.service))) != 1:
+    if one.apart_from and not one.inspect:
+        yield "apart_from needs inspect"
+    inspected = [each for each in (one.inspect, one.apart_from) if each]
+    if any(sum(map(bool, (each.container, each.network, each.service))) != 1 for each in inspected):
         yield "inspect names one container, network or service"
     if lab.cluster is None and not (one.run or one.fact):
         yield "this condition needs a lab with a cluster"
@@ -169,7 +172,7 @@ def _condition_problems(lab: Lab, one: Condition) -> Iterator[str]:
         ("invariant", one.invariants, [kind.name for kind in KINDS]),
         (
             "host",
-            [one.inspect.on] if one.inspect else hosts,
+            [each.on for each in inspected] or hosts,
             validation.node_names(lab.cluster) if lab.cluster else (),
         ),
     ):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import json
+import signal
 import subprocess
 import sys
 import time
@@ -65,12 +66,13 @@ def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -
     assert grade(tmp_path, "9", "--seed", "1", "--seed", "2")["grades"]["ada"]["points"] == 0
 
 
-def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path) -> None:
+@pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGINT])
+def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     hand_in(tmp_path, {f"s{number}": answer("11", f"s{number}", "only in memory") for number in range(5)})
     with subprocess.Popen([*GRADE, "11", "class", "--jobs", "1"], cwd=tmp_path) as grader:
         while grader.poll() is None and len(list(tmp_path.glob("grades/*/grade.json"))) < 2:
             time.sleep(0.02)
-        grader.kill()
+        grader.send_signal(end)
     assert not (tmp_path / "grades" / "grades.csv").exists()
     assert "; 0 had not changed" not in grade(tmp_path, "11")["told"]
     grade(tmp_path, "11", "--out", "whole")
