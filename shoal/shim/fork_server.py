@@ -14,7 +14,7 @@ import os
 import sys
 from collections.abc import Callable
 
-from . import executable, futures, jail, replacing, threads
+from . import executable, futures, jail, linux, replacing, threads
 
 CONTROL = 200
 """The descriptor of the socket to the simulation."""
@@ -87,7 +87,7 @@ def _start_program(link: real.socket, template: jail.Template, become: Callable[
         if "command" in description:
             executable.run(description, connection, files)
         become(description, connection)
-    process = os.pidfd_open(child)
+    process = linux.open_process(child)
     link.sendmsg([b"started"], [(real.SOL_SOCKET, real.SCM_RIGHTS, array.array("i", [process]))])
     return 0
 

@@ -14,7 +14,7 @@ NO_SETUID, NO_DEVICES, NO_EXECUTION = 2, 4, 8
 BIND, RECURSIVE, PRIVATE = 0x1000, 0x4000, 0x4_0000
 """Flags of mount(2)."""
 
-_OPEN_TREE, _MOVE_MOUNT, _MOUNT_SETATTR = 428, 429, 442  # on every processor
+_OPEN_TREE, _MOVE_MOUNT, _PIDFD_OPEN, _MOUNT_SETATTR = 428, 429, 434, 442  # on every processor
 _HERE = -100
 _CLONE, _CLOSE_ON_EXECUTION = 1, os.O_CLOEXEC
 _OPENED, _THROUGH_LINKS = 4, 0x10
@@ -46,6 +46,13 @@ def unshare(kinds: int) -> None:
 def enter(namespace: int, kind: int) -> None:
     """Move this process into the namespace that an open file stands for; with NEW_PID, its children."""
     _check(_libc.setns(namespace, kind))
+
+
+def open_process(process: int) -> int:
+    """Open a file that stands for a process (pidfd_open(2))."""
+    opened: int = _libc.syscall(_PIDFD_OPEN, process, 0)
+    _check(opened)
+    return opened
 
 
 def mount(source: str, target: str, kind: str = "", flags: int = 0, options: str = "") -> None:

@@ -9,7 +9,6 @@ Sources: crun(1); what is special about process 1: pid_namespaces(7).
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import json
 import os
 import shutil
@@ -20,6 +19,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from shoal import system_calls
 from shoal.node.edge.keeper import control_groups, messages
 from shoal.node.edge.keeper.files import PLACE
 
@@ -100,7 +100,7 @@ class Programs:
 
     def fork(self, work: Callable[[], dict[str, Any]], answer: Answer) -> None:
         """Do work in a process of its own, and answer with what it returns. It may raise OSError."""
-        results = os.memfd_create("results")
+        results = system_calls.memfd_create("results")
         process = os.fork()
         if process:
             self._working[process] = results, answer
@@ -235,11 +235,10 @@ def sealed_copy(program: str) -> str:
 
     crun runs only from such a copy, and would make a new one at each start.
     """
-    copy = os.memfd_create(program, os.MFD_CLOEXEC | os.MFD_ALLOW_SEALING)
+    copy = system_calls.memfd_create(program)
     with open(shutil.which(program) or program, "rb") as original, open(copy, "wb", closefd=False) as file:
         shutil.copyfileobj(original, file)
-    seals = fcntl.F_SEAL_SEAL | fcntl.F_SEAL_SHRINK | fcntl.F_SEAL_GROW | fcntl.F_SEAL_WRITE
-    fcntl.fcntl(copy, fcntl.F_ADD_SEALS, seals)
+    system_calls.seal(copy)
     return f"/proc/{os.getpid()}/fd/{copy}"
 
 

@@ -17,6 +17,7 @@ from pathlib import Path
 
 import msgspec
 
+from shoal import system_calls
 from shoal.node.errors import Failed
 from shoal.sim.kernel.folders import new_folder, remove
 
@@ -88,7 +89,7 @@ class ProgramProcess:
     def signal(self, number: int) -> None:
         """Send a real signal. Harmless if the process has ended."""
         with suppress(ProcessLookupError):
-            signal.pidfd_send_signal(self._pidfd, number)
+            system_calls.pidfd_send_signal(self._pidfd, number)
 
     def signal_group(self, number: int) -> None:
         """Send a real signal to the process and its children. Harmless if it has ended."""
