@@ -4,6 +4,9 @@
 .PHONY: help demo test quick docs bench differential compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
+# No test or benchmark reaches the internet.
+bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
+
 PYTHON_HERE := .venv/bin/python
 # Most tests wait for something. More than two processes would make clusters answer late on a small machine.
 TWO_AT_A_TIME := --numprocesses 2 --dist loadgroup --no-loadscope-reorder

@@ -13,11 +13,13 @@ from collections.abc import Sequence
 from shoal.kvstore.optional import OptionalStore
 from shoal.node.api.app import App
 from shoal.node.api.backend import Backend
+from shoal.node.builder.builder import Builder
 from shoal.node.chaos.clock import FaultyClock
 from shoal.node.chaos.container_ports import ContainerFaults
 from shoal.node.chaos.control import FaultyControl
 from shoal.node.chaos.failpoints import NameServerFailpoint, NewsFailpoint, PublishedPortFailpoint
 from shoal.node.chaos.kinds import Plane
+from shoal.node.chaos.lan_link import LanLink
 from shoal.node.chaos.outside import FaultyOutside, FaultyTelemetry
 from shoal.node.chaos.store import FaultyStore
 from shoal.node.chaos.table import FaultTable
@@ -28,7 +30,6 @@ from shoal.node.containers.connect import ContainerNetworks
 from shoal.node.containers.container_records import ContainerRecords
 from shoal.node.containers.containers import Containers
 from shoal.node.containers.execs import Execs
-from shoal.node.containers.images import Images
 from shoal.node.containers.instances import Instances
 from shoal.node.containers.node_restart import kill_containers, restore_containers, stop_containers
 from shoal.node.containers.programs import Programs
@@ -50,6 +51,10 @@ from shoal.node.drivers.null import HostDriver, NullDriver
 from shoal.node.drivers.overlay import OverlayDriver
 from shoal.node.drivers.remote import RemoteDriver
 from shoal.node.forming.swarm_mode import SwarmMode
+from shoal.node.images.images import Images
+from shoal.node.images.transfers import Transfers
+from shoal.node.internet.notices import Notices
+from shoal.node.internet.way_out import way_out
 from shoal.node.model.times import rfc3339
 from shoal.node.networks import bootstrap
 from shoal.node.networks.balancers import Balancers
@@ -213,11 +218,24 @@ class Agent:
         self.supervisor = ContainerSupervisor(
             records, instances, sandboxes, volumes, self.events, clock, rng, self.tasks
         )
+        self.images = Images(self.own, seams.content, self.events)
+        self.transfers = Transfers(self.images, seams.content)
         self.containers = Containers(
-            records, instances, self.supervisor, sandboxes, volumes, find, clock, rng
+            records, instances, self.supervisor, sandboxes, volumes, self.images, find, clock, rng
         )
         self.programs = Programs(self.instances, self.supervisor)
+        self.builder = Builder(
+            self.images, self.transfers, seams.content, self.containers, self.programs, clock
+        )
         self.execs = Execs(self.container_records, self.instances, self.supervisor, clock, rng, self.tasks)
+        sandboxes.host_names = way_out(
+            self.config,
+            seams.internet,
+            self.machine,
+            LanLink(self.faults, seams.clock),
+            Notices(instances, self.execs),
+            self.tasks,
+        )
         self.container_networks = ContainerNetworks(
             self.controller.find, self.container_records, self.instances, sandboxes, clock
         )
@@ -243,6 +261,7 @@ class Agent:
             self.swarm_ledger,
             self.membership,
             self.containers,
+            self.transfers,
             self.container_networks,
             self.instances,
             self.balancers,
@@ -274,6 +293,7 @@ class Agent:
         await asyncio.wait([following, known], return_when=asyncio.FIRST_COMPLETED)
         if following.done():
             following.result()
+        self.own.report = self.swarm_ledger.report = self.tasks.report
         me = await bootstrap.load_identity(self.own, self.rng, self.seams.key_rng)
         self.services.secrets.use(me.private_key)
         await self.reconciler.release_left_overs(self.telemetry)
@@ -289,6 +309,7 @@ class Agent:
         self.tasks.start(self.compensations.run(), "compensations")
         self.tasks.start(self.plugin_discovery.run(), "plugins")
         await restore_containers(self.container_records, self.instances, self.supervisor, self.clock.wall())
+        await self.builder.remove_left_overs()
 
     def _build_api(self, me: bootstrap.Identity) -> None:
         clock, config, board = self.clock, self.config, self.switchboard
@@ -353,7 +374,9 @@ def _backend(agent: Agent, me: bootstrap.Identity) -> Backend:
         containers=agent.containers,
         programs=agent.programs,
         execs=agent.execs,
-        images=Images(),
+        images=agent.images,
+        transfers=agent.transfers,
+        builder=agent.builder,
         volumes=agent.volumes,
         system=System(agent.config, me.engine_id, agent.drivers, agent.instances.runtimes, agent.unreadable),
         swarm=agent.swarm,

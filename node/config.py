@@ -137,6 +137,16 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """How long calls to a plugin that does not answer are repeated."""
     python: Path | None = None
     """The interpreter of the image python, with its packages; by default the one that runs the node."""
+    internet: bool = True
+    """Containers reach the internet, and images are pulled from there. Never in a simulated world."""
+    host_ports: tuple[int, ...] = ()
+    """Ports at localhost of the real machine that containers reach as host.docker.internal."""
+    registry_mirror: str = ""
+    """The URL of a registry that is asked in place of Docker Hub."""
+    insecure_registries: tuple[str, ...] = ()
+    """host:port of registries that may use plain HTTP, as those at localhost may (dockerd's option)."""
+    layer_store: Path | None = None
+    """The directory with the layers of images; by default ~/.cache/shoal/layers."""
     log_file: Path | None = None
     """The log file; by default node.log in the directory. /dev/stdout: for `docker logs`."""
     log_format: str = "text"

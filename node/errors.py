@@ -4,6 +4,7 @@
     ├── InvalidParameter   the request is wrong
     ├── NotFound           the request names something that does not exist
     ├── Conflict           the request does not fit the present state
+    ├── Unauthorized       a registry does not accept the credentials
     ├── Forbidden          the request is never allowed
     ├── Unavailable        something that the request needs is not available now
     ├── NotModified        the state is already as the request asks
@@ -33,6 +34,10 @@ class NotFound(NodeError):
 
 class Conflict(NodeError):
     """The request does not fit the present state of what it names."""
+
+
+class Unauthorized(NodeError):
+    """A registry does not accept the credentials."""
 
 
 class Forbidden(NodeError):

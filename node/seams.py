@@ -1,10 +1,11 @@
-"""The eight interfaces ("seams") between a node and the world.
+"""The interfaces ("seams") between a node and the world.
 
                      +--------------------------------------+
       Clock   <------|                                      |------>  Store      (kvstore/store.py)
       Underlay <-----|                node                  |------>  Control    (other nodes)
       Outside <------|                                      |------>  Telemetry  (whoever watches)
       Plugins <------|                                      |------>  SwarmStores (new swarms)
+      Internet <-----|                                      |------>  Content    (images/content.py)
                      +--------------------------------------+
 
 Each has two complete implementations that do not know each other: node/edge/ (sockets, clocks, gRPC) and
@@ -137,6 +138,26 @@ class Conversation(Protocol):
 
     def close(self) -> None:
         """Close it."""
+
+
+class Stream(Conversation, Protocol):
+    """A conversation that can be broken off."""
+
+    def abort(self) -> None:
+        """Close it, and let the other side know that this is an error."""
+
+
+class Internet(Protocol):
+    """Connects to the real world. ``protocol`` is "tcp", "udp", or "icmp" for pings. All raise OSError."""
+
+    async def connect(self, protocol: str, address: str, port: int) -> Stream:
+        """Connect to another machine. The error for an address of this one is EACCES."""
+
+    async def connect_to_machine(self, protocol: str, port: int) -> Stream:
+        """Connect to a port at localhost."""
+
+    async def connect_to_name_server(self, protocol: str) -> Stream:
+        """Connect to the name server that this machine uses."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -107,6 +107,14 @@ EXPECTED: Mapping[str, Expected] = {
     "default_address_pools": Expected('a list such as [{"base": "172.30.0.0/16", "size": 24}]'),
     "default_addr_pool": Expected('a list such as ["10.0.0.0/8"]'),
     "static_peers": Expected('networks and their further tunnel endpoints, as in {"app": ["10.1.1.1"]}'),
+    "host_ports": Expected(
+        "a list of ports such as [5000]", lambda ports: all(0 < one < 65536 for one in ports)
+    ),
+    "registry_mirror": Expected(
+        "a URL such as https://mirror.example.edu",
+        lambda url: not url or url.startswith(("http://", "https://")),
+    ),
+    "insecure_registries": Expected('a list such as ["10.0.0.5:5000"]'),
     "log_format": _one_of("text", "json"),
     "log_level": _one_of(*LOG_LEVELS),
 }

@@ -30,6 +30,11 @@ class TaskScope:
         """The names of the running tasks, the oldest first."""
         return tuple(task.get_name() for task in self._tasks)
 
+    @property
+    def is_closed(self) -> bool:
+        """Whether it starts no more tasks."""
+        return self._closed
+
     def start(self, work: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
         """Run a coroutine as a task, until it ends or the scope closes.
 

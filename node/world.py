@@ -9,11 +9,13 @@ from dataclasses import dataclass
 from shoal.kvstore.store import Store
 from shoal.node.chaos.undisturbed import Undisturbed
 from shoal.node.datapath.counters import Counters
+from shoal.node.images.content import Content, NoContent
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.runtime.runtime import Runtime
 from shoal.node.seams import (
     Clock,
     Control,
+    Internet,
     NoOutside,
     NoPlugins,
     NoSwarmStores,
@@ -64,4 +66,7 @@ class Seams:
     key_rng: random.Random = random.SystemRandom()  # noqa: RUF009 - it has no state
     """Makes keys: nobody can guess what it gives."""
     swarm_stores: SwarmStores = NoSwarmStores()  # noqa: RUF009 - it has no state
+    content: Content = NoContent()  # noqa: RUF009 - it has no state
+    internet: Internet | None = None
+    """None: the hosts' LAN has no gateway."""
     interceptors: Interceptors = Interceptors()

@@ -84,7 +84,11 @@ class Apt:
         return done.stdout
 
     def download(
-        self, packages: Sequence[str], root: Path, configure: Callable[[Path], None] = lambda root: None
+        self,
+        packages: Sequence[str],
+        root: Path,
+        configure: Callable[[Path], None] = lambda root: None,
+        left_out: Sequence[str] = ("./usr/share/*",),
     ) -> None:
         """Make a folder of packages and all that they need; it appears when it is whole."""
         self.run("apt-get", "install", "--yes", "--no-install-recommends", "--download-only", *packages)
@@ -92,7 +96,7 @@ class Apt:
         shutil.rmtree(making, ignore_errors=True)
         making.mkdir(parents=True)
         for package in sorted((self.folder / "cache/archives").glob("*.deb")):
-            _unpack(package, making)
+            _unpack(package, making, left_out)
         _complete(making)
         configure(making)
         (making / "ready").touch()
@@ -117,14 +121,15 @@ def _mirror() -> tuple[str, Path]:
     return found[1], keyring
 
 
-def _unpack(package: Path, root: Path) -> None:
+def _unpack(package: Path, root: Path, left_out: Sequence[str]) -> None:
     archive = subprocess.Popen(["dpkg-deb", "--fsys-tarfile", str(package)], stdout=subprocess.PIPE)
     subprocess.run(
-        ["tar", "-x", "-C", str(root), "--keep-directory-symlink", "--exclude=./usr/share/*"],
+        ["tar", "-x", "-C", str(root), "--keep-directory-symlink", *(f"--exclude={one}" for one in left_out)],
         stdin=archive.stdout,
         check=True,
     )
-    if archive.wait() != 0:
+    archive.communicate()
+    if archive.returncode != 0:
         raise NoPackages(f"{package.name} cannot be unpacked")
 
 

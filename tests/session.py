@@ -22,6 +22,8 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.debian import cache
+
 MARK = "SHOAL_TEST_SESSION"
 """In the environment of every process that a test starts, and of its children."""
 
@@ -144,11 +146,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     many short tests then keep all processes busy until the end.
     """
     if _is_worker(config):
-        items.sort(key=lambda item: item.path.parent.name != "e2e")
+        items.sort(key=lambda item: {"images": 0, "e2e": 1}.get(item.path.parent.name, 2))
     for item in items:
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
-        item.add_marker(pytest.mark.xdist_group("cluster" if uses_cluster else str(item.path)))
+        group = "images" if item.path.parent.name == "images" else str(item.path)
+        item.add_marker(pytest.mark.xdist_group("cluster" if uses_cluster else group))
         for fixture, marker in (("docker_cli", "docker_cli"), ("tshark", "tshark"), ("needs_root", "root")):
             if fixture in getattr(item, "fixturenames", ()):
                 item.add_marker(marker)
@@ -196,6 +199,8 @@ def pytest_configure(config: pytest.Config) -> None:
     if not _is_worker(config):
         sys.dont_write_bytecode = False
         os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+        os.environ["SHOAL_NODE_INTERNET"] = "false"  # tests that want it make one of their own
+        os.environ["SHOAL_NODE_LAYER_STORE"] = str(cache() / "layers-of-tests")  # they prune
         os.environ[MARK] = secrets.token_hex(8)
         os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
 

@@ -28,6 +28,7 @@ from shoal.node.api.routes.service_logs import ServiceLogRoutes
 from shoal.node.api.routes.services import ServiceRoutes
 from shoal.node.api.routes.shared_files import SharedFileRoutes
 from shoal.node.api.routes.system import SystemRoutes
+from shoal.node.api.routes.transfers import TransferRoutes
 from shoal.node.api.routes.volumes import VolumeRoutes
 from shoal.node.api.showing import Showing
 from shoal.node.errors import InvalidParameter, NodeError
@@ -47,6 +48,7 @@ STATUSES: dict[type[errors.NodeError], int] = {
     errors.InvalidParameter: 400,
     errors.NotFound: 404,
     errors.Conflict: 409,
+    errors.Unauthorized: 401,
     errors.Forbidden: 403,
     errors.Unavailable: 503,
     errors.NotModified: 304,
@@ -68,7 +70,8 @@ class App:
             ProgramRoutes(backend, clock),
             ExecRoutes(backend),
             FileRoutes(backend),
-            ImageRoutes(backend),
+            ImageRoutes(backend, clock),
+            TransferRoutes(backend),
             VolumeRoutes(backend),
             ServiceLogRoutes(backend, clock),
             ServiceRoutes(backend),

@@ -9,13 +9,15 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
+from shoal.node.builder.builder import Builder
 from shoal.node.containers.connect import ContainerNetworks
 from shoal.node.containers.containers import Containers
 from shoal.node.containers.execs import Execs
-from shoal.node.containers.images import Images
 from shoal.node.containers.programs import Programs
 from shoal.node.containers.volumes import Volumes
 from shoal.node.forming.formation import Formation
+from shoal.node.images.images import Images
+from shoal.node.images.transfers import Transfers
 from shoal.node.model.output import Output
 from shoal.node.networks.controller import Controller
 from shoal.node.observe.system import System
@@ -64,6 +66,8 @@ class Backend:
     programs: Programs
     execs: Execs
     images: Images
+    transfers: Transfers
+    builder: Builder
     volumes: Volumes
     system: System
     swarm: Swarm

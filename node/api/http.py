@@ -9,7 +9,7 @@ node/edge/http.py reads and writes the sockets.
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 from urllib.parse import parse_qsl, unquote
@@ -45,6 +45,8 @@ class Request:
     """The body piece by piece, for routes that take one of any size; ``body`` is empty then."""
     version: tuple[int, int] = API_VERSION
     """The API version that the client uses."""
+    pairs: Sequence[tuple[str, str]] = ()
+    """The query with all values of each name."""
 
     @classmethod
     def of(cls, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Request:
@@ -52,11 +54,17 @@ class Request:
         path, _, query = target.partition("?")
         pairs = parse_qsl(query, keep_blank_values=True)
         first = dict(reversed(pairs))  # if a name has several values, Go takes the first
-        return cls(method, unquote(path), first, {k.lower(): v for k, v in headers.items()}, body)
+        return cls(
+            method, unquote(path), first, {k.lower(): v for k, v in headers.items()}, body, pairs=pairs
+        )
 
     def text(self, name: str) -> str:
         """Return a parameter of the query; empty if it is not set."""
         return self.query.get(name, "")
+
+    def texts(self, name: str) -> list[str]:
+        """Return all values of a parameter that can be repeated."""
+        return [value for key, value in self.pairs if key == name]
 
     def flag(self, name: str, *, default: bool = False) -> bool:
         """Read a parameter as a boolean: all but a few words mean True (moby: httputils.BoolValue)."""

@@ -11,9 +11,9 @@ from shoal.node.api.docker_json import containers as container_json
 from shoal.node.api.docker_json.containers import Shown
 from shoal.node.errors import InvalidParameter, NotFound
 from shoal.node.model.container import ContainerRecord
-from shoal.node.model.image import ImageRecord
 from shoal.node.model.link import names_by_target
 from shoal.node.model.network import NetworkRecord
+from shoal.node.runtime.catalogue import size_of
 from shoal.node.seams import Clock
 
 
@@ -34,12 +34,13 @@ class Showing:
         """Return the data of one container. ``linked_names`` are its names in links of other containers."""
         endpoints = self._backend.containers.endpoints(container)
         networks = [self._network(name) for name in endpoints]
+        image = self._backend.images.get(container.image_id)
         return Shown(
             container=container,
             linked_names=linked_names,
             endpoints=endpoints,
             network_id=self._network_id,
-            image=self._image(container.spec.image),
+            image_bytes=size_of(image) if image else 0,
             node=self._backend.system.facts().name,
             health=self._backend.programs.health(container),
             now=self._clock.wall(),
@@ -66,10 +67,4 @@ class Showing:
         try:
             return self._backend.networks.find(name)
         except (NotFound, InvalidParameter):
-            return None
-
-    def _image(self, name: str) -> ImageRecord | None:
-        try:
-            return self._backend.images.find(name)
-        except NotFound:
             return None

@@ -14,6 +14,7 @@ from shoal.node.chaos.faults import Direction, Traffic
 from shoal.node.chaos.impairments import DELIVER, Verdict
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultTable
+from shoal.node.chaos.underlay import HELD_MAX
 from shoal.node.drivers.machine import LAN_VNI
 from shoal.node.seams import Clock, Conversation
 from shoal.node.swarm.address_book import LAN
@@ -23,6 +24,7 @@ SEGMENT_BYTES = 1460
 STREAM_HEADERS_BYTES = 90
 """Headers around a segment on the LAN: TCP, IPv4, Ethernet; VXLAN, UDP, IPv4."""
 DATAGRAM_HEADERS_BYTES = 78
+FRAME_HEADERS_BYTES = 36
 AGAIN_S, AGAIN_S_MAX = 0.2, 5.0
 """Time until lost data is sent again: at first (Linux's TCP_RTO_MIN), and at most."""
 WAITING_MAX = 1024
@@ -35,6 +37,7 @@ class LanLink:
     def __init__(self, table: FaultTable, clock: Clock) -> None:
         self._table = table
         self.clock = clock
+        self._held = 0
 
     def judge(self, direction: Direction, size: int) -> Verdict:
         """Return what happens to a packet of ``size`` bytes with headers; incoming is towards the host."""
@@ -42,6 +45,26 @@ class LanLink:
             return DELIVER
         traffic = Traffic(Plane.CABLE, direction, bytes=size, network=LAN, vni=LAN_VNI)
         return self._table.judge(traffic, self.clock.now())
+
+    def carry(
+        self, direction: Direction, frame: bytes, deliver: Callable[[bytes], None], lost: Callable[[], None]
+    ) -> None:
+        """Deliver a frame between the host and its gateway: now, later, twice, with a wrong bit, or never."""
+        verdict = self.judge(direction, len(frame) + FRAME_HEADERS_BYTES)
+        if verdict.mode is not None or self._held >= HELD_MAX:
+            lost()
+            return
+
+        def release() -> None:
+            self._held -= 1
+            for _ in range(verdict.copies):
+                deliver(verdict.spoil(frame))
+
+        self._held += 1
+        if verdict.delay_s > 0:
+            self.clock.call_at(self.clock.now() + verdict.delay_s, release)
+        else:
+            release()
 
     async def cross(self, direction: Direction, count: int) -> None:
         """Wait until ``count`` bytes of a stream have got through; 0 stands for a packet without data."""

@@ -19,9 +19,9 @@ from shoal.node.containers.defaults import (
     links_by_id,
     networks_of,
     with_defaults,
+    with_image,
     with_joined_by_id,
 )
-from shoal.node.containers.images import tagged
 from shoal.node.containers.instances import ContainerInstance, Instances
 from shoal.node.containers.mounts import requested_mounts
 from shoal.node.containers.resources import check_resources, updated
@@ -34,13 +34,15 @@ from shoal.node.errors import (
     Failed,
     InvalidParameter,
     NodeError,
-    NotFound,
     NotModified,
     Unavailable,
 )
+from shoal.node.images.images import Images
 from shoal.node.model.container import ContainerRecord, ContainerSpec, RestartPolicy
 from shoal.node.model.ids import local_id
+from shoal.node.model.image import ImageRecord
 from shoal.node.model.network import EndpointRecord, NetworkRecord
+from shoal.node.model.reference import parse_reference
 from shoal.node.model.times import rfc3339
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.signals import SIGKILL
@@ -64,6 +66,7 @@ class Containers:
         supervisor: ContainerSupervisor,
         sandboxes: SandboxBuilder,
         volumes: Volumes,
+        images: Images,
         find_network: Callable[[str], NetworkRecord],
         clock: Clock,
         rng: random.Random,
@@ -73,6 +76,7 @@ class Containers:
         self._supervisor = supervisor
         self._sandboxes = sandboxes
         self._volumes = volumes
+        self._images = images
         self._find_network = find_network
         self._clock = clock
         self._rng = rng
@@ -98,17 +102,18 @@ class Containers:
 
     # -- create, rename and remove ----------------------------------------------------------------------
 
-    async def create(self, name: str, spec: ContainerSpec) -> tuple[str, Sequence[str]]:
-        """Create a container; returns its id, and warnings."""
+    async def create(
+        self, name: str, spec: ContainerSpec, unlisted: ImageRecord | None = None
+    ) -> tuple[str, Sequence[str]]:
+        """Create a container; returns its id, and warnings. ``unlisted`` is a half-built image."""
         check_spec(spec, self._find_network)
-        image = catalogue.find(spec.image)
-        if image is None:
-            raise NotFound(f"No such image: {tagged(spec.image)}")
+        record = unlisted or self._images.find(spec.image)
+        image = catalogue.image_with(record.files, spec.image)
         if name:
             check_name(name.removeprefix("/"))
         links = links_by_id(spec, self._records)
-        spec = with_joined_by_id(with_defaults(spec), self._records)
-        requests = requested_mounts(spec, image.volumes, self._records.find)
+        spec = with_joined_by_id(with_defaults(with_image(spec, record.config)), self._records)
+        requests = requested_mounts(spec, self._records.find)
         mounts, volumes = self._volumes.choose(requests)
         joined = joined_container(spec.network_mode, self._records)
         runtime, notice = await self._instances.runtimes.choose(spec, image, mounts, joined)
@@ -118,9 +123,10 @@ class Containers:
             name=name.removeprefix("/") or free_name(self._records, self._rng),
             created=rfc3339(self._clock.wall()),
             spec=spec,
-            image_id=image.id,
+            image_id=record.id,
+            files=record.files,
             runtime=runtime.name,
-            arguments=arguments_of(spec, image),
+            arguments=arguments_of(spec),
             networks=networks_of(spec, self._find_network),
             links=links,
             mounts=mounts,
@@ -304,7 +310,12 @@ class Containers:
 
 def _version_notice(reference: str, image: catalogue.Image) -> str:
     """Tell who asks for a version of an image that it is no version of the original; "" without a version."""
-    return "" if tagged(reference).endswith(":latest") else image.warning
+    name = parse_reference(reference)
+    return (
+        image.warning
+        if name.repository == image.name and name.version not in ("latest", catalogue.TAG)
+        else ""
+    )
 
 
 def _untold(told: set[str], *notices: str) -> Sequence[str]:

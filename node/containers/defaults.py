@@ -17,11 +17,11 @@ from shoal.node.containers.resources import check_resources, with_swap
 from shoal.node.errors import InvalidParameter, NotFound
 from shoal.node.model.container import ContainerRecord, ContainerSpec, LinkRecord
 from shoal.node.model.ids import container_name
+from shoal.node.model.image import Healthcheck, ImageConfig, without_nulls
 from shoal.node.model.link import parse_link
 from shoal.node.model.network import EndpointSpec, NetworkRecord
 from shoal.node.networks.validate_endpoint import check_endpoints
 from shoal.node.runtime.capabilities import chosen
-from shoal.node.runtime.catalogue import Image
 from shoal.node.runtime.security_options import security_options
 from shoal.node.runtime.signals import number_of
 
@@ -150,13 +150,55 @@ def _known(term: str, find: Callable[[str], NetworkRecord]) -> NetworkRecord | N
         return None  # the start reports the error, as with the engine
 
 
-def arguments_of(spec: ContainerSpec, image: Image) -> tuple[str, ...]:
-    """Entrypoint and command: the user's, else the image's (Dockerfile reference, CMD and ENTRYPOINT)."""
-    entrypoint = image.entrypoint if spec.entrypoint is None else spec.entrypoint
-    command = spec.command
-    if not command and spec.entrypoint is None:
-        command = image.command
-    arguments = (*entrypoint, *command)
+def with_image(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
+    """Take from the image what the user has not said (moby: daemon/commit.go, merge)."""
+    named = {variable.partition("=")[0] for variable in spec.environment}
+    inherited = (variable for variable in image.environment if variable.partition("=")[0] not in named)
+    ports = (port if "/" in port else f"{port}/tcp" for port in image.exposed_ports)
+    config = dict(spec.config)
+    if image.healthcheck is not None:
+        given = {key: value for key, value in (config.get("Healthcheck") or {}).items() if value}
+        config["Healthcheck"] = msgspec.to_builtins(image.healthcheck) | given
+    if image.volumes:
+        config["Volumes"] = image.volumes | (config.get("Volumes") or {})
+    if image.shell:
+        config.setdefault("Shell", [*image.shell])
+    return msgspec.structs.replace(
+        spec,
+        entrypoint=image.entrypoint if spec.entrypoint is None else spec.entrypoint,
+        command=spec.command or (image.command if spec.entrypoint is None else ()),
+        environment=(*spec.environment, *inherited),
+        exposed_ports=tuple(dict.fromkeys((*spec.exposed_ports, *ports))),
+        user=spec.user or image.user,
+        working_directory=spec.working_directory or image.working_directory,
+        labels=image.labels | spec.labels,
+        stop_signal=spec.stop_signal or image.stop_signal,
+        config=config,
+    )
+
+
+def config_of(spec: ContainerSpec) -> ImageConfig:
+    """The other way: what the image of a committed container says."""
+    return ImageConfig(
+        entrypoint=spec.entrypoint or (),
+        command=spec.command,
+        environment=spec.environment,
+        exposed_ports={port: {} for port in spec.exposed_ports},
+        user=spec.user,
+        working_directory=spec.working_directory,
+        labels=spec.labels,
+        stop_signal=spec.stop_signal,
+        healthcheck=msgspec.convert(without_nulls(spec.config.get("Healthcheck")), Healthcheck | None),
+        volumes={path: {} for path in spec.config.get("Volumes") or ()},
+        shell=tuple(spec.config.get("Shell") or ()),
+    )
+
+
+def arguments_of(spec: ContainerSpec) -> tuple[str, ...]:
+    """Entrypoint and command. Raises InvalidParameter, also for what an image has said wrong."""
+    _check_program(spec)
+    check_health(spec.config)
+    arguments = (*(spec.entrypoint or ()), *spec.command)
     if not arguments:
         raise InvalidParameter("no command specified")
     return arguments

@@ -73,6 +73,7 @@ class Execs:
         self._tasks = tasks
         self._execs: dict[str, ExecRecord] = {}
         self._running: dict[str, Task] = {}
+        self._consoles: dict[str, Console] = {}
 
     def find(self, identity: str) -> ExecRecord:
         """Find an exec instance by id. Raises NotFound."""
@@ -116,13 +117,14 @@ class Execs:
             raise Conflict(f"exec command {identity} {state}")
         container, main = self._running_container(record.container)
         spec = record.spec
-        console = Console(self._clock)
+        console = self._consoles[identity] = Console(self._clock)
         reader = console.attach(AttachSpec(stream=True, stdout=True, stderr=True))
         self._supervisor.emit(container, f"exec_start: {spec.command_line}", execID=identity)
         self._change(identity, running=True)  # nobody else may start it meanwhile
         try:
             task = await main.exec(spec, await _user(container, main, spec), console)
         except NodeError as error:
+            del self._consoles[identity]
             self._change(identity, running=False, exit_code=exit_code_of(error))
             raise
         if any(console_size):
@@ -134,7 +136,7 @@ class Execs:
 
     async def _watch(self, container: ContainerRecord, identity: str, task: Task, console: Console) -> None:
         code = await task.wait()
-        self._running.pop(identity, None)
+        del self._running[identity], self._consoles[identity]
         self._change(identity, running=False, exit_code=code, pid=0)
         console.end()
         self._supervisor.emit(container, "exec_die", execID=identity, exitCode=str(code))
@@ -143,6 +145,11 @@ class Execs:
         record = self._execs.get(identity)
         if record is not None:
             self._execs[identity] = msgspec.structs.replace(record, **fields)
+
+    def consoles(self, container: str) -> list[tuple[Console, bool]]:
+        """The output of each command that runs in a container, and whether it is a terminal."""
+        running = ((self._execs[identity], console) for identity, console in self._consoles.items())
+        return [(console, record.spec.tty) for record, console in running if record.container == container]
 
     def resize(self, identity: str, height: int, width: int) -> None:
         """Tell a command the size of its terminal, in characters."""

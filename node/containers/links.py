@@ -14,7 +14,6 @@ from shoal.node.model.container import ContainerRecord
 from shoal.node.model.ids import short
 from shoal.node.model.network import DEFAULT_BRIDGE, EndpointRecord
 from shoal.node.networks.port_requests import exposed_ports
-from shoal.node.runtime import catalogue
 
 _NOT_PASSED_ON = ("HOME", "PATH")
 
@@ -50,7 +49,6 @@ class Link:
     def environment(self) -> tuple[str, ...]:
         """The variables that the engine sets: the target's ports, and its own environment."""
         prefix = self.alias.upper().replace("-", "_")
-        image = catalogue.find(self.target.spec.image)
         lines: list[str] = []
         for number, protocol in self.ports:
             url = f"{protocol}://{self.address}:{number}"
@@ -60,10 +58,9 @@ class Link:
             lines += [f"{name}={url}", f"{name}_ADDR={self.address}", f"{name}_PORT={number}"]
             lines.append(f"{name}_PROTO={protocol}")
         lines.append(f"{prefix}_NAME=/{self.source}/{self.alias}")
-        known = (*(image.environment if image is not None else ()), *self.target.spec.environment)
         lines += [
             f"{prefix}_ENV_{variable}"
-            for variable in known
+            for variable in self.target.spec.environment
             if variable.partition("=")[0] not in _NOT_PASSED_ON
         ]
         return tuple(lines)

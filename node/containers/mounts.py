@@ -1,6 +1,6 @@
 """Reads what a container is to mount: `-v`, `--mount`, `--tmpfs`, `--volumes-from`, and volumes of the image.
 
-    HostConfig, Config, image ---> [MountRequest, ...], sorted by destination: parents before children
+    HostConfig, Config ---> [MountRequest, ...], sorted by destination: parents before children
 
 Later sources replace earlier ones at the same destination: first other containers' mounts, then the user's
 own, and an image's volume only where nothing else is.
@@ -47,9 +47,7 @@ class MountRequest:
     volume: VolumeSpec | None = None
 
 
-def requested_mounts(
-    spec: ContainerSpec, image_volumes: tuple[str, ...], find: Callable[[str], ContainerRecord]
-) -> list[MountRequest]:
+def requested_mounts(spec: ContainerSpec, find: Callable[[str], ContainerRecord]) -> list[MountRequest]:
     """Read all mounts of a new container. Raises NodeError.
 
     ``find`` finds the containers that `--volumes-from` names.
@@ -67,7 +65,7 @@ def requested_mounts(
             raise InvalidParameter(f"Duplicate mount point: {destination}")
         own[destination] = request
     found = {**_inherited(host.get("VolumesFrom") or (), find), **own}
-    for path in (*(spec.config.get("Volumes") or ()), *image_volumes):
+    for path in spec.config.get("Volumes") or ():
         destination = posixpath.join("/", _clean(path))
         if destination not in found:
             _check_destination(destination)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.times import NEVER
-from shoal.node.runtime import catalogue
 from shoal.node.runtime.signals import SIGKILL, number_of
 
 BACKOFF_MIN_S = 0.1
@@ -15,20 +14,15 @@ STEADY_S = 10.0
 
 def stop_signal(container: ContainerRecord) -> int:
     """The signal that `docker stop` sends to a container."""
-    return number_of(_own_stop_signal(container) or "SIGTERM")
+    return number_of(container.spec.stop_signal or "SIGTERM")
 
 
 def ends_for_good(container: ContainerRecord, signal: int) -> bool:
     """Whether `docker kill -s SIGNAL` also ends its restart policy: SIGKILL and its own stop signal do
     (moby: daemon/kill.go).
     """
-    own = _own_stop_signal(container)
+    own = container.spec.stop_signal
     return signal == SIGKILL or not own or signal == number_of(own)
-
-
-def _own_stop_signal(container: ContainerRecord) -> str:
-    image = catalogue.find(container.spec.image)
-    return container.spec.stop_signal or (image.stop_signal if image is not None else "")
 
 
 def starts_again(container: ContainerRecord, exit_code: int) -> bool:

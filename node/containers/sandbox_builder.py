@@ -17,7 +17,9 @@ from __future__ import annotations
 import contextlib
 import random
 from collections.abc import Callable, Sequence
+from functools import partial
 
+from shoal.node.containers.host_names import HostNames
 from shoal.node.containers.instances import Instances
 from shoal.node.containers.links import links_of
 from shoal.node.dns import files
@@ -31,7 +33,6 @@ from shoal.node.networks.port_mapper import PortMapper
 from shoal.node.networks.running_sandbox import RunningSandbox
 from shoal.node.stack.sandbox import Sandbox
 
-HOST_RESOLV_CONF = "# The host of this simulation knows no name server outside it.\n"
 JOINED_PREFIX = "container:"
 
 
@@ -59,6 +60,7 @@ class SandboxBuilder:
         self._port_mapper = port_mapper
         self._name_gate = name_failpoint
         self._rng = rng
+        self.host_names = HostNames()
 
     # -- when the container starts and ends -------------------------------------------------------
 
@@ -102,7 +104,9 @@ class SandboxBuilder:
             host.expose = self._port_mapper.exposer(container.id)
             return RunningSandbox(host, container.id, self._rng, shared=True)
         sandbox = self._instances.runtimes.of(container).new_sandbox(short(container.id))
-        return RunningSandbox(sandbox, container.id, self._rng, shared=False, name_failpoint=self._name_gate)
+        return RunningSandbox(
+            sandbox, container.id, self._rng, shared=False, name_failpoint=self._name_gate, host=self._host
+        )
 
     def _join_container(self, container: ContainerRecord) -> RunningSandbox:
         """The sandbox of another container, with a copy of its files. Raises Conflict, Failed."""
@@ -162,15 +166,16 @@ class SandboxBuilder:
             if one.endpoint.address and not one.network.ingress
         ]
         extra = [*running.link_hosts]
-        extra += [files.parse_extra_host(text, self._host_gateway()) for text in spec.extra_hosts]
+        extra += [self.host_names.extra_host(text, self._host_gateway()) for text in spec.extra_hosts]
         mode = files.ResolverMode.LEGACY
         if in_host:
             mode = files.ResolverMode.HOST
         elif any(one.zone is not None for one in attachments):
             mode = files.ResolverMode.INTERNAL
         settings = files.DnsSettings(spec.dns, spec.dns_search, spec.dns_options)
-        resolver = files.resolver_file(HOST_RESOLV_CONF, mode, settings)
-        running.resolver.upstream = resolver.upstream_servers
+        resolver = files.resolver_file(self.host_names.resolver_file, mode, settings)
+        running.resolver.upstream = resolver.upstream_servers if spec.dns else ()
+        running.resolver.host_servers = partial(self.host_names.servers_for, running)
         running.resolver.ndots_given = any(option.startswith("ndots:") for option in spec.dns_options)
         hosts = (
             files.host_mode_hosts_file(self._host.files.get("/etc/hosts", ""), extra)

@@ -24,7 +24,7 @@ from shoal.node.containers.log_drivers import kept_bytes
 from shoal.node.containers.restart_policy import STEADY_S, backoff_s, starts_again
 from shoal.node.containers.sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from shoal.node.containers.volumes import Volumes
-from shoal.node.errors import NodeError, NotFound, Unavailable
+from shoal.node.errors import NodeError, Unavailable
 from shoal.node.model import times
 from shoal.node.model.container import ContainerRecord, Ended, Health
 from shoal.node.model.times import rfc3339
@@ -107,13 +107,10 @@ class ContainerSupervisor:
         self, container: ContainerRecord, instance: ContainerInstance, running: RunningSandbox
     ) -> Task:
         """Start the container's main program in its sandbox. Raises NodeError."""
-        image = catalogue.find(container.spec.image)
-        if image is None:
-            raise NotFound(f"No such image: {container.spec.image}")
         program = ProgramSpec(
             container=container,
-            image=image,
-            environment=(*running.environment, *image.environment, *container.spec.environment),
+            image=catalogue.image_of(container),
+            environment=(*running.environment, *container.spec.environment),
             hostname=running.hostname,
             etc_files=running.files,
             private_files=instance.private_files,

@@ -54,6 +54,10 @@ class Drop(StrEnum):
     NOT_PUBLISHED = "not_published"
     TRANSLATION_FULL = "translation_full"
     PORT_CLOSED = "port_closed"
+    # on its way to the internet
+    NO_INTERNET = "no_internet"
+    REAL_MACHINE = "real_machine"
+    INTERNET_REFUSED = "internet_refused"
     # at the balancer of a network
     NO_BACK_END = "no_back_end"
     # at the name server of a sandbox
@@ -121,6 +125,9 @@ EXPLANATIONS: dict[Drop, str] = {
     Drop.NOT_PUBLISHED: "from outside straight to a container, past the ports that it publishes",
     Drop.TRANSLATION_FULL: "the host has no port or no room left to translate one more conversation",
     Drop.PORT_CLOSED: "it came to a published port that was closed",
+    Drop.NO_INTERNET: "this cluster has no internet: it is simulated, or was started with --no-internet",
+    Drop.REAL_MACHINE: "it was for the real machine, at a port that `shoal up --host-port` has not named",
+    Drop.INTERNET_REFUSED: "the real machine could not reach its destination",
     Drop.NO_BACK_END: "no task of the service takes new connections",
     Drop.QUESTION_LOST: "an injected fault dropped a question to a container's name server",
 }

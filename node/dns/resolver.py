@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import functools
 import random
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 import dns.exception
@@ -29,6 +29,7 @@ import dns.rdatatype
 import dns.rdtypes.ANY.PTR
 import dns.rrset
 
+from shoal.node.dns.outside import is_worth_asking
 from shoal.node.dns.zone import Zone
 
 TIME_TO_LIVE_S = 600
@@ -72,6 +73,8 @@ class Forward:
 
     query: bytes
     servers: tuple[str, ...]
+    from_host: bool = False
+    """They are the host's servers, and are asked from its network."""
 
 
 class Resolver:
@@ -88,6 +91,8 @@ class Resolver:
         self.zone_links = tuple(zone_links)
         self.upstream: tuple[str, ...] = ()
         """Addresses of servers for other names. At most UPSTREAM_MAX of them are asked."""
+        self.host_servers: Callable[[str], tuple[str, ...]] = lambda name: ()
+        """Without such servers: those of the host that may be asked for a name."""
         self.ndots_given = ndots_given
         self._rng = rng
 
@@ -120,7 +125,9 @@ class Resolver:
             return raw[:2] + _written(raw[2:], found or (), dns.rcode.NOERROR, bytes_max)
         if self.upstream:
             return Forward(raw, self.upstream[:UPSTREAM_MAX])
-        # The simulation has no name server outside, unless the user names one with --dns.
+        name = question.name.to_text(omit_final_dot=True)
+        if is_worth_asking(name) and (servers := self.host_servers(name)):
+            return Forward(raw, servers, from_host=True)
         return raw[:2] + _written(raw[2:], (), dns.rcode.NXDOMAIN, bytes_max)
 
     def _find(self, question: dns.rrset.RRset) -> tuple[str, ...] | None:

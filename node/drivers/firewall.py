@@ -11,7 +11,10 @@ The rules are those that the engine sets with iptables (moby: libnetwork/drivers
 
 from __future__ import annotations
 
+import functools
+from collections.abc import Callable
 from dataclasses import dataclass
+from ipaddress import IPv4Address
 
 from shoal.node.datapath.drops import Drop
 from shoal.node.model.address import ZERO_IPV4
@@ -22,7 +25,7 @@ from shoal.node.stack.name_sockets import PORT as NAME_SERVER_PORT
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.translation.flow import End, Flow
 from shoal.node.stack.translation.translator import Translator
-from shoal.node.wire import ipv4
+from shoal.node.wire import icmp, ipv4
 from shoal.node.wire.ipv4 import Packet
 from shoal.node.wire.tcp import ACK, SYN
 
@@ -55,6 +58,8 @@ class Firewall:
     ) -> None:
         self.bridges: dict[str, BridgeRules] = {}
         """By name of the host's interface."""
+        self.offline: Callable[[Packet], None] | None = lambda packet: None
+        """Hears of packets to the internet, which are refused; None if the host has the internet."""
         self._host = host
         self._lan = lan
         self._published: dict[tuple[int, int], dict[bytes, End]] = {}
@@ -118,13 +123,18 @@ class Firewall:
     def admit(self, packet: Packet, now: float) -> Refusal | None:
         """Refuse a packet to a published port if its failpoint says so; None if the packet may come in.
 
-        Questions to name servers in the internet are refused, too: programs would wait 10 s for an answer.
+        Without the internet, packets to it are refused, too: programs would wait long for an answer.
         """
         number = int.from_bytes(packet.payload[2:4], "big")
-        if (packet.protocol, number) == (ipv4.PROTOCOL_UDP, NAME_SERVER_PORT):
-            route = self._host.stack.routes.find(packet.destination)
-            if route is None or route.gateway is not None:
-                return Refusal(Drop.NO_ROUTE, is_told=True)
+        if self.offline is not None:
+            is_question = (packet.protocol, number) == (ipv4.PROTOCOL_UDP, NAME_SERVER_PORT)
+            if is_question and self._is_gateway(packet.destination):
+                self.offline(packet)  # the gateway of --host-port knows only its own name
+            elif (is_question or _is_global(packet.destination)) and self._is_far(packet.destination):
+                self.offline(packet)
+                return Refusal(
+                    Drop.NO_INTERNET, True, icmp.PORT_UNREACHABLE if is_question else icmp.NET_UNREACHABLE
+                )
         holders = self._published.get((packet.protocol, number))
         if holders is None or packet.fragment_offset:
             return None
@@ -134,6 +144,13 @@ class Firewall:
         if passage.lost or passage.refused:
             return Refusal(Drop.PORT_CLOSED, is_told=passage.refused)
         return None
+
+    def _is_gateway(self, address: bytes) -> bool:
+        return any(route.gateway == address for route in self._host.stack.routes.of_interface(self._lan))
+
+    def _is_far(self, address: bytes) -> bool:
+        route = self._host.stack.routes.find(address)
+        return route is None or route.gateway is not None
 
     def _is_own(self, address: bytes, interface: str = "") -> bool:
         """Whether the host has an address, on this interface if one is named."""
@@ -193,6 +210,11 @@ class Firewall:
         if answer.protocol == ipv4.PROTOCOL_UDP:
             return stack.udp.is_bound(answer.destination, answer.source)
         return stack.echo.find(answer.destination[1]) is not None
+
+
+@functools.lru_cache(4096)
+def _is_global(address: bytes) -> bool:
+    return IPv4Address(address).is_global
 
 
 def _is_established(packet: Packet) -> bool:

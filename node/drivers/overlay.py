@@ -24,7 +24,7 @@ from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.vtep import Vtep
 from shoal.node.drivers.base import Driver, JoinInfo, Peer
 from shoal.node.drivers.machine import Machine
-from shoal.node.drivers.options import ENCRYPTED_OPTION, mtu
+from shoal.node.drivers.options import mtu
 from shoal.node.model.address import address_mac, format_mac, parse_cidr, parse_ipv4, parse_mac
 from shoal.node.model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec, Scope
 from shoal.node.stack.sandbox import Sandbox
@@ -33,8 +33,6 @@ from shoal.node.wire.vxlan import OVERHEAD_BYTES
 UNDERLAY_MTU_DEFAULT = 1500
 DIRECT_RETURN_OPTION = "dsr"
 """moby: libnetwork/controller.go, overlayDSROptionString."""
-ESP_BYTES = 26
-"""moby: libnetwork/drivers/overlay/encryption.go, pktExpansion."""
 
 
 @dataclass(slots=True)
@@ -161,9 +159,8 @@ class OverlayDriver(Driver):
 
 
 def _mtu(network: NetworkRecord) -> int:
-    """The MTU of its endpoints: less than the underlay's by the headers of VXLAN, and of ESP if encrypted."""
-    plain = mtu(network.options, UNDERLAY_MTU_DEFAULT) - OVERHEAD_BYTES
-    return (plain - ESP_BYTES) // 4 * 4 if ENCRYPTED_OPTION in network.options else plain
+    """The MTU of its endpoints: less than the underlay's by the headers of VXLAN."""
+    return mtu(network.options, UNDERLAY_MTU_DEFAULT) - OVERHEAD_BYTES
 
 
 def _write(subnetwork: Subnetwork, peer: Peer) -> None:

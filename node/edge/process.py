@@ -19,6 +19,7 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import AsyncExitStack
+from dataclasses import replace
 from typing import Any
 
 from shoal.kvstore.errors import StoreError
@@ -35,7 +36,9 @@ from shoal.node.edge.control import GrpcControl, NodeService
 from shoal.node.edge.credentials import credentials_of
 from shoal.node.edge.handshake import check_store
 from shoal.node.edge.http import HttpServer
+from shoal.node.edge.images.content import DiskContent
 from shoal.node.edge.inspection import InspectionService, LogService
+from shoal.node.edge.internet import RealInternet
 from shoal.node.edge.joining import joined
 from shoal.node.edge.log_output import LogOutput
 from shoal.node.edge.oci.root_trees import IMAGES_CACHE
@@ -161,6 +164,7 @@ async def _start(
     seams = Seams(
         clock, underlay, control, store, own, telemetry, outside, plugins, runtime.bind, swarm_stores=stores
     )
+    seams = replace(seams, content=DiskContent(config, runtime), internet=RealInternet())
     agent = Agent(config, seams, _rng(config))
     underlay.refused_late = lambda: agent.counters.count(Drop.UNDERLAY_FULL)
     parts.push_async_callback(telemetry.close)

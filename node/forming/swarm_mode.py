@@ -14,6 +14,7 @@ from shoal.node.containers.instances import Instances
 from shoal.node.forming.entrance import Entrance
 from shoal.node.forming.formation import Formation
 from shoal.node.forming.participation import Participation
+from shoal.node.images.transfers import Transfers
 from shoal.node.networks.balancers import Balancers
 from shoal.node.networks.lifecycle import NetworkLifecycle
 from shoal.node.networks.routing_mesh import RoutingMesh
@@ -39,6 +40,7 @@ class SwarmMode:
     """The ledger of ``store``."""
     membership: Membership
     containers: Containers
+    transfers: Transfers
     container_networks: ContainerNetworks
     instances: Instances
     balancers: Balancers
@@ -66,6 +68,7 @@ class SwarmMode:
             ledger,
             me,
             self.containers,
+            self.transfers,
             self.instances,
             self.mesh,
             clock,

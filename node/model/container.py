@@ -7,6 +7,7 @@ from typing import Any, Literal
 import msgspec
 
 from shoal.node.model.ids import short
+from shoal.node.model.image import ImageFiles
 from shoal.node.model.mount import MountPoint
 from shoal.node.model.network import EndpointSpec, PublishedPort
 
@@ -43,7 +44,7 @@ class RestartPolicy(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class ContainerSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Holds the options of `docker create`. The API parses them once."""
+    """Holds the options of `docker create`. In a record, those of the image are among them."""
 
     image: str
     command: tuple[str, ...] = ()
@@ -79,9 +80,9 @@ class ContainerSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     task: str = ""
     """The id of the service's task whose container it is. Such a container has only the networks named."""
     config: dict[str, Any] = {}
-    """The Config of the request, unchanged. Only inspect reads it."""
+    """The other fields of Config, such as Healthcheck and Volumes."""
     host_config: dict[str, Any] = {}
-    """The HostConfig of the request, likewise."""
+    """The HostConfig of the request."""
 
 
 class ContainerState(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -121,6 +122,8 @@ class ContainerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
     created: str
     spec: ContainerSpec
     image_id: str
+    files: ImageFiles | None = None
+    """Those of its image. They stay when the image is removed."""
     runtime: str = "simulated"
     """What runs its programs."""
     arguments: tuple[str, ...]

@@ -1,31 +1,222 @@
-"""Describes images."""
+"""Describes images (opencontainers/image-spec, config.md).
+
+ImageRecord       what a host keeps: names, and
+  |-- document    JSON, byte for byte as it came; its digest is the image's id. It says:
+  |     |-- config    what containers get: command, variables, ports ...
+  |     '-- history   the steps that made it
+  '-- layers      the files, each layer named by the digest of its tar archive
+"""
 
 from __future__ import annotations
 
+import functools
+import hashlib
+from datetime import datetime
+from typing import Annotated, Any
+
 import msgspec
+from msgspec import Meta
+from msgspec.structs import replace
+
+from shoal.node.errors import InvalidParameter
+from shoal.node.model.reference import DIGEST
+
+DOCUMENT_BYTES_MAX = 256 * 1024
+LAYERS_MAX = 127
+
+Digest = Annotated[str, Meta(pattern=rf"^{DIGEST}\Z")]
+Port = Annotated[str, Meta(pattern=r"^[0-9]{1,5}(/(tcp|udp|sctp))?\Z")]
+_ALSO_CALLED = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
-class ImageRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """Describes one image of the catalogue, as the Engine API shows it."""
+class Platform(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Names a kind of machine."""
 
-    id: str
-    """ "sha256:" and 64 hexadecimal digits."""
-    tags: tuple[str, ...]
-    """Names with tags, such as "nginx:built-in", which comes first."""
-    digests: tuple[str, ...] = ()
-    """Names with digests, "nginx@sha256:...", under which somebody asked for it."""
-    created: str
-    """RFC 3339."""
-    size: int
-    """Bytes, about."""
-    command: tuple[str, ...] = ()
-    entrypoint: tuple[str, ...] = ()
-    environment: tuple[str, ...] = ()
-    exposed_ports: tuple[str, ...] = ()
-    """"80/tcp"."""
-    working_directory: str = ""
+    os: str = ""
+    architecture: str = ""
+    variant: str = ""
+
+    def __str__(self) -> str:
+        return "/".join(filter(None, (self.os, self.architecture, self.variant)))
+
+    def fits(self, wanted: str) -> bool:
+        """Whether it is what "linux/arm64/v8", "linux/arm64" or "arm64" means."""
+        variant = self.variant or {"arm64": "v8", "amd64": "v1"}.get(self.architecture)
+        parts = (_ALSO_CALLED.get(part, part) for part in wanted.lower().split("/"))
+        return self.os == "linux" and all(part in (self.os, self.architecture, variant) for part in parts)
+
+
+class Healthcheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="pascal"):
+    """Says how to check a container. Times are nanoseconds; 0 means the default."""
+
+    test: tuple[str, ...] = ()
+    interval: int = 0
+    timeout: int = 0
+    start_period: int = 0
+    start_interval: int = 0
+    retries: int = 0
+
+
+class ImageConfig(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="pascal"):
+    """Holds what a container gets unless its user says something else."""
+
     user: str = ""
-    stop_signal: str = ""
-    comment: str = ""
-    """What a user should know about it."""
+    exposed_ports: dict[Port, dict[str, Any]] = {}
+    environment: tuple[str, ...] = msgspec.field(name="Env", default=())
+    entrypoint: tuple[str, ...] = ()
+    command: tuple[str, ...] = msgspec.field(name="Cmd", default=())
+    healthcheck: Healthcheck | None = None
+    volumes: dict[str, dict[str, Any]] = {}
+    working_directory: str = msgspec.field(name="WorkingDir", default="")
     labels: dict[str, str] = {}
+    stop_signal: str = ""
+    shell: tuple[str, ...] = ()
+    on_build: tuple[str, ...] = ()
+
+
+class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Describes one step that made an image."""
+
+    created: datetime | None = None
+    created_by: str = ""
+    comment: str = ""
+    empty_layer: bool = False
+
+
+class RootFileSystem(msgspec.Struct, frozen=True):
+    """Names the layers, the lowest first."""
+
+    type: str = "layers"
+    diff_ids: Annotated[tuple[Digest, ...], Meta(max_length=LAYERS_MAX)] = ()
+
+
+class Description(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Holds what the document of an image says."""
+
+    architecture: str = ""
+    os: str = ""
+    variant: str = ""
+    created: datetime | None = None
+    author: str = ""
+    comment: str = ""
+    config: ImageConfig = ImageConfig()
+    rootfs: RootFileSystem
+    history: tuple[HistoryEntry, ...] = ()
+    base: str = msgspec.field(name="shoal.base", default="")
+    """The built-in image below the layers, if there is one."""
+
+    @property
+    def platform(self) -> Platform:
+        """The machines on which it runs."""
+        return Platform(self.os, self.architecture, self.variant)
+
+
+class Layer(msgspec.Struct, frozen=True):
+    """Names the files that one step has added, changed or deleted."""
+
+    id: Digest
+    size: int
+    """Bytes of its files."""
+
+
+class ImageFiles(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Names all files of an image: a built-in image or "", and the ids of layers on it, the lowest first."""
+
+    base: str = ""
+    layers: tuple[str, ...] = ()
+
+
+class ImageRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Stores an image of a host."""
+
+    id: Digest
+    document: bytes
+    layers: tuple[Layer, ...] = ()
+    tags: tuple[str, ...] = ()
+    """Such as "nginx:1.27"."""
+    digests: tuple[str, ...] = ()
+    """Such as "nginx@sha256:...", with the digest that the registry has for it."""
+    parent: str = ""
+    """The id of the image of the container that was committed."""
+
+    @property
+    def description(self) -> Description:
+        """What its document says."""
+        return read_description(self.document)
+
+    @property
+    def config(self) -> ImageConfig:
+        """What its containers get."""
+        return self.description.config
+
+    @property
+    def files(self) -> ImageFiles:
+        """What a runtime needs to find its files."""
+        return ImageFiles(self.description.base, tuple(layer.id for layer in self.layers))
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """Its tags and digests."""
+        return (*self.tags, *self.digests)
+
+    @property
+    def created_s(self) -> float:
+        """Seconds since 1970."""
+        return seconds_of(self.description.created)
+
+
+def seconds_of(created: datetime | None) -> float:
+    """Return a time of a document as seconds since 1970; 0 if it is earlier, or not known."""
+    return created.timestamp() if created and created.tzinfo and 1970 <= created.year < 9999 else 0.0
+
+
+def digest_of(data: bytes) -> str:
+    """Return "sha256:" and 64 hexadecimal digits."""
+    return f"sha256:{hashlib.sha256(data).hexdigest()}"
+
+
+def short_digest(digest: str) -> str:
+    """Return the first twelve digits."""
+    return digest.removeprefix("sha256:")[:12]
+
+
+@functools.lru_cache(1024)
+def read_description(document: bytes) -> Description:
+    """Read the document of an image. Raises InvalidParameter."""
+    if len(document) > DOCUMENT_BYTES_MAX:
+        raise InvalidParameter(f"the configuration of the image has more than {DOCUMENT_BYTES_MAX} bytes")
+    try:
+        return msgspec.convert(without_nulls(msgspec.json.decode(document)), Description)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+        raise InvalidParameter(f"the configuration of the image cannot be read: {error}") from None
+
+
+def without_nulls(value: Any) -> Any:
+    """Remove the keys of JSON whose value is null: Go writes that for an empty list."""
+    if isinstance(value, dict):
+        return {key: without_nulls(item) for key, item in value.items() if item is not None}
+    return [without_nulls(item) for item in value] if isinstance(value, list) else value
+
+
+def new_image(description: Description, layers: tuple[Layer, ...] = ()) -> ImageRecord:
+    """Write the document of an image with these layers. Raises InvalidParameter if it is too large."""
+    if len(layers) > LAYERS_MAX:
+        raise InvalidParameter(f"max depth exceeded: an image has at most {LAYERS_MAX} layers")
+    rootfs = RootFileSystem(diff_ids=tuple(layer.id for layer in layers))
+    document = msgspec.json.encode(replace(description, rootfs=rootfs))
+    read_description(document)
+    return ImageRecord(id=digest_of(document), document=document, layers=layers)
+
+
+def empty_image(architecture: str) -> ImageRecord:
+    """Return what `FROM scratch` begins with."""
+    return new_image(Description(architecture=architecture, os="linux", rootfs=RootFileSystem()))
+
+
+def derived(parent: ImageRecord, step: HistoryEntry, layer: Layer | None, **changes: Any) -> ImageRecord:
+    """Return an image with one more step. ``changes`` are fields of Description. Raises InvalidParameter."""
+    history = (*parent.description.history, replace(step, empty_layer=layer is None))
+    description = replace(
+        parent.description, created=step.created, comment=step.comment, history=history, **changes
+    )
+    return new_image(description, (*parent.layers, layer) if layer else parent.layers)

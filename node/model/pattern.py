@@ -55,3 +55,18 @@ def compiled(text: str, *, ignores_case: bool = False) -> Pattern:
 def _clean(text: str) -> str:
     """Replace each byte that is not UTF-8 by U+FFFD, because RE2 reads only UTF-8."""
     return text if text.isascii() else _LONE_SURROGATES.sub("\ufffd", text)
+
+
+def wildcard(pattern: str, text: str) -> bool:
+    """Whether a whole text fits a pattern with *, ? and [a-z]. Only ** also stands for slashes.
+
+    >>> wildcard("*.py", "app/main.py"), wildcard("**/*.py", "app/main.py")
+    (False, True)
+    """
+    meanings = {"***": ".*", "**/": "(.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]"}
+    parts = re.findall(r"\*\*[*/]?|\[[^]]+\]|.", pattern[: TEXT_LENGTH_MAX + 1])
+    written = (meanings.get(part) or (part if len(part) > 1 else re2.escape(part)) for part in parts)
+    try:
+        return compiled(f"^{''.join(written)}$").stands_in(text)
+    except BadPattern:
+        return False

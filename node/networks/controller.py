@@ -14,7 +14,6 @@ import msgspec
 
 from shoal.node import errors
 from shoal.node.drivers.base import Driver
-from shoal.node.drivers.options import ENCRYPTED_OPTION
 from shoal.node.errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
 from shoal.node.model.ids import local_id, short, swarm_id
 from shoal.node.model.network import PREDEFINED_NAMES, EndpointRecord, NetworkRecord, NetworkSpec, Scope
@@ -28,7 +27,6 @@ from shoal.node.state.engine_events import Events
 from shoal.node.swarm.membership import Membership
 from shoal.node.swarm.swarm import NO_SWARM, NOT_A_MANAGER
 
-NOT_ENCRYPTED = "Encryption is not simulated: the network's frames travel in the clear"
 RESERVES_NOTHING = "A swarm forgets auxiliary addresses, as Docker's does: containers may get them"
 WORKER = (
     "Cannot create a multi-host network from a worker node. Please create the network from a manager node."
@@ -213,8 +211,6 @@ def _for_swarm(spec: NetworkSpec) -> tuple[NetworkSpec, list[str]]:
     (moby: daemon/cluster/convert/network.go, BasicNetworkCreateToGRPC.)
     """
     warnings = []
-    if spec.driver == "overlay" and ENCRYPTED_OPTION in spec.options:
-        warnings.append(NOT_ENCRYPTED)
     if any(subnet.auxiliary for subnet in spec.subnets):
         warnings.append(RESERVES_NOTHING)
         subnets = tuple(msgspec.structs.replace(subnet, auxiliary={}) for subnet in spec.subnets)

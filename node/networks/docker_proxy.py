@@ -14,7 +14,7 @@ import asyncio
 import contextlib
 import errno
 
-from shoal.node.seams import Clock, Conversation
+from shoal.node.seams import Clock, Conversation, Stream
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import TextAddress, UdpSocket
 from shoal.node.stack.streams import TcpStream
@@ -81,7 +81,7 @@ class TcpProxy:
         self._sandbox.close()
 
 
-async def join(one: TcpStream, other: TcpStream) -> None:
+async def join(one: Stream, other: Stream) -> None:
     """Copy bytes both ways until both streams have ended, or one breaks."""
     there = asyncio.ensure_future(_carry(one, other))
     back = asyncio.ensure_future(_carry(other, one))
@@ -97,7 +97,7 @@ async def join(one: TcpStream, other: TcpStream) -> None:
         other.close()
 
 
-async def _carry(source: TcpStream, target: TcpStream) -> None:
+async def _carry(source: Stream, target: Stream) -> None:
     while data := await source.read():
         await target.write(data)
     target.finish()

@@ -4,8 +4,8 @@
                   |
                   +------> Forward: asks other servers in turn, 4 s each, over UDP or TCP as the query came
 
-The failpoint may delay or drop each query. Other servers are asked from the sandbox's own
-network, as the engine does for servers that a user names with --dns (moby: libnetwork/resolver.go).
+The failpoint may delay or drop each query. Servers that a user names with --dns are asked from the sandbox's
+own network, those of the host from the host's (moby: libnetwork/resolver.go).
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from collections.abc import Coroutine
 
 from shoal.node.dns.resolver import Forward, Resolver, failure, is_final, refusal
 from shoal.node.model.failpoint import Disruption, Failpoint
-from shoal.node.stack.name_sockets import ByteStream
+from shoal.node.stack.name_sockets import ByteStream, NameSockets
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import TextAddress
 
@@ -30,7 +30,8 @@ STREAM_IDLE_S = 8.0
 class NameServer:
     """Answers queries from its creation until its sandbox is closed."""
 
-    def __init__(self, sandbox: Sandbox, resolver: Resolver, failpoint: Failpoint) -> None:
+    def __init__(self, sandbox: Sandbox, resolver: Resolver, failpoint: Failpoint, host: Sandbox) -> None:
+        self._host = host
         self._sandbox = sandbox
         self._resolver = resolver
         self._failpoint = failpoint
@@ -49,6 +50,9 @@ class NameServer:
         task = asyncio.get_running_loop().create_task(work)
         self._tasks[task] = None
         task.add_done_callback(lambda done: self._tasks.pop(done, None))
+
+    def _sockets_for(self, forward: Forward) -> NameSockets:
+        return self._host.name_sockets() if forward.from_host else self._sockets
 
     # -- UDP --------------------------------------------------------------------------------------
 
@@ -81,7 +85,7 @@ class NameServer:
         for server in forward.servers:
             try:
                 async with asyncio.timeout(FORWARD_S):
-                    heard = await self._sockets.ask(server, forward.query)
+                    heard = await self._sockets_for(forward).ask(server, forward.query)
             except OSError:
                 continue  # it cannot be reached, or did not answer in time: TimeoutError is one too
             if is_final(forward.query, heard):
@@ -134,15 +138,15 @@ class NameServer:
         for server in forward.servers:
             try:
                 async with asyncio.timeout(FORWARD_S):
-                    heard = await self._ask_by_stream(server, forward.query)
+                    heard = await self._ask_by_stream(server, forward)
             except OSError:
                 continue
             if is_final(forward.query, heard):
                 return heard
         return failure(forward.query)
 
-    async def _ask_by_stream(self, server: str, query: bytes) -> bytes:
-        stream = await self._sockets.connect(server)
+    async def _ask_by_stream(self, server: str, forward: Forward) -> bytes:
+        stream, query = await self._sockets_for(forward).connect(server), forward.query
         try:
             await stream.write(len(query).to_bytes(2, "big") + query)
             return await _read_message(stream)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import PortRequest
-from shoal.node.runtime import catalogue
 
 PORTS_MAX = 4096
 """At most so many ports of one container are published."""
@@ -13,8 +12,7 @@ PORTS_MAX = 4096
 
 def exposed_ports(spec: ContainerSpec) -> tuple[tuple[int, str], ...]:
     """Number and protocol of each port that the container or its image exposes, in order."""
-    image = catalogue.find(spec.image)
-    ports = {*spec.exposed_ports, *spec.port_bindings, *(image.exposed_ports if image is not None else ())}
+    ports = {*spec.exposed_ports, *spec.port_bindings}
     return tuple(sorted(_parsed(port) for port in ports))
 
 

@@ -41,7 +41,9 @@ class RunningSandbox:
         *,
         shared: bool,
         name_failpoint: Failpoint = no_fault,
+        host: Sandbox | None = None,
     ) -> None:
+        self._host = host or sandbox
         self.sandbox = sandbox
         self.container = container
         self.shared = shared
@@ -124,7 +126,7 @@ class RunningSandbox:
         named = sorted((one for one in self.attachments.values() if one.zone is not None), key=_naming_order)
         self.resolver.zone_links = tuple(_zone_link(attachment) for attachment in named)
         if named and self._name_server is None:
-            self._name_server = NameServer(self.sandbox, self.resolver, self._name_gate)
+            self._name_server = NameServer(self.sandbox, self.resolver, self._name_gate, self._host)
 
     async def apply(self) -> None:
         """Wait until the container's programs see all changes. Raises Failed."""

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from ipaddress import AddressValueError, IPv4Address, IPv4Network, ip_address
 
 from shoal.node import errors
-from shoal.node.drivers.options import announcement_schedule
+from shoal.node.drivers.options import ENCRYPTED_OPTION, announcement_schedule
 from shoal.node.errors import Forbidden, InvalidParameter, combined
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.node.state import refusals
@@ -29,6 +29,8 @@ def validate_network(spec: NetworkSpec) -> None:
     """Refuse a request that cannot be right. Raises InvalidParameter, Forbidden, Failed, NotImplemented."""
     if spec.enable_ipv6:
         raise errors.NotImplemented("IPv6 is not simulated: create the network without --ipv6")
+    if spec.driver == "overlay" and ENCRYPTED_OPTION in spec.options:
+        raise errors.NotImplemented("encrypted overlays are not simulated: leave out the option encrypted")
     problems = [problem for subnet in spec.subnets for problem in _subnet_problems(subnet)]
     if problems:
         raise InvalidParameter(f"invalid network config:\n{combined(problems)}")

@@ -290,7 +290,7 @@ class SimulatedRuntime:
         for one in program.private_files:
             files.make_directory(posixpath.dirname(one.path))
         files.private = {one.path: one.data for one in program.private_files}
-        place = spec.working_directory or program.image.working_directory or "/"
+        place = spec.working_directory or "/"
         if files.read(place) is not None:
             raise Failed(f"Cannot mkdir: {place} is not a directory")
         files.make_directory(place)

@@ -6,11 +6,28 @@ name. The image decides what runs when no command is given.
 
 from __future__ import annotations
 
-import hashlib
+import functools
+from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import datetime
+
+from msgspec.structs import replace
 
 from shoal.node.model.container import ContainerRecord
+from shoal.node.model.image import (
+    Description,
+    HistoryEntry,
+    ImageConfig,
+    ImageFiles,
+    ImageRecord,
+    Layer,
+    RootFileSystem,
+    new_image,
+)
+from shoal.node.model.reference import Reference
 
+TAG = "built-in"
+"""`docker images` shows it, so that nobody takes an image for the original."""
 CREATED = "2025-05-30T12:00:00Z"
 PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -33,16 +50,23 @@ class Image:
     """Bytes, about: copies of this machine's programs make most of it."""
     is_simulated: bool = True
     """Whether simulated programs can stand for it."""
+    stored: ImageFiles | None = None
+    """Its files, if it is not built in."""
+
+    @property
+    def files(self) -> ImageFiles:
+        """What a runtime needs to find its files."""
+        return self.stored or ImageFiles(self.name)
 
     @property
     def id(self) -> str:
         """The image's id, the same in every run."""
-        return "sha256:" + hashlib.sha256(f"shoal image {self.name}".encode()).hexdigest()
+        return _record(self).id
 
     @property
     def warning(self) -> str:
         """Tells who makes a container that the image is not the original of its name; "" if there is none."""
-        if self.name == "host":
+        if self.name == "host" or self.stored:
             return ""
         return f"{self.name} is Shoal's own small image, not the original: {self.description}"
 
@@ -116,23 +140,71 @@ IMAGES: tuple[Image, ...] = (
 
 
 def find(reference: str) -> Image | None:
-    """Find the image that "nginx", "nginx:1.27", "docker.io/library/nginx@sha256:..." or an id names."""
-    name = reference.removeprefix("docker.io/").removeprefix("library/")
-    for image in IMAGES:
-        if len(reference) >= 12 and image.id.removeprefix("sha256:").startswith(
-            reference.removeprefix("sha256:")
-        ):
-            return image
-    name = name.partition("@")[0]
+    """Find the image that "nginx", "nginx:1.27" or "docker.io/library/nginx@sha256:..." names."""
+    name = reference.removeprefix("docker.io/").removeprefix("library/").partition("@")[0]
     head, _, last = name.rpartition("/")
     last = last.partition(":")[0]
     name = f"{head}/{last}" if head else last
     return next((image for image in IMAGES if image.name == name), None)
 
 
+def has_no_original(name: Reference) -> bool:
+    """Whether a name can mean only a built-in image, so that no registry is asked."""
+    return name.tag == TAG or name.repository == "host" or name.digest in records()
+
+
+def image_with(files: ImageFiles, name: str) -> Image:
+    """What a runtime must know of the image with these files."""
+    built_in = None if files.layers else find(files.base)
+    return built_in or Image(name, (), "", is_simulated=False, stored=files)
+
+
 def image_of(container: ContainerRecord) -> Image:
-    """The image of a container; if an older release had it, one without properties."""
-    return find(container.spec.image) or Image(container.spec.image, (), "an image that is gone")
+    """The image of a container. The records of older releases have only its name."""
+    return image_with(container.files or ImageFiles(container.spec.image), container.spec.image)
+
+
+@functools.cache
+def records() -> Mapping[str, ImageRecord]:
+    """All images as a host lists them, by id."""
+    return {image.id: _record(image) for image in IMAGES}
+
+
+@functools.cache
+def _record(image: Image) -> ImageRecord:
+    config = ImageConfig(
+        command=image.command,
+        entrypoint=image.entrypoint,
+        environment=image.environment,
+        exposed_ports={port: {} for port in image.exposed_ports},
+        volumes={path: {} for path in image.volumes},
+        working_directory=image.working_directory,
+        stop_signal=image.stop_signal,
+    )
+    step = HistoryEntry(created=datetime.fromisoformat(CREATED), created_by="Shoal", comment=image.warning)
+    description = Description(
+        architecture="amd64",
+        os="linux",
+        created=step.created,
+        comment=step.comment,
+        config=config,
+        rootfs=RootFileSystem(),
+        history=(step,),
+        base=image.name,
+    )
+    record = new_image(description)
+    return replace(record, tags=(f"{image.name}:{TAG}",), digests=(f"{image.name}@{record.id}",))
+
+
+def all_layers(image: ImageRecord) -> tuple[Layer, ...]:
+    """The layers of any image; a built-in one at the bottom counts as a layer."""
+    base = find(image.files.base)
+    return (Layer(base.id, base.size), *image.layers) if base else image.layers
+
+
+def size_of(image: ImageRecord) -> int:
+    """The bytes of all files of any image."""
+    return sum(layer.size for layer in all_layers(image))
 
 
 def names() -> list[str]:
@@ -140,9 +212,9 @@ def names() -> list[str]:
     return [image.name for image in IMAGES]
 
 
-def missing(reference: str) -> str:
-    """Tell a user that an image does not exist, and which ones do."""
+def missing(reference: str, reason: str) -> str:
+    """Tell a user why an image cannot be pulled, and what is there."""
     return (
-        f"No such image: {reference}. Images come with Shoal, from no registry: {', '.join(names())}. "
-        "With the image host, a container runs any program of this machine"
+        f"No such image: {reference}, and {reason}. These images need no registry: {', '.join(names())}. "
+        "Others come from another machine: docker save -o FILE IMAGE there, docker load -i FILE in a live cluster"
     )

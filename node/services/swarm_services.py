@@ -10,6 +10,7 @@ from functools import partial
 from shoal.node.config import NodeConfig
 from shoal.node.containers.containers import Containers
 from shoal.node.containers.instances import Instances
+from shoal.node.images.transfers import Transfers
 from shoal.node.networks.routing_mesh import RoutingMesh
 from shoal.node.seams import Clock, Control, Telemetry
 from shoal.node.services.leader import Leader
@@ -32,6 +33,7 @@ class SwarmServices:
     ledger: Ledger
     membership: Membership
     containers: Containers
+    transfers: Transfers
     instances: Instances
     mesh: RoutingMesh
     clock: Clock
@@ -56,6 +58,7 @@ class SwarmServices:
         reports = TaskReports(ledger, clock, self.telemetry)
         context = TaskContext(
             self.containers,
+            self.transfers,
             self.instances,
             ledger,
             self.secrets,

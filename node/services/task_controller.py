@@ -18,12 +18,13 @@ from dataclasses import dataclass, field
 from shoal.node.containers.containers import Containers
 from shoal.node.containers.instances import ContainerInstance, Instances
 from shoal.node.errors import Failed, NodeError, NotFound, NotModified, Unavailable
+from shoal.node.images.transfers import NoRegistry, Transfers
 from shoal.node.model.container import ContainerRecord, Ended
 from shoal.node.model.network import PublishedPort
+from shoal.node.model.reference import parse_reference
 from shoal.node.model.service import RANK, TaskRecord, TaskState, TaskStatus
 from shoal.node.model.service_spec import ServicePort
 from shoal.node.model.times import rfc3339
-from shoal.node.runtime import catalogue
 from shoal.node.runtime.runtime import PrivateFile
 from shoal.node.seams import Clock
 from shoal.node.services.secret_access import SecretAccess
@@ -49,6 +50,7 @@ class TaskContext:
     """What every task of a node needs."""
 
     containers: Containers
+    transfers: Transfers
     instances: Instances
     swarm: Ledger
     access: SecretAccess
@@ -128,13 +130,29 @@ class TaskController:
         self._say("preparing", "preparing")
         try:
             spec = container_spec(task, context.swarm.view, context.host)
+            if context.transfers.present(spec.image) is None and not await self._pull(spec.image):
+                self._say("shutdown", "shutdown")
+                return None
             identity, _ = await context.containers.create(task.name, spec)
         except NodeError as error:
-            known = task.spec.container_spec is None or catalogue.find(task.spec.container_spec.image)
-            self._say("rejected", error=str(error) if known else f"{error} {SEE_IMAGES}")
+            self._say("rejected", error=str(error))
             return None
         self._say("ready", "prepared")
         return context.containers.find(identity)
+
+    async def _pull(self, image: str) -> bool:
+        """Fetch an image; False if the task is not wanted any more before it has come. Raises NodeError."""
+        pulling = asyncio.create_task(self._context.transfers.pull_quietly(image))
+        pulling.add_done_callback(lambda _: self._news.set())
+        try:
+            while not (pulling.done() or self._wants_end):
+                self._news.clear()
+                await self._news.wait()
+            return pulling.done() and bool(pulling.result())
+        except NoRegistry:
+            raise NotFound(f"No such image: {parse_reference(image)} {SEE_IMAGES}") from None
+        finally:
+            pulling.cancel()
 
     async def _run(self, container: ContainerRecord) -> None:
         """Start the container, and watch it until it ends."""

@@ -43,6 +43,7 @@ class Refusal:
 
     drop: Drop
     is_told: bool
+    code: int = icmp.PORT_UNREACHABLE
 
 
 Filter = Callable[[ForwardedPacket], Drop | None]

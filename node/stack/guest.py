@@ -13,8 +13,11 @@ from collections.abc import Callable
 
 from shoal.node.datapath.drops import Drop
 from shoal.node.stack.errors import MessageTooLong
+from shoal.node.stack.interface import LOOPBACK
 from shoal.node.stack.namespace import Namespace
 from shoal.node.stack.stack import Stack
+from shoal.node.stack.translation.flow import flow_of, quoted_flow
+from shoal.node.stack.translation.translator import TranslationTableFull
 from shoal.node.wire import icmp, ipv4
 from shoal.node.wire.ipv4 import Packet
 
@@ -38,12 +41,27 @@ class GuestLink:
         """Send a packet of the guest, whose source is an address of the stack."""
         output, counters = self._namespace.stack.output, self._namespace.counters
         try:
-            output.send(packet, output.path_to(packet.destination, packet.source), now)
+            output.send(self._tracked(packet, now), output.path_to(packet.destination, packet.source), now)
         except MessageTooLong:
             counters.drop(Drop.FRAME_TOO_BIG)
+        except TranslationTableFull:
+            counters.drop(Drop.TRANSLATION_FULL)
         except OSError:
             counters.drop(Drop.NO_ROUTE)
         self._namespace.arm()
+
+    def _tracked(self, packet: Packet, now: float) -> Packet:
+        """Give a ping another identifier if a container has this one. It is often a process number, 1."""
+        stack = self._namespace.stack
+        is_ping = packet.protocol == ipv4.PROTOCOL_ICMP and packet.payload[:1] == bytes([icmp.ECHO_REQUEST])
+        if (
+            (table := stack.rules.translator) is None
+            or not is_ping
+            or packet.is_fragment
+            or stack.own.hold(packet.destination)
+        ):
+            return packet
+        return table.leave(table.arrive(packet, LOOPBACK, now), packet, packet.source, now)
 
     def close(self) -> None:
         """The guest has gone."""
@@ -52,16 +70,14 @@ class GuestLink:
 
 def is_expected(packet: Packet, stack: Stack) -> bool:
     """Whether a socket of the stack expects a packet, or the stack itself answers it."""
-    payload = packet.payload
-    if len(payload) < icmp.HEADER_BYTES:
+    quoted = quoted_flow(packet)  # an error is for who has sent the packet that it quotes
+    flow = quoted.reversed if quoted else flow_of(packet)
+    if flow is None or len(packet.payload) < icmp.HEADER_BYTES:
         return True
-    source_port, port = int.from_bytes(payload[0:2], "big"), int.from_bytes(payload[2:4], "big")
-    local, remote = (packet.destination, port), (packet.source, source_port)
-    if packet.protocol == ipv4.PROTOCOL_TCP:
+    local, remote = flow.destination, flow.source
+    if flow.protocol == ipv4.PROTOCOL_TCP:
         table = stack.tcp.table
         return table.find(local, remote) is not None or table.find_listener(local) is not None
-    if packet.protocol == ipv4.PROTOCOL_UDP:
+    if flow.protocol == ipv4.PROTOCOL_UDP:
         return stack.udp.expects(local, remote)
-    if packet.protocol == ipv4.PROTOCOL_ICMP and payload[0] == icmp.ECHO_REPLY:
-        return stack.echo.find(int.from_bytes(payload[4:6], "big")) is not None
-    return True
+    return packet.payload[0] == icmp.ECHO_REQUEST or stack.echo.find(local[1]) is not None

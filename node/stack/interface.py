@@ -119,6 +119,8 @@ class OwnAddresses:
         self._broadcast: dict[bytes, int] = {}
         self._counted: dict[str, tuple[InterfaceAddress, ...]] = {}
         """The addresses that were counted for each interface."""
+        self.further: Callable[[bytes], bool] | None = None
+        """Names addresses that no interface has, and that are own ones all the same (Linux: AnyIP)."""
 
     def update(self, interface: Interface) -> None:
         """Count an interface's addresses again after a change."""
@@ -136,7 +138,11 @@ class OwnAddresses:
 
     def hold(self, address: bytes) -> bool:
         """Whether an address belongs to this stack; all of 127.0.0.0/8 does (RFC 1122 section 3.2.1.3)."""
-        return address in self._own or is_loopback(address)
+        return (
+            address in self._own
+            or is_loopback(address)
+            or (self.further is not None and self.further(address))
+        )
 
     def is_group(self, address: bytes) -> bool:
         """Whether an address means several hosts: broadcast or multicast."""

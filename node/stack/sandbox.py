@@ -197,3 +197,10 @@ class Sandbox:
 def join_guest(sandbox: Sandbox, deliver: Callable[[Packet, float], None]) -> GuestLink:
     """Share the addresses of a sandbox with another stack, until the link is closed."""
     return GuestLink(sandbox._namespace, deliver)
+
+
+def answer_tcp(sandbox: Sandbox, request: Packet) -> TcpStream:
+    """Accept a connection for which nobody listens; it is not established yet. Raises OSError."""
+    connection = sandbox.stack.tcp.answer(request, sandbox.clock.now())
+    sandbox._namespace.arm()
+    return TcpStream(sandbox._namespace, sandbox._sockets, connection)

@@ -55,17 +55,17 @@ class Stack:
         self.protocols: dict[int, UpperProtocol] = {}
         """The protocols above IPv4, by protocol number."""
         self._counters = counters
-        self._own = OwnAddresses()
+        self.own = OwnAddresses()
         self._index = 0
         self._reassembly = Reassembly()
-        self.resolution = AddressResolution(self.interfaces, self._own, counters)
+        self.resolution = AddressResolution(self.interfaces, self.own, counters)
         loopback = self._insert(LOOPBACK, ZERO_MAC, LOOPBACK_MTU_BYTES, None)
         work = Loopback(loopback, counters, self._receive_ipv4)
-        self.output = IpOutput(self.interfaces, self._own, self.routes, self.resolution, work, rng)
+        self.output = IpOutput(self.interfaces, self.own, self.routes, self.resolution, work, rng)
         self.echo = EchoTable(rng)
-        self.icmp = Icmp(self.output, self._own, self.protocols, self.echo, counters)
-        self.udp = Udp(self.output, self._own, self.icmp, UdpTable(rng), counters)
-        self.tcp = Tcp(self.output, self._own, rng, counters)
+        self.icmp = Icmp(self.output, self.own, self.protocols, self.echo, counters)
+        self.udp = Udp(self.output, self.own, self.icmp, UdpTable(rng), counters)
+        self.tcp = Tcp(self.output, self.own, rng, counters)
         self.protocols[ipv4.PROTOCOL_ICMP] = self.icmp
         self.protocols[ipv4.PROTOCOL_TCP] = self.tcp
         self.protocols[ipv4.PROTOCOL_UDP] = self.udp
@@ -157,13 +157,13 @@ class Stack:
             return
         if self._is_martian(packet, interface):
             self._counters.drop(Drop.MARTIAN)
-        elif self._own.is_group(packet.destination):
+        elif self.own.is_group(packet.destination):
             self._deliver(packet, now)
         elif is_group_frame:
             # A packet for one host in a broadcast frame can start a broadcast storm (RFC 1122 section 3.3.6).
             self._counters.drop(Drop.MARTIAN)
         elif not self.forwarding:
-            if self._own.hold(packet.destination):
+            if self.own.hold(packet.destination):
                 self._deliver(packet, now)
             else:
                 self._counters.drop(Drop.FORWARDING_OFF)
@@ -188,7 +188,7 @@ class Stack:
             except TranslationTableFull:
                 self._counters.drop(Drop.TRANSLATION_FULL)
                 return
-        if not self._own.hold(arrived.packet.destination):
+        if not self.own.hold(arrived.packet.destination):
             self._forwarder.forward(arrived, interface, self.rules, now)
         elif translator is not None and arrived.row is not None:
             # The host sees the answer from the address that it called, not from the container that answered.
@@ -204,7 +204,7 @@ class Stack:
         self._counters.drop(refusal.drop)
         if refusal.is_told:
             # Without a limit: a program asks name servers eight times, and waits 5 s for a lost answer.
-            self.icmp.refuse(packet, icmp.UNREACHABLE, icmp.PORT_UNREACHABLE, now, is_limited=False)
+            self.icmp.refuse(packet, icmp.UNREACHABLE, refusal.code, now, is_limited=False)
         return False
 
     def _redirect(self, packet: Packet, now: float) -> Packet | None:
@@ -233,8 +233,8 @@ class Stack:
             or (source[0] == 0 and (source != ZERO_IPV4 or destination != BROADCAST_IPV4))
             or destination[0] == 0
             or is_loopback(destination)
-            or self._own.hold(source)
-            or self._own.is_group(source)
+            or self.own.hold(source)
+            or self.own.is_group(source)
         )
 
     def _deliver(self, packet: Packet, now: float) -> None:
@@ -271,7 +271,7 @@ class Stack:
 
     def _readdress(self, interface: Interface) -> None:
         """Update own addresses and connected routes after an interface's addresses have changed."""
-        self._own.update(interface)
+        self.own.update(interface)
         if interface.transmit is None:
             return
         connected: dict[tuple[bytes, int], Route] = {}

@@ -24,6 +24,7 @@
     /shoal/v1/configs/CONFIG                a config
     /shoal/v1/containers/CONTAINER          a container (in a node's own store only)
     /shoal/v1/volumes/VOLUME                a volume (own store only)
+    /shoal/v1/images/IMAGE                  an image (own store only)
     /shoal/v1/debts/NUMBER                  a call that undoes what a plugin did (own store only)
     /shoal/v1/identity                      the ids of a node (own store only)
     /shoal/v1/enrolment                     the swarm that the node's user has chosen (own store only)
@@ -54,6 +55,7 @@ SECRETS = ROOT + "secrets/"
 SECRET_KEYS = ROOT + "secret_keys/"
 CONFIGS = ROOT + "configs/"
 CONTAINERS = ROOT + "containers/"
+IMAGES = ROOT + "images/"
 VOLUMES = ROOT + "volumes/"
 COMPENSATIONS = ROOT + "debts/"
 IDENTITY = ROOT + "identity"

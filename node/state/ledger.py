@@ -59,6 +59,8 @@ class Ledger:
         """The newest revision that this node committed itself."""
         self.folded_at = clock.now()
         """When the view last changed, on the node's clock."""
+        self.report: Callable[[str, BaseException], None] | None = None
+        """Hears of bugs in listeners."""
         self.listeners: list[Callable[[tuple[Change, ...]], None]] = []
         self.connection_listeners: list[Callable[[bool, str], None]] = []
         """Called when the connection to the store breaks, with the reason, and when it is back."""
@@ -85,7 +87,12 @@ class Ledger:
         self.view, changes = self._fold(self.view, news)
         self.folded_at = self._clock.now()
         for listener in self.listeners:
-            listener(changes)
+            try:
+                listener(changes)
+            except Exception as error:  # the node must go on hearing of changes
+                if self.report is None:
+                    raise
+                self.report(f"listener of the {self.name} store", error)
         if self._folded is not None:
             folded, self._folded = self._folded, None
             folded.set()

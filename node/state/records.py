@@ -14,6 +14,7 @@ from ipaddress import IPv4Network
 from shoal.node.model.address import parse_cidr, parse_ipv4, parse_mac
 from shoal.node.model.compensation import CompensationRecord
 from shoal.node.model.container import ContainerRecord
+from shoal.node.model.image import ImageRecord
 from shoal.node.model.join_token import JoinTokens
 from shoal.node.model.member import FormerNode, Member, NodeRecord
 from shoal.node.model.mount import VolumeRecord
@@ -43,6 +44,7 @@ Record = (
     | SwarmRecord
     | ContainerRecord
     | VolumeRecord
+    | ImageRecord
     | CompensationRecord
     | JoinTokens
     | ServicePart
@@ -56,6 +58,7 @@ _KINDS: tuple[tuple[str, type[Record], tuple[str, ...]], ...] = (
     (keys.FORMER_NODES, FormerNode, ("id",)),
     (keys.SWARM, SwarmRecord, ()),
     (keys.CONTAINERS, ContainerRecord, ("id",)),
+    (keys.IMAGES, ImageRecord, ("id",)),
     (keys.VOLUMES, VolumeRecord, ("name",)),
     (keys.COMPENSATIONS, CompensationRecord, ("number",)),
     (keys.JOIN_TOKENS, JoinTokens, ()),

@@ -16,6 +16,7 @@ from shoal.kvstore.store import Batch, KeyValue
 from shoal.node.errors import Unavailable
 from shoal.node.model.compensation import CompensationRecord
 from shoal.node.model.container import ContainerRecord
+from shoal.node.model.image import ImageRecord
 from shoal.node.model.join_token import JoinTokens
 from shoal.node.model.member import FormerNode, Member, NodeRecord
 from shoal.node.model.mount import VolumeRecord
@@ -53,6 +54,7 @@ class View:
         """Nodes that have left, by id, if others have their names now."""
         self.swarm: SwarmRecord | None = None
         self.containers: dict[str, ContainerRecord] = {}
+        self.images: dict[str, ImageRecord] = {}
         self.volumes: dict[str, VolumeRecord] = {}
         self.compensations: dict[int, CompensationRecord] = {}
         self.join_tokens: JoinTokens | None = None
@@ -73,7 +75,7 @@ class View:
         fork.networks, fork.members, fork.nodes = self.networks.copy(), self.members.copy(), self.nodes.copy()
         fork.containers, fork.compensations = self.containers.copy(), self.compensations.copy()
         fork.volumes, fork.former_nodes = self.volumes.copy(), self.former_nodes.copy()
-        fork.undecodable = self.undecodable.copy()
+        fork.undecodable, fork.images = self.undecodable.copy(), self.images.copy()
         fork._endpoints = {key: inner.copy() for key, inner in self._endpoints.items()}
         fork._on_nodes = {key: inner.copy() for key, inner in self._on_nodes.items()}
         fork._addresses = {key: inner.copy() for key, inner in self._addresses.items()}
@@ -214,6 +216,8 @@ class View:
                 self.containers[record.id] = record
             case VolumeRecord():
                 self.volumes[record.name] = record
+            case ImageRecord():
+                self.images[record.id] = record
             case CompensationRecord():
                 self.compensations[record.number] = record
             case JoinTokens():
@@ -246,6 +250,8 @@ class View:
                 self.containers.pop(record.id, None)
             case VolumeRecord():
                 self.volumes.pop(record.name, None)
+            case ImageRecord():
+                self.images.pop(record.id, None)
             case CompensationRecord():
                 self.compensations.pop(record.number, None)
             case JoinTokens():

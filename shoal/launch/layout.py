@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,12 +24,14 @@ from shoal.launch.cluster import (
     directory_of,
 )
 from shoal.launch.processes import port_owner, port_problem
-from shoal.node.config import ConfigError, Neighbor, NodeConfig
+from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, Neighbor, NodeConfig
 from shoal.suggestions import DEFAULT_CLUSTER, suggested
 
 ETCD_MEMBERS = (1, 3, 5)
 """Numbers of members. An even number survives no more failures than the odd one below it."""
 
+FROM_ENVIRONMENT = ("internet", "registry_mirror", "insecure_registries", "layer_store")
+"""These settings belong to a machine. So variables such as SHOAL_NODE_INTERNET apply to all its clusters."""
 OPTIONS = {"lease_s": "--lease", "plugin_patience_s": "--plugin-patience", "broker": "--broker"}
 """Settings that have their own option of `shoal up`."""
 CHOSEN_FOR_EACH = {
@@ -134,6 +137,9 @@ def _config(options: ClusterOptions, directory: Path, block: int, number: int) -
             "plugin_patience_s": options.plugin_patience_s,
             "broker": _broker(options, directory, block),
         }
+        variables = {key: f"{ENVIRONMENT_PREFIX}{key.upper()}" for key in FROM_ENVIRONMENT}
+        preset = {key: os.environ[name] for key, name in variables.items() if name in os.environ}
+        config = config.changed(preset, lambda key: variables.get(key, key))
         return config.changed(chosen, OPTIONS.__getitem__).changed(options.settings)
     except ConfigError as error:
         raise ClusterError(str(error)) from None

@@ -9,6 +9,7 @@ import select
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import threading
@@ -90,7 +91,7 @@ def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subpro
     """Start the supervisor; return it, and a pipe that it writes to when the cluster's record has changed.
 
     It does not read the machine's certificate authorities, which aiohttp does when it is imported: that
-    takes a tenth of the start, and the nodes of a cluster trust only the cluster's own authority.
+    takes a tenth of the start. A node reads them at its first pull (node/edge/images/web.py).
     """
     changes, writer = os.pipe()
     log = cluster.directory / "supervisor.log"
@@ -102,6 +103,7 @@ def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subpro
                 MARKER: str(cluster.directory),
                 "PYTHONPATH": os.pathsep.join(sys.path),
                 "SSL_CERT_FILE": os.devnull,
+                "SHOAL_SSL_CERT_FILE": ssl.get_default_verify_paths().cafile or "",
             },
             stdin=subprocess.DEVNULL,
             stdout=output,

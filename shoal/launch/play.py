@@ -7,13 +7,16 @@ import os
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 from shoal.checkers.catalogue import checkers
 from shoal.launch import lifecycle
+from shoal.launch.compose import RunningProject, read_model
 from shoal.launch.layout import ClusterOptions
 from shoal.launch.stage import LiveStage, impossible, refusal
 from shoal.scenario.director import Director, Emit, ignore
 from shoal.scenario.model import ExpectStep, Scenario, StoreMemberLostStep
+from shoal.scenario.project import Project
 from shoal.scenario.result import Result
 from shoal.scenario.stage import NotHere
 
@@ -70,4 +73,10 @@ async def _play(scenario: Scenario, name: str, emit: Emit) -> Result:
             asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
     async with LiveStage(name, observes=not measures) as stage:
-        return await Director(scenario, stage, checkers(scenario.invariants), emit=emit).play()
+        start = None
+        if scenario.compose:
+            project = Project(read_model(Path(scenario.compose)), scenario.place)
+            running = RunningProject(project, stage)
+            stage.undo_first.append(running.down)
+            scenario, start = project.completed(scenario), running.up
+        return await Director(scenario, stage, checkers(scenario.invariants), emit=emit).play(project=start)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from types import TracebackType
@@ -64,6 +64,8 @@ class LiveStage(LiveNodes):
         self._observes = observes
         self._observers = PacketObservers(self)
         self._changes = UserChanges(self._send)
+        self.undo_first: list[Callable[[], Awaitable[list[str]]]] = []
+        """They undo what others have made, once all nodes run again, and return their problems."""
 
     async def __aenter__(self) -> LiveStage:
         return self
@@ -147,7 +149,8 @@ class LiveStage(LiveNodes):
         """Undo all changes of the cluster; return a sentence for each that could not be undone."""
         try:
             await self._observers.close()
-            problems = [] if self._keeps else [*await self.put_right(), *await self._changes.undo()]
+            steps = () if self._keeps else (self.put_right, *self.undo_first, self._changes.undo)
+            problems = [problem for step in steps for problem in await step()]
             await self._spread()
             return problems
         finally:

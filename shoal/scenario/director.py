@@ -26,7 +26,7 @@ from shoal.scenario.printed import printed_lines, with_printed
 from shoal.scenario.recovery import LASTING, Recovery, end_of, last_end
 from shoal.scenario.result import Broken, Failure, Line, Recovered, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
-from shoal.scenario.set_up import set_up
+from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.stage import Stage
 from shoal.scenario.traffic import Traffic, Watching
 from shoal.scenario.user import User
@@ -82,9 +82,11 @@ class Director:
         self._over = asyncio.Event()
         """Is set when the rest of the run is useless."""
 
-    async def play(self, seed: int = 0, until: float = math.inf) -> Result:
+    async def play(
+        self, seed: int = 0, until: float = math.inf, project: StartProject | None = None
+    ) -> Result:
         """Play the scenario to its end, or until a moment."""
-        playing = asyncio.ensure_future(self._play())
+        playing = asyncio.ensure_future(self._play(project))
         over = asyncio.ensure_future(self._over.wait())
         if until < math.inf:
             self._tasks.start(self._end_at(until), "end")
@@ -124,9 +126,9 @@ class Director:
         await self._stage.sleep_until(until)
         self._over.set()
 
-    async def _play(self) -> None:
+    async def _play(self, project: StartProject | None) -> None:
         scenario, stage = self._scenario, self._stage
-        problem = await set_up(scenario, stage, self._user)
+        problem = await set_up(scenario, stage, self._user, project)
         stage.begin()
         self._has_begun.set()
         if problem:

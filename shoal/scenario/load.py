@@ -23,6 +23,7 @@ from shoal.node.errors import NodeError
 from shoal.scenario import descriptions
 from shoal.scenario.containers import Program, Seconds
 from shoal.scenario.model import AnyStep, RunStep, Scenario
+from shoal.scenario.project import Project
 from shoal.scenario.shape import explain
 from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.validation import Problem, all_programs, live_only, problems
@@ -48,10 +49,10 @@ class ScenarioError(Exception):
     """A scenario file has an error. The text has the file, line, column and reason."""
 
 
-def load(path: Path, *, simulated: bool = False) -> Scenario:
+def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], Any] | None = None) -> Scenario:
     """Read a scenario file. Raises ScenarioError.
 
-    With ``simulated``, refuse what only a live cluster can play.
+    With ``simulated``, refuse what only a live cluster can play. ``read_model`` reads its Compose file.
     """
     try:
         with path.open("rb") as file:
@@ -72,6 +73,13 @@ def load(path: Path, *, simulated: bool = False) -> Scenario:
     scenario = scenario_of(value, positions, str(path))
     for key, reason in live_only(scenario) if simulated else wrong_folders(scenario, path.parent):
         raise _error(str(path), _position(positions, key), reason)
+    if scenario.compose:
+        compose = (path.parent / scenario.compose).absolute()
+        for key, reason in (
+            Project(read_model(compose), scenario.place).problems(scenario) if read_model else ()
+        ):
+            raise _error(str(path), _position(positions, key), reason)
+        scenario = msgspec.structs.replace(scenario, compose=str(compose))
     return with_folders(scenario, path.parent)
 
 

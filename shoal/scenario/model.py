@@ -349,6 +349,10 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     title: str
     about: str = ""
     nodes: int = 3
+    compose: str = ""
+    """A Compose file. Its services are containers of this scenario, and so is one called `client`."""
+    place: dict[str, str] = {}
+    """The node of each of these containers; by default node-1."""
     networks: dict[str, ScenarioNetwork] = {}
     containers: dict[str, ScenarioContainer] = {}
     services: dict[str, ScenarioService] = {}

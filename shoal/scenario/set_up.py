@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 
 from shoal.scenario.containers import ScenarioContainer
 from shoal.scenario.model import Scenario
@@ -20,11 +20,15 @@ RUNNING_S = 60.0
 LOOK_S = 0.2
 """The time between two looks at a new service."""
 
+StartProject = Callable[[User], Awaitable[str]]
+"""Starts the services of a Compose project. Returns what went wrong, or ""."""
 
-async def set_up(scenario: Scenario, stage: Stage, user: User) -> str:
+
+async def set_up(scenario: Scenario, stage: Stage, user: User, project: StartProject | None = None) -> str:
     """Create everything. Return what went wrong, or ""."""
     return (
         await _create_networks(scenario, stage, user)
+        or (await project(user) if project else "")
         or await _run_containers(scenario, user)
         or await _create_services(scenario, stage)
     )

@@ -6,6 +6,7 @@ import json
 from typing import Any
 from urllib.parse import quote
 
+from shoal.node.model.reference import parse_reference
 from shoal.scenario.commands import Commands, PlacedContainer, last_line
 from shoal.scenario.container_body import container_body
 from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork
@@ -44,9 +45,14 @@ class User(Commands):
 
     async def run(self, name: str, spec: ScenarioContainer) -> Outcome:
         """`docker run -d --name`."""
-        outcome = await self._stage.request(
-            spec.on, "POST", f"/containers/create?name={quote(name)}", container_body(spec)
-        )
+        create = spec.on, "POST", f"/containers/create?name={quote(name)}", container_body(spec)
+        outcome = await self._stage.request(*create)
+        if outcome.code == 404 and complaint(outcome).startswith("No such image"):
+            image = quote(str(parse_reference(spec.image)))
+            outcome = await self._stage.request(spec.on, "POST", f"/images/create?fromImage={image}")
+            if ok(outcome):
+                error = json.loads(outcome.text.splitlines()[-1]).get("error")
+                outcome = Outcome(-1, error) if error else await self._stage.request(*create)
         if outcome.code == 201:
             outcome = await self._stage.request(spec.on, "POST", f"/containers/{quote(name)}/start")
         if ok(outcome):

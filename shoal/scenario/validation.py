@@ -29,7 +29,10 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
     if not 1 <= scenario.nodes <= model.NODES_MAX:
         yield ("nodes",), f"a scenario has 1 to {model.NODES_MAX} nodes, not {scenario.nodes}"
         return
-    yield from _Names(scenario).problems()
+    if not scenario.compose:  # else only Compose knows the names: see project.py
+        if scenario.place:
+            yield ("place",), "it places the services of a project: add compose"
+        yield from _Names(scenario).problems()
     yield from _times(scenario)
     yield from _lives(scenario)
 
@@ -278,6 +281,8 @@ def node_names(scenario: Scenario) -> tuple[str, ...]:
 def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
     """Yield each part that no simulation can play, with the path to it and a way out (``instead``)."""
     instead = instead or f'use "{suggested("play")}", which starts a real cluster'
+    if scenario.compose:
+        yield ("compose",), f"a Compose project has real programs: {instead}"
     for key, program in all_programs(scenario):
         image = catalogue.find(program.image)
         is_python = image is not None and image.name == "python"

@@ -19,7 +19,6 @@ from shoal.node.model.container import ContainerRecord, Ended, ExecRecord, WaitC
 from shoal.node.model.event import EngineEvent
 from shoal.node.model.facts import NodeSeen, SwarmFacts
 from shoal.node.model.ids import local_id, short
-from shoal.node.model.image import ImageRecord
 from shoal.node.model.mount import VolumeRecord
 from shoal.node.model.network import EndpointRecord, EndpointSpec, NetworkRecord, NetworkSpec, Subnet
 from shoal.node.model.times import rfc3339
@@ -38,25 +37,6 @@ BRIDGE_OPTIONS = {
     "com.docker.network.bridge.name": "docker0",
     "com.docker.network.driver.mtu": "1500",
 }
-IMAGES = (
-    ImageRecord(
-        id="sha256:" + "a" * 64,
-        tags=("alpine:built-in", "alpine:latest"),
-        created="2025-05-30T12:00:00Z",
-        size=8_310_000,
-        command=("/bin/sh",),
-        environment=("PATH=/usr/bin:/bin",),
-    ),
-    ImageRecord(
-        id="sha256:" + "b" * 64,
-        tags=("nginx:built-in", "nginx:latest"),
-        created="2025-05-30T12:00:00Z",
-        size=192_000_000,
-        command=("sleep", "1000"),
-        exposed_ports=("80/tcp",),
-        stop_signal="SIGQUIT",
-    ),
-)
 
 
 class MemoryEvents:

@@ -9,7 +9,11 @@ from msgspec import structs
 
 from shoal.kvstore.memory import MemoryCluster
 from shoal.node.api.backend import Backend
+from shoal.node.builder.builder import Builder
 from shoal.node.errors import Unavailable
+from shoal.node.images.content import NoContent
+from shoal.node.images.images import Images
+from shoal.node.images.transfers import Transfers
 from shoal.node.model.facts import NodeFacts, NodeSeen, SwarmFacts
 from shoal.node.model.member import NodeSpec
 from shoal.node.model.output import LogSpec, Output
@@ -21,7 +25,7 @@ from shoal.node.services.task_list import Tasks
 from shoal.node.state.ledger import Ledger
 from shoal.node.swarm import node_changes
 from tests.api.memory import MemoryNetworks, Node
-from tests.api.memory_containers import MemoryContainers, MemoryExecs, MemoryImages, MemoryPrograms
+from tests.api.memory_containers import MemoryContainers, MemoryExecs, MemoryPrograms
 from tests.api.memory_volumes import MemoryVolumes
 
 
@@ -96,15 +100,21 @@ async def _no_log(_task: TaskRecord, _spec: LogSpec) -> AsyncGenerator[Output, N
 
 def memory_backend(node: Node) -> Backend:
     """All parts over one state."""
-    networks, images, volumes = MemoryNetworks(node), MemoryImages(), MemoryVolumes(node)
+    networks, volumes, content = MemoryNetworks(node), MemoryVolumes(node), NoContent()
+    own = Ledger("node's own", MemoryCluster(node.clock.now).session("own"), node.clock, Random(1))
+    images = Images(own, content, node.events)
+    transfers = Transfers(images, content)
+    containers, programs = MemoryContainers(node, networks, images, volumes), MemoryPrograms(node)
     swarm = MemorySwarm(node)
     return Backend(
         networks=networks,
         container_networks=networks,
-        containers=MemoryContainers(node, networks, images, volumes),
-        programs=MemoryPrograms(node),
+        containers=containers,
+        programs=programs,
         execs=MemoryExecs(node),
         images=images,
+        transfers=transfers,
+        builder=Builder(images, transfers, content, containers, programs, node.clock),
         volumes=volumes,
         system=MemorySystem(),
         swarm=swarm,

@@ -8,10 +8,11 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.containers.defaults import validate_modes
+from shoal.node.containers.defaults import validate_modes, with_image
 from shoal.node.containers.mounts import requested_mounts
 from shoal.node.containers.resources import updated
 from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound, NotModified
+from shoal.node.images.images import Images
 from shoal.node.model.container import (
     ContainerRecord,
     ContainerSpec,
@@ -24,13 +25,12 @@ from shoal.node.model.container import (
     WaitCondition,
 )
 from shoal.node.model.ids import local_id
-from shoal.node.model.image import ImageRecord
 from shoal.node.model.network import EndpointRecord, EndpointSpec
 from shoal.node.model.output import STDOUT, AttachSpec, LogSpec, Output
 from shoal.node.model.times import rfc3339, seconds
 from shoal.node.networks.validate_endpoint import check_endpoints
 from shoal.node.programs.archive import SimulatedFiles
-from tests.api.memory import IMAGES, Life, MemoryNetworks, Node, find_container
+from tests.api.memory import Life, MemoryNetworks, Node, find_container
 from tests.api.memory_programs import COMMANDS, Console, Program, Reader
 from tests.api.memory_volumes import MemoryVolumes
 
@@ -38,9 +38,7 @@ from tests.api.memory_volumes import MemoryVolumes
 class MemoryContainers:
     """See node/api/backend.py: Containers."""
 
-    def __init__(
-        self, node: Node, networks: MemoryNetworks, images: MemoryImages, volumes: MemoryVolumes
-    ) -> None:
+    def __init__(self, node: Node, networks: MemoryNetworks, images: Images, volumes: MemoryVolumes) -> None:
         self._node = node
         self._volumes = volumes
         self._networks = networks
@@ -58,6 +56,8 @@ class MemoryContainers:
     async def create(self, name: str, spec: ContainerSpec) -> tuple[str, Sequence[str]]:
         validate_modes(spec)
         image = self._images.find(spec.image)
+        arguments = spec.command or (("sleep", "1000") if image.config.entrypoint else image.config.command)
+        spec = with_image(spec, image.config)
         name = name.removeprefix("/") or f"nameless_{len(self._node.containers)}"
         for other in self._node.containers.values():
             if other.name == name:
@@ -70,14 +70,14 @@ class MemoryContainers:
         known = {network.name: network for network in self._networks.list()}
         check_endpoints((known.get(name), name, wish) for name, wish in wishes.items())
         networks = {} if mode.startswith("container:") else {mode: EndpointSpec(), **wishes}
-        mounts = self._volumes.mounts(requested_mounts(spec, (), self.find))
+        mounts = self._volumes.mounts(requested_mounts(spec, self.find))
         container = ContainerRecord(
             id=local_id(self._node.rng),
             name=name,
             created=rfc3339(self._node.clock.wall()),
             spec=spec,
             image_id=image.id,
-            arguments=spec.command or image.command,
+            arguments=arguments,
             networks=networks,
             mounts=mounts,
         )
@@ -347,21 +347,3 @@ class MemoryExecs:
         self.find(identity)
         if identity in self._node.exec_programs:
             self._node.exec_programs[identity].size = (height, width)
-
-
-class MemoryImages:
-    """See node/api/backend.py: Images."""
-
-    def list(self) -> Sequence[ImageRecord]:
-        return IMAGES
-
-    def find(self, term: str) -> ImageRecord:
-        name = term.removeprefix("docker.io/").removeprefix("library/")
-        tag = name if ":" in name else f"{name}:latest"
-        for image in IMAGES:
-            if term == image.id or tag in image.tags:
-                return image
-        raise NotFound(f"No such image: {tag}")
-
-    def missing(self, name: str) -> str:
-        return f"No such image: {name}. Only these are there: alpine, nginx"

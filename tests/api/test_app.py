@@ -151,12 +151,7 @@ def test_a_path_is_unquoted() -> None:
 @pytest.mark.parametrize(
     ("method", "path"),
     [
-        ("POST", "/auth"),
-        ("POST", "/build"),
         ("POST", "/session"),
-        ("POST", "/commit"),
-        ("POST", "/images/load"),
-        ("DELETE", "/images/alpine"),
         ("GET", "/plugins/privileges?remote=vieux/sshfs"),
         ("POST", "/plugins/pull?remote=vieux/sshfs"),
         ("POST", "/plugins/create?name=x"),
@@ -170,9 +165,11 @@ async def test_what_will_never_be_says_so(app: App, method: str, path: str) -> N
     assert len(sentence) > 20
 
 
-async def test_who_wants_to_build_an_image_learns_how_to_run_the_program(app: App) -> None:
-    for path in ("/build", "/session"):
-        assert "docker run -v" in (await refused(app, "POST", path))[1]
+async def test_who_cannot_build_learns_what_helps(app: App) -> None:
+    for path in ("/build", "/images/load", "/auth"):
+        assert "without --simulated" in (await refused(app, "POST", path))[1]
+    for path in ("/build?version=2", "/session"):
+        assert "DOCKER_BUILDKIT=0" in (await refused(app, "POST", path))[1]
 
 
 async def test_lists_of_what_there_is_none_are_empty(app: App) -> None:
@@ -187,10 +184,7 @@ async def test_a_host_says_of_its_images_what_a_registry_would(app: App) -> None
         status, shape = await ask(app, "GET", f"/distribution/{name}/json")
         assert (status, shape["Descriptor"]["digest"]) == (200, image["Id"])
         assert shape["Platforms"] == [{"architecture": "amd64", "os": "linux"}]
-    words = 'Get "https://{0}/v2/": dial tcp: lookup {0}: no such host'
-    for image, registry in (("nosuch", "registry-1.docker.io"), ("ghcr.io/a/b", "ghcr.io")):
-        answer = await refused(app, "GET", f"/distribution/{image}/json")
-        assert answer == (500, words.format(registry))
+    assert (await refused(app, "GET", "/distribution/ghcr.io/a/b/json"))[0] == 500
 
 
 PATHS = st.sampled_from(
@@ -236,6 +230,6 @@ async def test_whatever_is_asked_is_answered(path: str, value: object) -> None:
 
 async def test_a_search_finds_what_the_catalogue_has(app: App) -> None:
     _, found = await ask(app, "GET", "/images/search?term=ngin")
-    assert [(image["name"], image["is_official"]) for image in found] == [("nginx", True)]
+    assert [(image["name"], image["is_official"]) for image in found] == [("nginx", False)]
     status, said = await refused(app, "GET", "/images/search?term=mysql")
-    assert (status, said.partition(".")[0]) == (400, "No such image: mysql")
+    assert (status, said.partition(":")[0]) == (400, "docker search finds only built-in images")

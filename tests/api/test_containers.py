@@ -9,6 +9,7 @@ import msgspec
 import pytest
 
 from shoal.node.api.app import App
+from shoal.node.runtime import catalogue
 from tests.api.asking import answer, ask, created, refused, running
 from tests.api.memory import Node
 
@@ -49,7 +50,7 @@ async def test_inspect_repeats_what_was_asked_for(app: App) -> None:
     )
     config, host = shape["Config"], shape["HostConfig"]
     assert (config["Hostname"], config["Labels"]) == ("h1", {"a": "b"})
-    assert config["Env"] == ["A=B", "PATH=/usr/bin:/bin"]
+    assert config["Env"] == ["A=B", catalogue.PATH]
     assert host["LogConfig"]["Type"] == "json-file", "docker-py's containers.run() reads it"
     assert (host["NetworkMode"], host["Memory"], host["MemorySwappiness"]) == ("bridge", 10_485_760, None)
     assert host["PortBindings"] == {"80/tcp": [{"HostIp": "", "HostPort": "8080"}]}
@@ -312,7 +313,11 @@ async def test_one_element_of_the_list(app: App, node: Node) -> None:
     node.containers[identity] = msgspec.structs.replace(current, state=started)
     _, (shape,) = await ask(app, "GET", "/containers/json")
     assert shape["Command"] == "sh -c 'sleep 1000; echo x'"
-    assert (shape["Image"], shape["ImageID"], shape["Labels"]) == ("nginx", "sha256:" + "b" * 64, {"a": "b"})
+    assert (shape["Image"], shape["ImageID"], shape["Labels"]) == (
+        "nginx",
+        catalogue.find("nginx").id,
+        {"a": "b"},
+    )
     assert shape["Status"].startswith("Up ")
     assert shape["Ports"] == [{"PrivatePort": 80, "Type": "tcp"}], "the image exposes it"
     assert isinstance(shape["Created"], int)

@@ -303,23 +303,19 @@ async def test_events_end_at_their_time(app: App, node: Node) -> None:
 async def test_a_pull_of_what_is_there(app: App) -> None:
     got = await answer(app, "POST", "/images/create?fromImage=docker.io%2Flibrary%2Falpine&tag=latest")
     lines = [json.loads(piece) async for piece in got.pieces]  # type: ignore[union-attr]
-    assert lines[0] == {"status": "Pulling from library/alpine", "id": "latest"}
-    assert lines[-1] == {"status": "Status: Image is up to date for alpine:latest"}
+    assert lines[0]["status"].startswith("alpine:latest is not pulled: a simulated cluster")
+    assert lines[-1]["status"].startswith("Status: alpine is Shoal's own small image")
 
 
 async def test_a_pull_of_anything_else_lists_what_is_there(app: App) -> None:
-    assert await refused(app, "POST", "/images/create?fromImage=docker.io%2Flibrary%2Fnosuch&tag=1") == (
-        404,
-        "No such image: nosuch:1. Only these are there: alpine, nginx",
-    )
+    status, said = await refused(app, "POST", "/images/create?fromImage=docker.io%2Flibrary%2Fnosuch&tag=1")
+    assert (status, said.partition(",")[0]) == (404, "No such image: nosuch:1")
+    assert "alpine, busybox" in said
 
 
 async def test_images(app: App) -> None:
     _, images = await ask(app, "GET", "/images/json")
-    assert [image["RepoTags"] for image in images] == [
-        ["alpine:built-in", "alpine:latest"],
-        ["nginx:built-in", "nginx:latest"],
-    ]
+    assert ["nginx:built-in"] in [image["RepoTags"] for image in images]
     _, nginx = await ask(app, "GET", "/images/docker.io%2Flibrary%2Fnginx:latest/json")
     assert nginx["Config"]["ExposedPorts"] == {"80/tcp": {}}
     assert await refused(app, "GET", "/images/x/json") == (404, "No such image: x:latest")

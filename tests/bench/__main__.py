@@ -143,6 +143,14 @@ def as_markdown(report: Report) -> str:
     return "\n".join(lines) + "\n"
 
 
+def with_tables(page: str, report: Report) -> str:
+    """The page with only these measurements renewed. Each says where and when it was made."""
+    head, *old = page.split("\n## ")
+    made = ", ".join(f"{key} {value}" for key, value in report.machine.items())
+    new = [f"{part}\nMeasured apart: {made}.\n" for part in as_markdown(report).split("\n## ")[1:]]
+    return "\n## ".join([head, *{part.partition("\n")[0]: part for part in (*old, *new)}.values()])
+
+
 def main() -> int:
     """Run what the command line asks for; the exit code."""
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description="Run the measurements.")
@@ -172,7 +180,7 @@ def main() -> int:
     RESULTS.write_bytes(msgspec.json.format(msgspec.json.encode(report)) + b"\n")
     if chosen.docs:
         DOCUMENT.parent.mkdir(exist_ok=True)
-        DOCUMENT.write_text(as_markdown(report))
+        DOCUMENT.write_text(with_tables(DOCUMENT.read_text(), report) if chosen.only else as_markdown(report))
     missed = [row for result in report.measurements.values() for row in result.rows if row.ok is False]
     return 1 if missed or report.failed else 0
 

@@ -24,6 +24,8 @@ FUNCTION_LINES_MAX = 70
 PARAMETERS_MAX = 6
 
 ALLOWED: dict[str, str] = {
+    "node/agent.py: file has lines": "all parts of a node meet here, and nowhere else",
+    "node/agent.py: Agent has lines": "likewise",
     "node/containers/containers.py: Containers.__init__ has parameters": "each command needs most of them",
     "node/containers/sandbox_builder.py: SandboxBuilder.__init__ has parameters": "one for each step",
     "node/networks/endpoints.py: EndpointLifecycle.__init__ has parameters": "a connect asks all of them",

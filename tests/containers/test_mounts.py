@@ -6,9 +6,11 @@ from typing import Any
 
 import pytest
 
+from shoal.node.containers.defaults import with_image
 from shoal.node.containers.mounts import MountRequest, requested_mounts
 from shoal.node.errors import Failed, InvalidParameter, NodeError, NotFound
 from shoal.node.model.container import ContainerRecord, ContainerSpec
+from shoal.node.model.image import ImageConfig
 from shoal.node.model.mount import MountPoint, VolumeSpec
 
 ONE = MountPoint(type="volume", destination="/data", name="data", source="/v/data", copy_up=True, flags="z")
@@ -26,7 +28,7 @@ def find(term: str) -> ContainerRecord:
 
 def read(*, image_volumes: tuple[str, ...] = (), volumes: Any = None, **host: Any) -> list[MountRequest]:
     spec = ContainerSpec(image="alpine", host_config=host, config={"Volumes": volumes or {}})
-    return requested_mounts(spec, image_volumes, find)
+    return requested_mounts(with_image(spec, ImageConfig(volumes={path: {} for path in image_volumes})), find)
 
 
 def test_binds_of_all_forms() -> None:

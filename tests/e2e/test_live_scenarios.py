@@ -47,6 +47,8 @@ def lasting(scenario: Scenario) -> float:
 
 def plays() -> Iterator[Play]:
     for file in EXAMPLES.glob("**/*.yaml"):
+        if file.parent.name == "project":
+            continue  # it needs a registry: tests/images/test_project.py plays it
         scenario = load(file)
         if not scenario.chaos:  # by chance, one of these can fail: finding that is its purpose
             yield Play(file.stem, ("play", str(file)), lasting(scenario))

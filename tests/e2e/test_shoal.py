@@ -183,7 +183,7 @@ def test_env_answers_quickly(shoal, standing: str) -> None:  # type: ignore[no-u
     done = shoal("env", "node-1", "--name", standing)
     assert done.stdout.startswith("export DOCKER_HOST=unix://")
     assert time.monotonic() - begun < 2.0
-    assert shoal("env", "--unset").stdout == "unset DOCKER_HOST\n"
+    assert shoal("env", "--unset").stdout == "unset DOCKER_HOST DOCKER_BUILDKIT\n"
 
 
 def test_completion_is_there_for_every_shell(shoal) -> None:  # type: ignore[no-untyped-def]

@@ -75,9 +75,8 @@ def test_what_a_network_cannot_be_here_is_told() -> None:
     async def scenario(world: World) -> None:
         controller = world.agent("node-1").controller
         spec = NetworkSpec(name="secret", driver="overlay", attachable=True, options={"encrypted": ""})
-        _, warning = await controller.create(spec)
-        assert warning == "Encryption is not simulated: the network's frames travel in the clear"
-        assert "mtu 1424" in (await run(world, "node-1", "secret", "ip", "link", "show", "eth0")).text
+        with pytest.raises(NotSimulated, match="encrypted overlays are not simulated"):
+            await controller.create(spec)
         with pytest.raises(NotSimulated, match="ipvlan is not simulated yet: macvlan comes closest to it"):
             await controller.create(NetworkSpec(name="other", driver="ipvlan"))
 

@@ -31,7 +31,9 @@ def test_an_example_plays_as_it_says(file: Path) -> None:
     assert result.moments > 10, "the invariants were hardly looked at"
 
 
-@pytest.mark.parametrize("file", sorted(FOLDER.glob("**/*.yaml")), ids=lambda file: file.stem)
+@pytest.mark.parametrize(
+    "file", sorted({*FOLDER.glob("**/*.yaml")} - {*FOLDER.glob("*/compose.yaml")}), ids=lambda file: file.stem
+)
 def test_an_example_says_first_what_to_expect(file: Path) -> None:
     scenario = load(file)
     assert scenario.timeline or scenario.chaos

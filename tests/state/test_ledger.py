@@ -91,3 +91,14 @@ def test_a_change_that_somebody_else_forestalled_and_no_news_of_it_changed_nothi
             await other.change(plan)
 
     play(scenario)
+
+
+def test_a_bug_in_a_listener_is_reported_and_the_watch_goes_on() -> None:
+    async def scenario(bench: Bench) -> None:
+        bugs: list[BaseException] = []
+        bench.ledger.report = lambda _, error: bugs.append(error)
+        bench.ledger.listeners.append(lambda _: 1 / 0)
+        assert await bench.ledger.change(put) < await bench.ledger.change(put)
+        assert [type(bug) for bug in bugs] == [ZeroDivisionError] * 2
+
+    play(scenario)

@@ -14,7 +14,6 @@ from shoal.node.api.docker_json.host_config import config, exposed_ports, host_c
 from shoal.node.api.timestamps import human
 from shoal.node.model import times
 from shoal.node.model.container import ContainerRecord, Health
-from shoal.node.model.image import ImageRecord
 
 STORAGE_DRIVER = "simulated"
 UNNETWORKED = ("host", "none")
@@ -27,8 +26,7 @@ class Shown:
     container: ContainerRecord
     endpoints: Endpoints
     network_id: NetworkId
-    image: ImageRecord | None
-    """None if it is not in the catalogue any more."""
+    image_bytes: int
     node: str
     """The host's name."""
     health: Health | None
@@ -73,7 +71,7 @@ def status_text(container: ContainerRecord, now: float, health: Health | None = 
 def listed(shown: Shown, *, with_size: bool = False) -> dict[str, Any]:
     """Build one element of GET /containers/json."""
     container = shown.container
-    size = {"SizeRootFs": (shown.image.size if shown.image else 0) + shown.written_bytes}
+    size = {"SizeRootFs": shown.image_bytes + shown.written_bytes}
     if shown.written_bytes:
         size["SizeRw"] = shown.written_bytes
     return {
@@ -137,7 +135,7 @@ def _open_ports(shown: Shown) -> list[str]:
     is_networked = shown.endpoints and main_network(shown.container) not in UNNETWORKED
     if not is_networked or shown.exposes_nothing:
         return []
-    return exposed_ports(shown.container, shown.image)
+    return exposed_ports(shown.container)
 
 
 def inspected(shown: Shown, execs: Sequence[str] = ()) -> dict[str, Any]:
@@ -165,7 +163,7 @@ def inspected(shown: Shown, execs: Sequence[str] = ()) -> dict[str, Any]:
         "HostConfig": host_config(container),
         "GraphDriver": {"Data": None, "Name": STORAGE_DRIVER},
         "Mounts": volume_json.mounts(container),
-        "Config": config(container, shown.image, shown.node),
+        "Config": config(container, shown.node),
         "NetworkSettings": _network_settings(shown),
     }
 

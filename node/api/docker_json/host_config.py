@@ -10,7 +10,6 @@ from typing import Any
 
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.ids import short
-from shoal.node.model.image import ImageRecord
 
 SHARED_MEMORY_BYTES = 64 * 1024 * 1024
 
@@ -132,32 +131,32 @@ def main_network(container: ContainerRecord) -> str:
     return "bridge" if mode == "default" else mode
 
 
-def config(container: ContainerRecord, image: ImageRecord | None, node: str) -> dict[str, Any]:
-    """Build Config from the request and the image. In host mode, ``node`` is the default hostname."""
+def config(container: ContainerRecord, node: str) -> dict[str, Any]:
+    """Build Config of a container. In host mode, ``node`` is the default hostname."""
     spec = container.spec
-    ports = exposed_ports(container, image)
+    ports = exposed_ports(container)
     kept = {**CONFIG_KEPT, **spec.config}
     main_wish = container.networks.get(main_network(container))
     shape: dict[str, Any] = {
         "Hostname": _hostname(container, node),
         "Domainname": spec.domainname,
-        "User": spec.user or (image.user if image else ""),
+        "User": spec.user,
         **{key: kept[key] for key in ("AttachStdin", "AttachStdout", "AttachStderr")},
         "ExposedPorts": {port: {} for port in ports},
         "Tty": spec.tty,
         "OpenStdin": spec.open_stdin,
         "StdinOnce": spec.stdin_once,
-        "Env": _environment(spec.environment, image.environment if image else ()),
-        "Cmd": _command(container, image),
+        "Env": list(spec.environment),
+        "Cmd": list(spec.command) or None,
         "Healthcheck": kept["Healthcheck"],
         "Image": spec.image,
         "Volumes": kept["Volumes"],
-        "WorkingDir": spec.working_directory or (image.working_directory if image else ""),
-        "Entrypoint": _entrypoint(container, image),
+        "WorkingDir": spec.working_directory,
+        "Entrypoint": list(spec.entrypoint or ()) or None,
         "MacAddress": main_wish.mac if main_wish else "",
         "OnBuild": None,
-        "Labels": {**(image.labels if image else {}), **spec.labels},
-        "StopSignal": spec.stop_signal or (image.stop_signal if image else ""),
+        "Labels": spec.labels,
+        "StopSignal": spec.stop_signal,
         "StopTimeout": spec.stop_timeout_s,
         "Shell": kept["Shell"],
     }
@@ -168,32 +167,12 @@ def _is_set(value: Any) -> bool:
     return value is not None and value not in ("", {}, [])
 
 
-def exposed_ports(container: ContainerRecord, image: ImageRecord | None) -> list[str]:
+def exposed_ports(container: ContainerRecord) -> list[str]:
     """List the ports that the user, a port binding or the image names, such as "80/tcp", sorted."""
     spec = container.spec
-    return sorted({*spec.exposed_ports, *spec.port_bindings, *(image.exposed_ports if image else ())})
+    return sorted({*spec.exposed_ports, *spec.port_bindings})
 
 
 def _hostname(container: ContainerRecord, node: str) -> str:
     mode = container.spec.network_mode
     return container.spec.hostname or (node if mode == "host" else short(container.id))
-
-
-def _environment(given: tuple[str, ...], of_image: tuple[str, ...]) -> list[str]:
-    """List the user's variables, then the image's that the user did not set (moby: daemon/commit.go)."""
-    named = {variable.partition("=")[0] for variable in given}
-    return [*given, *(variable for variable in of_image if variable.partition("=")[0] not in named)]
-
-
-def _command(container: ContainerRecord, image: ImageRecord | None) -> list[str] | None:
-    spec = container.spec
-    if spec.command:
-        return list(spec.command)
-    return list(image.command) or None if image and spec.entrypoint is None else None
-
-
-def _entrypoint(container: ContainerRecord, image: ImageRecord | None) -> list[str] | None:
-    given = container.spec.entrypoint
-    if given is None:
-        given = image.entrypoint if image else ()
-    return list(given) or None

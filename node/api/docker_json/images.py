@@ -1,83 +1,96 @@
-"""Builds the JSON of images for `docker images` and `docker image inspect` (moby: api/types/image)."""
+"""Builds the JSON of images for `docker images`, `inspect`, `history` and `df` (moby: api/types/image)."""
 
 from __future__ import annotations
 
-import hashlib
+from collections import Counter
+from collections.abc import Sequence
 from typing import Any
 
 from shoal.node.api.docker_json.containers import STORAGE_DRIVER
+from shoal.node.images.content import Unused
 from shoal.node.model import times
-from shoal.node.model.image import ImageRecord
-
-ARCHITECTURE = "amd64"
-MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
-MANIFEST_BYTES = 1024
-"""An invented size: simulated images have no manifest."""
+from shoal.node.model.image import ImageRecord, seconds_of, short_digest
+from shoal.node.runtime.catalogue import all_layers, size_of
 
 
-def listed(image: ImageRecord, containers: int = -1) -> dict[str, Any]:
-    """Build one element of GET /images/json. ``containers`` is -1 if they are not counted."""
+def listed(image: ImageRecord) -> dict[str, Any]:
+    """Build one element of GET /images/json."""
     return {
-        "Containers": containers,
-        "Created": int(times.seconds(image.created)),
+        "Containers": -1,
+        "Created": int(image.created_s),
         "Id": image.id,
-        "Labels": image.labels or None,
-        "ParentId": "",
-        "RepoDigests": digests(image),
-        "RepoTags": list(image.tags),
-        "SharedSize": -1 if containers < 0 else 0,
-        "Size": image.size,
-    }
-
-
-def digests(image: ImageRecord) -> list[str]:
-    """Return the names with digest, "nginx@sha256:...", one for each repository."""
-    repositories = dict.fromkeys(tag.rpartition(":")[0] for tag in image.tags)
-    return list(dict.fromkeys((*(f"{repository}@{image.id}" for repository in repositories), *image.digests)))
-
-
-def distributed(image: ImageRecord) -> dict[str, Any]:
-    """Build the answer of GET /distribution/{name}/json (moby: api/types/registry, DistributionInspect)."""
-    return {
-        "Descriptor": {"mediaType": MANIFEST_TYPE, "digest": image.id, "size": MANIFEST_BYTES},
-        "Platforms": [{"architecture": ARCHITECTURE, "os": "linux"}],
+        "Labels": image.config.labels or None,
+        "ParentId": image.parent,
+        "RepoDigests": image.digests,
+        "RepoTags": image.tags,
+        "SharedSize": -1,
+        "Size": size_of(image),
     }
 
 
 def inspected(image: ImageRecord) -> dict[str, Any]:
     """Build the answer of GET /images/{name}/json."""
+    description = image.description
     return {
         "Id": image.id,
-        "RepoTags": list(image.tags),
-        "RepoDigests": digests(image),
-        "Parent": "",
-        "Comment": image.comment,
-        "Created": image.created,
+        "RepoTags": image.tags,
+        "RepoDigests": image.digests,
+        "Parent": image.parent,
+        "Comment": description.comment,
+        "Created": description.created if image.created_s else times.rfc3339(0),
         "DockerVersion": "",
-        "Author": "",
-        "Config": _config(image),
-        "Architecture": ARCHITECTURE,
-        "Os": "linux",
-        "Size": image.size,
+        "Author": description.author,
+        "Config": image.config,
+        "Architecture": description.architecture,
+        **({"Variant": description.variant} if description.variant else {}),
+        "Os": description.os,
+        "Size": size_of(image),
         "GraphDriver": {"Data": None, "Name": STORAGE_DRIVER},
-        "RootFS": {
-            "Type": "layers",
-            "Layers": [f"sha256:{hashlib.sha256(image.id.encode()).hexdigest()}"],
-        },
+        "RootFS": {"Type": "layers", "Layers": [layer.id for layer in all_layers(image)]},
         "Metadata": {"LastTagTime": times.NEVER},
     }
 
 
-def _config(image: ImageRecord) -> dict[str, Any]:
-    """Build the image's Config without empty fields, as in an OCI image."""
-    shape: dict[str, Any] = {
-        "User": image.user,
-        "ExposedPorts": {port: {} for port in image.exposed_ports},
-        "Env": list(image.environment),
-        "Entrypoint": list(image.entrypoint),
-        "Cmd": list(image.command),
-        "WorkingDir": image.working_directory,
-        "Labels": image.labels,
-        "StopSignal": image.stop_signal,
+def history(image: ImageRecord) -> list[dict[str, Any]]:
+    """Build the answer of GET /images/{name}/history."""
+    sizes, steps = (layer.size for layer in all_layers(image)), image.description.history
+    return [
+        {
+            "Id": image.id if number == len(steps) else "<missing>",
+            "Created": int(seconds_of(step.created)),
+            "CreatedBy": step.created_by,
+            "Tags": image.tags if number == len(steps) else None,
+            "Size": 0 if step.empty_layer else next(sizes, 0),
+            "Comment": step.comment,
+        }
+        for number, step in enumerate(steps, start=1)
+    ][::-1]
+
+
+def disk_usage(images: Sequence[ImageRecord], used: Sequence[str], cache: Sequence[Unused]) -> dict[str, Any]:
+    """Build the part of GET /system/df about images. ``used`` has the image of each container."""
+    sharers = Counter(layer for image in images for layer in set(all_layers(image)))
+    return {
+        "LayersSize": sum(layer.size for layer in sharers),
+        "Images": [
+            {
+                **listed(image),
+                "Containers": used.count(image.id),
+                "SharedSize": sum(layer.size for layer in all_layers(image) if sharers[layer] > 1),
+            }
+            for image in images
+        ],
+        "BuildCache": [
+            {
+                "ID": short_digest(one.id),
+                "Type": "regular",
+                "Description": "no host uses it",
+                "InUse": False,
+                "Shared": False,
+                "Size": one.size,
+                "CreatedAt": times.rfc3339(one.created_s),
+                "UsageCount": 1,
+            }
+            for one in cache
+        ],
     }
-    return {key: value for key, value in shape.items() if value}

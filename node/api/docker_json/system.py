@@ -105,7 +105,7 @@ def _address_pools(facts: NodeFacts) -> dict[str, Any]:
 
 _CAPABILITIES: dict[str, Any] = {
     "Driver": STORAGE_DRIVER,
-    "DriverStatus": [["Images", "come with Shoal, from no registry"]],
+    "DriverStatus": [["Layers", "shared by all hosts of this user"]],
     "IPv4Forwarding": True,
     "Debug": False,
     "NFd": 0,

@@ -1,4 +1,4 @@
-"""Answers requests for features that a simulated host does not have, such as a registry."""
+"""Answers requests for features that a simulated host does not have, such as checkpoints."""
 
 from __future__ import annotations
 
@@ -16,7 +16,6 @@ CHECKPOINTS = (
     "Start the Docker daemon in experimental mode in order to enable it."
 )
 """The engine's text."""
-REGISTRY = "no registry can be reached from a simulated host"
 
 
 class AbsentRoutes:
@@ -39,16 +38,6 @@ class AbsentRoutes:
     async def refuse_plugin(self, _request: Request, *_names: str) -> Answer:
         """Say how to use a plugin instead."""
         raise errors.NotImplemented(PLUGINS)
-
-    @route("POST", "/build/prune")
-    async def prune_builder(self, _request: Request) -> Answer:
-        """Return that nothing was removed."""
-        return json_response({"CachesDeleted": None, "SpaceReclaimed": 0})
-
-    @route("POST", "/auth")
-    async def refuse_login(self, _request: Request) -> Answer:
-        """Say that there is no registry."""
-        raise errors.NotImplemented(REGISTRY)
 
     @route("GET", "/containers/{name}/checkpoints")
     @route("POST", "/containers/{name}/checkpoints")

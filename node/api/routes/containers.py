@@ -46,7 +46,7 @@ class ContainerRoutes:
     def _image_id(self, term: str) -> str:
         try:
             return self._backend.images.find(term).id
-        except NotFound:
+        except (NotFound, InvalidParameter):
             return ""
 
     @route("GET", "/containers/{name}/json")
@@ -59,6 +59,13 @@ class ContainerRoutes:
         """Create a container. Return its id and warnings."""
         body = request.fields()
         spec = container_spec(body)
+        if wanted := request.text("platform"):
+            its = self._backend.images.find(spec.image).description
+            if not its.base and not its.platform.fits(wanted):
+                raise NotFound(
+                    f"image with reference {spec.image} was found but does not match the specified platform: "
+                    f"wanted {wanted}, actual: {its.platform}"
+                )
         identity, warnings = await self._containers.create(request.text("name"), spec)
         return json_response({"Id": identity, "Warnings": [*warnings, *create_warnings(spec)]}, 201)
 

@@ -1,45 +1,65 @@
-"""Handles requests about images. The catalogue of images is fixed."""
+"""Handles requests about the images that a host has."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Sequence
+import contextlib
+from collections.abc import Sequence
 
-from shoal.node import errors
+from msgspec.structs import replace
+
 from shoal.node.api import filters as by
+from shoal.node.api import select
 from shoal.node.api.backend import Backend
 from shoal.node.api.docker_json import images as image_json
-from shoal.node.api.http import JSON_TYPE, Answer, Request, Stream, json_bytes, json_response
+from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.api.router import route
-from shoal.node.errors import Failed, InvalidParameter, NotFound
-from shoal.node.model.image import ImageRecord
+from shoal.node.api.routes.networks import prune_until
+from shoal.node.errors import Conflict, InvalidParameter, NotFound
+from shoal.node.model.image import ImageRecord, short_digest
+from shoal.node.model.pattern import wildcard
+from shoal.node.model.reference import parse_reference
+from shoal.node.runtime import catalogue
+from shoal.node.seams import Clock
 
 IMAGE_FILTERS = ("before", "dangling", "label", "reference", "since", "until")
-REGISTRY = "registry-1.docker.io"
-FIXED = (
-    "images come with Shoal, and none can be built, changed or removed here: "
-    'mount your program instead, as in docker run -v "$PWD:/srv" python python /srv/server.py'
-)
 
 
 class ImageRoutes:
     """Answers requests about images."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: Backend, clock: Clock) -> None:
         self._images = backend.images
+        self._clock = clock
 
     @route("GET", "/images/json")
     async def list(self, request: Request) -> Answer:
         """Return the images that the filters select."""
-        filters = by.parse(request.text("filters"), IMAGE_FILTERS)
-        dangling = by.truth(filters, "dangling")
+        filters, images = by.parse(request.text("filters"), IMAGE_FILTERS), self._images
+        dangling, until = by.truth(filters, "dangling"), prune_until(filters, self._clock.wall())
         chosen = [
             image
-            for image in self._images.list()
-            if not dangling
-            and by.labelled(filters, image.labels)
-            and by.matches(filters, "reference", *_references(image))
+            for image in images.list()
+            if dangling in (None, not image.tags)
+            and select.prunable(image.config.labels, image.created_s, filters, until)
+            and all(image.created_s < images.find(term).created_s for term in filters.get("before", ()))
+            and all(image.created_s > images.find(term).created_s for term in filters.get("since", ()))
         ]
+        if patterns := filters.get("reference"):
+            chosen = [named for image in chosen if (named := self._named(image, patterns)).names]
         return json_response([image_json.listed(image) for image in chosen])
+
+    def _named(self, image: ImageRecord, patterns: Sequence[str]) -> ImageRecord:
+        """Return an image with only the names that `docker images PATTERN` shows."""
+
+        def fits(name: str) -> bool:
+            spellings = [name, repository := parse_reference(name).repository]
+            if name.endswith(f":{catalogue.TAG}") and self._images.find(repository).id == image.id:
+                spellings.append(f"{repository}:latest")
+            return any(wildcard(pattern, each) for pattern in patterns for each in spellings)
+
+        return replace(
+            image, tags=tuple(filter(fits, image.tags)), digests=tuple(filter(fits, image.digests))
+        )
 
     @route("GET", "/images/{name}/json")
     async def inspect(self, _request: Request, name: str) -> Answer:
@@ -48,99 +68,65 @@ class ImageRoutes:
 
     @route("GET", "/images/{name}/history")
     async def history(self, _request: Request, name: str) -> Answer:
-        """Return the history of an image, which has one layer."""
-        image = image_json.listed(self._images.find(name))
-        layer = {
-            "Id": image["Id"],
-            "Created": image["Created"],
-            "CreatedBy": "Shoal",
-            "Tags": image["RepoTags"],
-            "Size": image["Size"],
-            "Comment": "",
-        }
-        return json_response([layer])
+        """Return the steps that made an image, the last one first."""
+        return json_response(image_json.history(self._images.find(name)))
 
-    @route("POST", "/images/create")
-    async def pull(self, request: Request) -> Answer:
-        """Answer `docker pull`: it succeeds for images of the catalogue, and fails at once for others."""
-        name, tag = request.text("fromImage"), request.text("tag")
-        if request.text("fromSrc") or not name:
-            raise errors.NotImplemented(FIXED)
-        joint = "@" if tag.startswith("sha256:") else ":"
-        reference = f"{name}{joint}{tag}" if tag else name
-        try:
-            image = self._images.find(reference)
-        except NotFound:
-            raise NotFound(self._images.missing(_familiar(reference))) from None
-        return Stream(_progress(image, reference, tag), {"Content-Type": JSON_TYPE})
+    @route("POST", "/images/{name}/tag")
+    async def tag(self, request: Request, name: str) -> Answer:
+        """Give an image a further name."""
+        await self._images.tag(name, parse_reference(request.text("repo"), request.text("tag")))
+        return Response(201)
 
-    @route("GET", "/distribution/{name}/json")
-    async def distribution(self, _request: Request, name: str) -> Answer:
-        """Return an image's digest and platforms, which `docker service create` asks for.
-
-        A simulated host reaches no registry, so the answer comes from the catalogue.
-        """
-        try:
-            return json_response(image_json.distributed(self._images.find(name)))
-        except NotFound:
-            raise Failed(
-                f'Get "https://{registry_of(name)}/v2/": dial tcp: lookup {registry_of(name)}: no such host'
-            ) from None
+    @route("DELETE", "/images/{name}")
+    async def remove(self, request: Request, name: str) -> Answer:
+        """Take a name from an image, and delete it with its last one."""
+        told, _ = await self._images.remove(name, force=request.flag("force"))
+        return json_response(told)
 
     @route("POST", "/images/prune")
-    async def prune(self, _request: Request) -> Answer:
-        """Remove nothing, because the catalogue is fixed."""
-        return json_response({"ImagesDeleted": None, "SpaceReclaimed": 0})
+    async def prune(self, request: Request) -> Answer:
+        """Delete the images that no container has: those without a tag, or all."""
+        filters = by.parse(request.text("filters"), (*select.PRUNE_FILTERS, "dangling"))
+        also_tagged, until = by.truth(filters, "dangling") is False, prune_until(filters, self._clock.wall())
+        removed = []
+        for image in self._images.list():
+            is_chosen = select.prunable(image.config.labels, image.created_s, filters, until)
+            if is_chosen and (also_tagged or not image.tags) and not self._images.users(image):
+                with contextlib.suppress(Conflict, NotFound):  # it is built in, or has changed meanwhile
+                    removed.append(await self._images.remove(image.id, force=True))
+        told = [line for lines, _ in removed for line in lines]
+        return json_response(
+            {"ImagesDeleted": told or None, "SpaceReclaimed": sum(size for _, size in removed)}
+        )
 
-    @route("POST", "/images/load", "/images/{name}/push", "/images/{name}/tag")
-    @route("DELETE", "/images/{name}")
-    @route("POST", "/build", "/build/cancel", "/commit", "/session", "/grpc")
-    @route("GET", "/images/get", "/images/{name}/get")
-    async def refuse_change(self, _request: Request, *_names: str) -> Answer:
-        """Refuse to change the catalogue."""
-        raise errors.NotImplemented(FIXED)
+    @route("POST", "/build/prune")
+    async def prune_cache(self, request: Request) -> Answer:
+        """Delete the layers that no host of this user needs, the oldest first."""
+        filters = by.parse(request.text("filters"), select.PRUNE_FILTERS)
+        until, chosen = prune_until(filters, self._clock.wall()), []
+        kept_bytes = request.number("reserved-space") or request.number("keep-storage") or -1
+        for one in sorted(await self._images.unused(), key=lambda one: -one.created_s):
+            kept_bytes -= one.size
+            if kept_bytes < 0 and select.prunable({}, one.created_s, filters, until):
+                chosen.append(one.id)
+        freed = await self._images.free(chosen)
+        ids = [short_digest(one.id) for one in freed]
+        return json_response({"CachesDeleted": ids or None, "SpaceReclaimed": sum(one.size for one in freed)})
 
     @route("GET", "/images/search")
     async def search(self, request: Request) -> Answer:
-        """Search the names of the catalogue's images, because there is no registry."""
-        term = request.text("term")
-        names = [image.tags[0].rpartition(":")[0] for image in self._images.list()]
+        """Search the names of the built-in images."""
         found = [
             {
-                "name": name,
-                "description": "simulated",
+                "name": image.name,
+                "description": f"built in: {image.description}",
                 "star_count": 0,
-                "is_official": "/" not in name,
+                "is_official": False,
                 "is_automated": False,
             }
-            for name in names
-            if term in name
+            for image in catalogue.IMAGES
+            if request.text("term") in image.name
         ]
         if not found:
-            raise InvalidParameter(self._images.missing(term))
+            raise InvalidParameter("docker search finds only built-in images: look at https://hub.docker.com")
         return json_response(found[: request.number("limit") or None])
-
-
-def registry_of(reference: str) -> str:
-    """Return the registry of an image, "host" or "host:port" (distribution/reference: splitDockerDomain)."""
-    first, slash, _ = reference.partition("/")
-    names_one = slash and ("." in first or ":" in first or first == "localhost")
-    return first if names_one and first != "docker.io" else REGISTRY
-
-
-def _references(image: ImageRecord) -> Sequence[str]:
-    """All names by which `docker images NAME` finds an image."""
-    repositories = [tag.rpartition(":")[0] for tag in image.tags]
-    return [*image.tags, *repositories, *(f"{repository}:latest" for repository in repositories)]
-
-
-def _familiar(reference: str) -> str:
-    return reference.removeprefix("docker.io/").removeprefix("library/")
-
-
-async def _progress(image: ImageRecord, reference: str, tag: str) -> AsyncGenerator[bytes, None]:
-    """Send the messages of a pull whose image is up to date."""
-    repository = reference.removeprefix("docker.io/")
-    yield json_bytes({"status": f"Pulling from {repository.partition(':')[0]}", "id": tag or "latest"})
-    yield json_bytes({"status": f"Digest: {image.id}"})
-    yield json_bytes({"status": f"Status: Image is up to date for {_familiar(reference)}"})

@@ -11,12 +11,16 @@ from shoal.node.api import select_services as select
 from shoal.node.api.backend import Backend
 from shoal.node.api.docker_json import services as service_json
 from shoal.node.api.http import Answer, Request, Response, json_response
+from shoal.node.api.parse_image import credentials_of
 from shoal.node.api.parse_service import service_spec, version_of
 from shoal.node.api.router import route
+from shoal.node.images.content import ANONYMOUS
 from shoal.node.model.network import ANY_IPV4
 from shoal.node.model.service_spec import ServiceSpec
 from shoal.node.seams import HostPort
 from shoal.node.services.default_values import with_defaults
+
+NO_CREDENTIALS = "hosts keep no credentials: if the image is private, run docker pull on each host"
 
 
 class ServiceRoutes:
@@ -47,13 +51,14 @@ class ServiceRoutes:
     async def create(self, request: Request) -> Answer:
         """Create a service."""
         spec = service_spec(request.object())
-        warnings = self._warnings(_published(spec))
+        warnings = self._warnings(request, _published(spec))
         return json_response({"ID": await self._services.create(spec), "Warnings": warnings}, 201)
 
-    def _warnings(self, ports: set[tuple[int, str]]) -> Sequence[str] | None:
-        """Why programs of the real machine will not reach new ports."""
+    def _warnings(self, request: Request, ports: set[tuple[int, str]]) -> Sequence[str] | None:
+        """Why programs of the real machine will not reach new ports, or tasks not get their image."""
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
-        return [text for port in wanted if (text := self._outside.obstacle(port))] or None
+        private = [NO_CREDENTIALS] if credentials_of(request) != ANONYMOUS else []
+        return [*filter(None, map(self._outside.obstacle, wanted)), *private] or None
 
     @route("POST", "/services/{id}/update")
     async def update(self, request: Request, term: str) -> Answer:
@@ -62,7 +67,7 @@ class ServiceRoutes:
         if request.text("rollback") == "previous":
             await self._services.roll_back(term, version)
             return json_response({"Warnings": None})
-        warnings = self._warnings(_published(spec) - _published(self._services.find(term).spec))
+        warnings = self._warnings(request, _published(spec) - _published(self._services.find(term).spec))
         await self._services.update(term, version, spec)
         return json_response({"Warnings": warnings})
 

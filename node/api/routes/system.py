@@ -63,16 +63,14 @@ class SystemRoutes:
 
     @route("GET", "/system/df")
     async def disk_usage(self, _request: Request) -> Answer:
-        """Return the data of `docker system df`. Images count with the size of the real ones."""
+        """Return the data of `docker system df`."""
         images = self._backend.images.list()
         containers = self._backend.containers.list()
         used = [container.image_id for container in containers]
         shape = {
-            "LayersSize": sum(image.size for image in images),
-            "Images": [image_json.listed(image, used.count(image.id)) for image in images],
+            **image_json.disk_usage(images, used, await self._backend.images.unused()),
             "Containers": [self._showing.listed(container) for container in containers],
             "Volumes": await self._used_volumes(),
-            "BuildCache": [],
         }
         return json_response(shape)
 

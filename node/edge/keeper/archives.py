@@ -22,8 +22,6 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
     ``process`` is the container's main one. If it is 0, none runs, and the files are mounted for this process
     alone: the layers, and the binds as [path on this machine, path in the container, is it read-only].
     """
-    import tarfile
-
     root = f"/proc/{process}/root"
     if not process:
         linux.unshare(linux.NEW_MOUNT)
@@ -37,6 +35,13 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
             linux.mount(source, f"/proc/self/fd/{target}", flags=linux.MOUNT_BIND | linux.MOUNT_RECURSIVE)
             if is_read_only:
                 linux.make_read_only(linux.open_in_root(opened, destination, os.O_PATH))
+    confine(root)
+
+
+def confine(root: str) -> None:
+    """Make a folder the root directory of this process. It can import nothing afterwards."""
+    import tarfile
+
     os.chroot(root)
     os.chdir("/")
     # This process has more rights than the container, whose modules and libraries it would load from now on:

@@ -36,9 +36,15 @@ def mount_root(directory: str, layers: list[str]) -> dict[str, Any]:
     os.chmod(f"{directory}/upper", 0o755)
     shutil.rmtree(f"{directory}/{VOLATILE_MARK}", ignore_errors=True)
     root = f"{directory}/root"
-    lower = ":".join(layers)
-    options = f"userxattr,volatile,lowerdir={lower},upperdir={directory}/upper,workdir={directory}/work"
-    linux.mount("overlay", root, "overlay", options=options)
+    with contextlib.ExitStack() as opened:
+        short = []  # the options of a mount have at most 4,096 bytes, and an image can have 127 layers
+        for layer in layers:
+            opened.callback(os.close, number := os.open(layer, os.O_PATH | os.O_DIRECTORY))
+            short.append(f"/proc/self/fd/{number}")
+        own = f"upperdir={directory}/upper,workdir={directory}/work"
+        linux.mount(
+            "overlay", root, "overlay", options=f"userxattr,volatile,lowerdir={':'.join(short)},{own}"
+        )
     return read_users(directory)
 
 

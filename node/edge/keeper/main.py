@@ -16,6 +16,7 @@ import socket
 from typing import Any
 
 from shoal.node.edge.keeper import files, linux, messages, namespaces
+from shoal.node.edge.keeper.layer_requests import LayerRequests
 from shoal.node.edge.keeper.networks import Networks
 from shoal.node.edge.keeper.programs import Programs
 from shoal.node.edge.keeper.requests import FileRequests, NetworkRequests, ProgramRequests
@@ -31,6 +32,7 @@ class Keeper:
         self._requests = (
             NetworkRequests(networks),
             FileRequests(self._programs),
+            LayerRequests(self._programs),
             ProgramRequests(networks, self._programs),
         )
 

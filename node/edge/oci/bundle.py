@@ -103,7 +103,7 @@ def process(program: ProgramSpec, prepared: Prepared, rights: Confinement) -> di
         "user": user_ids(user),
         "args": [*([INIT, "--"] if prepared.init else []), *program.container.arguments],
         "env": merged([*own, *prepared.tree.environment, *program.environment], user.home),
-        "cwd": spec.working_directory or program.image.working_directory or "/",
+        "cwd": spec.working_directory or "/",
         "capabilities": capability_sets(rights.capabilities),
         "rlimits": resource_limits(spec.host_config, prepared.machine),
         "noNewPrivileges": rights.no_new_privileges,

@@ -71,7 +71,7 @@ class KeeperClient:
         return None if connection is None else cls(connection, fabric.lacking)
 
     async def ask(
-        self, what: str, files: Sequence[int] = (), **fields: Any
+        self, what: str, files: Sequence[int] = (), patience_s: float | None = ANSWER_S, **fields: Any
     ) -> tuple[dict[str, Any], list[int]]:
         """Ask for something; returns the answer, and the open files that come with it. Raises KeeperError."""
         self._number += 1
@@ -80,7 +80,7 @@ class KeeperClient:
         self._waiting[number] = future
         self._send({"do": what, "number": number, **fields}, files)
         try:
-            async with asyncio.timeout(None if what == "archive" else ANSWER_S):  # archives may be large
+            async with asyncio.timeout(patience_s):
                 answer, opened = await future
         except TimeoutError:
             raise KeeperError(f"no answer within {ANSWER_S:g} s") from None

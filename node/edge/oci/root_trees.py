@@ -27,6 +27,9 @@ from shoal.node.edge.oci.trees.tools import (
     write_python_names,
     write_whoami,
 )
+from shoal.node.errors import Failed
+from shoal.node.model.image import ImageFiles
+from shoal.node.runtime import catalogue
 from shoal.node.runtime.catalogue import Image
 
 IMAGES_CACHE = Path.home() / ".cache" / "shoal" / "images"
@@ -50,6 +53,41 @@ class RootTree:
     binds: tuple[Bind, ...]
     environment: tuple[str, ...] = ()
     """NAME=value. The image's own variables win."""
+
+
+class RootTrees:
+    """Finds the files of all images, also of those with layers. See root_tree for the arguments."""
+
+    def __init__(self, cache: Path, python: Path | None) -> None:
+        self._cache, self._python = cache, python
+        self.find_layer: Callable[[str], Path] = cache.joinpath
+        """Returns the folder of a layer. The store of layers sets it."""
+
+    async def of_files(self, files: ImageFiles) -> RootTree:
+        """The layers of an image, on its built-in base if it has one."""
+        base = catalogue.find(files.base)
+        below = await root_tree(base, self._cache, self._python) if base else RootTree((), ())
+        # The kernel takes no folder twice. Of two equal layers, the upper one hides the other.
+        own = [self.find_layer(layer) for layer in dict.fromkeys(reversed(files.layers))]
+        if not all(folder.is_dir() for folder in own):
+            raise Failed("the files of the image are gone: pull, load or build it again")
+        return replace(below, layers=(*own, *below.layers))
+
+    async def of_container(self, image: Image) -> RootTree:
+        """The same, with places for what each container mounts (moby: daemon/initlayer)."""
+        tree = await self.of_files(image.files)
+        if image.files.base:
+            return tree
+        places = await asyncio.to_thread(made_once, self._cache / "places-1", _write_places)
+        return replace(tree, layers=(places, *tree.layers))
+
+
+def _write_places(folder: Path) -> None:
+    for name in ("dev", "etc", "proc", "sys"):
+        (folder / name).mkdir()
+    for name in (".dockerenv", "etc/hostname", "etc/hosts", "etc/resolv.conf"):
+        (folder / name).touch()
+    (folder / "etc/mtab").symlink_to("/proc/mounts")
 
 
 async def root_tree(image: Image, cache: Path, python: Path | None) -> RootTree:

@@ -25,7 +25,7 @@ from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
 from shoal.node.edge.oci.keeper_start import expected_controllers
 from shoal.node.edge.oci.keeper_traffic import start_keeper
 from shoal.node.edge.oci.machine import Machine
-from shoal.node.edge.oci.root_trees import root_tree
+from shoal.node.edge.oci.root_trees import RootTrees
 from shoal.node.edge.oci.sandbox import KernelSandbox
 from shoal.node.edge.oci.settings import group_limits
 from shoal.node.edge.oci.supported import supported
@@ -69,7 +69,7 @@ class CrunRuntime:
         self._crashed = crashed
         self._directory = directory
         self._cache = cache
-        self._python = python
+        self.trees = RootTrees(cache, python)
         self._keeper: KeeperClient | None = None
         self._machine = replace(Machine.current(), controllers=tuple(expected_controllers()))
         self._starting = asyncio.Lock()
@@ -122,7 +122,7 @@ class CrunRuntime:
         """See Runtime."""
         try:
             await self.keeper()
-            await root_tree(image, self._cache, self._python)
+            await self.trees.of_container(image)
         except NodeError as error:
             return str(error)
         await self._bind_sources.check(mounts)
@@ -139,31 +139,30 @@ class CrunRuntime:
 
     def new_sandbox(self, name: str) -> Sandbox:
         """See Runtime."""
-        directory = self._container(name)
+        directory = self.directory_of(name)
         return KernelSandbox(name, self._clock, self._rng, self._counters, self.keeper, directory)
 
     def host_sandbox(self, host: Sandbox, name: str) -> Sandbox:
         """See Runtime. All containers share one network, as long as one of them runs."""
         if self._host_network is not None and self._host_network.is_held:
             return self._host_network.share(name)
-        directory = self._container(name)
+        directory = self.directory_of(name)
         self._host_network = HostNetwork(host, name, self._rng, self._counters, self.keeper, directory)
         return self._host_network
 
-    def _container(self, name: str) -> Path:
+    def directory_of(self, name: str) -> Path:
+        """The folder of the container with this short id."""
         return self._directory / "containers" / name
 
     def files(self, container: ContainerRecord, image: Image) -> KernelFiles:
         """See Runtime."""
-        directory = self._container(short(container.id))
-        return KernelFiles(
-            container, directory, self.keeper, lambda: root_tree(image, self._cache, self._python), []
-        )
+        directory = self.directory_of(short(container.id))
+        return KernelFiles(container, directory, self.keeper, lambda: self.trees.of_container(image), [])
 
     async def start(self, program: ProgramSpec) -> KernelTask:
         """See Runtime."""
         keeper, name = await self.keeper(), short(program.container.id)
-        directory = self._container(name)
+        directory = self.directory_of(name)
         files, sandbox = program.files, program.sandbox
         assert isinstance(files, KernelFiles), "each runtime gets the files that it has made"
         assert isinstance(sandbox, KernelSandbox), "each runtime gets the sandbox that it has made"
@@ -201,7 +200,7 @@ class CrunRuntime:
     async def _prepare(self, keeper: KeeperClient, program: ProgramSpec, directory: Path) -> bundle.Prepared:
         """Mount the container's files, create folders that it mounts, and fill its new volumes."""
         container, host = program.container, program.container.spec.host_config
-        tree = await root_tree(program.image, self._cache, self._python)
+        tree = await self.trees.of_container(program.image)
         layers = [str(layer) for layer in tree.layers]
         folders = [one.source for one in container.mounts if one.create_source or one.name]
         copies = [[one.destination, one.source] for one in container.mounts if one.copy_up]

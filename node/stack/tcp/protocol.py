@@ -172,6 +172,28 @@ class Tcp:
 
     # -- a connection's beginning -----------------------------------------------------------------
 
+    def is_request(self, packet: Packet) -> bool:
+        """Whether a packet asks for a new connection. Raises Malformed."""
+        if len(packet.payload) < 14 or packet.payload[13] & (SYN | ACK | RST) != SYN:
+            return False
+        segment = tcp.parse(packet.payload, packet.source, packet.destination)
+        known = self.table.find(
+            (packet.destination, segment.destination_port), (packet.source, segment.source_port)
+        )
+        return known is None or known.state is State.TIME_WAIT
+
+    def answer(self, request: Packet, now: float) -> Connection:
+        """Accept such a request without a listener, as a transparent proxy does. Raises OSError."""
+        segment = tcp.parse(request.payload, request.source, request.destination)
+        ends = Ends((request.destination, segment.destination_port), (request.source, segment.source_port))
+        if (old := self.table.find(ends.local, ends.remote)) is not None:
+            old.end(0)
+            self.table.remove(old)
+        connection = self._make(ends, _nobody, now)
+        connection.accept(segment, now)
+        self.flush(connection, now)
+        return connection
+
     def _receive_first(self, ends: Ends, segment: Segment, now: float) -> None:
         """Process a segment that belongs to no connection."""
         listener = self.table.find_listener(ends.local)

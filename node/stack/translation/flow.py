@@ -27,6 +27,11 @@ class Flow(NamedTuple):
         """The other direction."""
         return Flow(self.protocol, self.destination, self.source)
 
+    def answer_to(self, source: End) -> Flow:
+        """The other direction, if this one gets another source. A ping has one number for both ends."""
+        port = source[1] if self.protocol == ipv4.PROTOCOL_ICMP else self.destination[1]
+        return Flow(self.protocol, (self.destination[0], port), source)
+
 
 def flow_of(packet: Packet) -> Flow | None:
     """Return the flow of a whole packet; None if its protocol has no flows."""

@@ -162,14 +162,14 @@ class Translator:
         if flow is None:
             return None
         port = self._free_port(flow, host)
-        answer = Flow(flow.protocol, flow.destination, (host, port))
+        answer = flow.answer_to((host, port))
         row = self._add(FlowEntry(flow, source=(host, port)), FlowEntry(answer, destination=flow.source), now)
         self._extend(row, packet, now)
         return row
 
     def _free_port(self, flow: Flow, host: bytes) -> int:
         def is_free(port: int) -> bool:
-            answer = Flow(flow.protocol, flow.destination, (host, port))
+            answer = flow.answer_to((host, port))
             return answer not in self._rows and not self._is_taken(answer)
 
         if is_free(flow.source[1]):

@@ -20,7 +20,7 @@ from shoal.suggestions import pointing_docker, suggested
 )
 @name_option
 def command(node: str | None, unset: bool, shell: str, name: str) -> None:
-    """Print the setting that points the docker command at a node.
+    """Print the settings that point the docker command at a node.
 
     \b
     eval "$(shoal env node-1)"
@@ -28,11 +28,13 @@ def command(node: str | None, unset: bool, shell: str, name: str) -> None:
     shoal env node-1 --shell fish | source
     """
     if unset:
-        click.echo("set -e DOCKER_HOST" if shell == "fish" else "unset DOCKER_HOST")
+        click.echo(f"{'set -e' if shell == 'fish' else 'unset'} DOCKER_HOST DOCKER_BUILDKIT")
         return
     if node is None:
         raise click.UsageError(f"name a node: {suggested('env node-1', name)}")
     path = existing(name).local_node(node).config.socket_path
     host = shlex.quote(f"unix://{path}")
-    click.echo(f"set -gx DOCKER_HOST {host}" if shell == "fish" else f"export DOCKER_HOST={host}")
+    # With BuildKit, `docker build` would start a builder of its own instead of asking the host.
+    for key, value in (("DOCKER_HOST", host), ("DOCKER_BUILDKIT", "0")):
+        click.echo(f"set -gx {key} {value}" if shell == "fish" else f"export {key}={value}")
     click.echo(f"# To use it in this terminal, type: {pointing_docker(node, name)}")

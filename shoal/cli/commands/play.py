@@ -35,6 +35,7 @@ def command(
     \b
     shoal play examples/partition.yaml                  on a new cluster
     shoal play examples/partition.yaml --name default   on a running one
+    shoal play examples/project/lost-host.yaml          with a Compose project
     shoal play mine.yaml --python .venv/bin/python      with packages of your own
 
     At the end, and after Ctrl-C, Shoal heals the faults, removes the new networks and containers, and starts
@@ -42,6 +43,7 @@ def command(
     """
     from msgspec import structs
 
+    from shoal.launch.compose import read_model
     from shoal.launch.play import play
     from shoal.report.summary import moment
     from shoal.scenario.chaos import drawn
@@ -56,7 +58,7 @@ def command(
             click.echo(moment(at, what))
 
     try:
-        scenario = drawn(load(file), seed)
+        scenario = drawn(load(file, read_model=read_model), seed)
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
         if not as_json:
             where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} nodes"

@@ -61,6 +61,19 @@ from shoal.suggestions import pointing_docker, suggested
     callback=lambda _context, _option, texts: _settings(texts),
     help="Change a setting of all nodes, such as log_level=debug. Can be repeated.",
 )
+@click.option(
+    "--no-internet",
+    is_flag=True,
+    help="Let containers reach only each other, and pull no images from the internet.",
+)
+@click.option(
+    "--host-port",
+    "host_ports",
+    type=click.IntRange(1, 65535),
+    multiple=True,
+    metavar="PORT",
+    help="Let containers reach this port of your machine as host.docker.internal. Can be repeated.",
+)
 @python_option
 @click.option("--broker", metavar="HOST:PORT", help="Publish telemetry to this MQTT broker.")
 @click.option("--no-broker", is_flag=True, help="Publish no telemetry.")
@@ -85,6 +98,10 @@ def command(
     if no_broker:
         options["broker"] = ""
     options["settings"] |= python
+    if options.pop("no_internet"):
+        options["settings"]["internet"] = "false"
+    if host_ports := options.pop("host_ports"):
+        options["settings"]["host_ports"] = str([*host_ports])
     is_simulated = options.pop("simulated")
     requested = ClusterOptions(name, swarm=not no_swarm, **options)
     try:
@@ -112,6 +129,7 @@ def _simulate(options: ClusterOptions) -> Cluster:
         ("--etcd-members", options.etcd_members != 1),
         ("--insecure", options.insecure),
         ("--broker", options.broker),
+        ("--host-port", "host_ports" in options.settings),
     ):
         if is_given:
             raise click.UsageError(f"a simulated cluster has no ports, etcd or broker: leave out {option}")

@@ -25,7 +25,7 @@ ETC = (
 
 APT = """\
 APT::Update::Pre-Invoke {
-    "echo 'This container uses the programs of your machine: install what you need there' >&2; exit 1";
+    "echo 'This container uses the programs of your machine. For apt, pull the original image' >&2; exit 1";
 };
 """
 """Tells who tries `apt update` why it cannot work."""

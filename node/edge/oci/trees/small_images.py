@@ -108,6 +108,12 @@ def write_busybox(image: Image, cache: Path, folder: Path) -> None:
         (folder / "usr/bin" / name).symlink_to("busybox")
 
 
+def _write_alpine(image: Image, cache: Path, folder: Path) -> None:
+    write_busybox(image, cache, folder)
+    said = "The built-in alpine has no packages. Get the original: docker pull alpine"
+    write_program(folder / "usr/bin/apk", f"#!/bin/sh\necho '{said}' >&2\nexit 1\n")
+
+
 def _write_hello(image: Image, cache: Path, folder: Path) -> None:
     write_busybox(image, cache, folder)
     write_program(folder / "hello", HELLO)
@@ -147,7 +153,7 @@ def _write_redis(image: Image, cache: Path, folder: Path) -> None:
 
 
 WRITERS: Mapping[str, Writer] = {
-    "alpine": write_busybox,
+    "alpine": _write_alpine,
     "busybox": write_busybox,
     "hello-world": _write_hello,
     "networkstatic/iperf3": _write_iperf3,

@@ -1,0 +1,115 @@
+"""Reads the options of pulls, builds and commits. All functions raise InvalidParameter."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+
+from shoal.node.api.fields import Fields
+from shoal.node.api.http import Request
+from shoal.node.api.parse_container import container_spec
+from shoal.node.builder.build import BuildOptions
+from shoal.node.builder.builder import CommitOptions
+from shoal.node.errors import InvalidParameter
+from shoal.node.images.content import Credentials
+from shoal.node.model.reference import DOCKER_HUB, Reference, parse_reference
+
+NO_BUILDKIT = "BuildKit is not offered here: set DOCKER_BUILDKIT=0, as `shoal env` does"
+_NUMBERS = {
+    "memory": "Memory",
+    "memswap": "MemorySwap",
+    "cpushares": "CpuShares",
+    "cpuperiod": "CpuPeriod",
+    "cpuquota": "CpuQuota",
+    "shmsize": "ShmSize",
+}
+_TEXTS = {
+    "networkmode": "NetworkMode",
+    "cpusetcpus": "CpusetCpus",
+    "cpusetmems": "CpusetMems",
+    "cgroupparent": "CgroupParent",
+}
+"""Options of a build that are options of its containers, with their names in HostConfig."""
+
+
+def registry_of(address: str) -> str:
+    """Return "host" or "host:port" of an address that `docker login` has saved."""
+    host = address.rpartition("//")[2].partition("/")[0]
+    return DOCKER_HUB if host in ("", "index.docker.io", "registry-1.docker.io") else host
+
+
+def credentials_in(fields: Fields) -> Credentials:
+    """Read an AuthConfig."""
+    return Credentials(*map(fields.text, ("username", "password", "identitytoken", "registrytoken")))
+
+
+def credentials_of(request: Request) -> Credentials:
+    """Read the header X-Registry-Auth."""
+    return credentials_in(Fields(_header(request, "x-registry-auth")))
+
+
+def _header(request: Request, name: str) -> dict[str, Any]:
+    try:
+        data = base64.urlsafe_b64decode(request.headers.get(name, "") + "==")
+        return msgspec.json.decode(data or b"{}", type=dict[str, Any] | None) or {}
+    except (ValueError, msgspec.DecodeError, RecursionError):
+        raise InvalidParameter(f"the header {name} is not JSON in base64") from None
+
+
+def _json(request: Request, name: str, kind: Any) -> Any:
+    try:
+        return msgspec.json.decode(request.text(name) or "null", type=kind | None)
+    except (ValueError, msgspec.DecodeError, RecursionError) as error:
+        raise InvalidParameter(f"invalid value for {name}: {error}") from None
+
+
+def _tags(names: Sequence[Reference]) -> Sequence[str]:
+    if any(name.digest for name in names):
+        raise InvalidParameter("a new image can get a tag, but no digest")
+    return [*dict.fromkeys(map(str, names))]
+
+
+def commit_options(request: Request) -> CommitOptions:
+    """Read the options of POST /commit, or of an import."""
+    name = request.text("repo")
+    return CommitOptions(
+        tags=_tags([parse_reference(name, request.text("tag"))] if name else []),
+        comment=request.text("comment") or request.text("message"),
+        author=request.text("author"),
+        changes=request.texts("changes"),
+        pauses=request.flag("pause", default=True),
+    )
+
+
+def build_options(request: Request) -> BuildOptions:
+    """Read the options of POST /build."""
+    if request.text("version") == "2":
+        raise InvalidParameter(NO_BUILDKIT)
+    for name, what in (("squash", "--squash"), ("outputs", "--output"), ("remote", "a context at a URL")):
+        if request.flag(name):
+            raise InvalidParameter(f"a build with {what} is not offered")
+    host: dict[str, Any] = {
+        **{key: request.number(name) for name, key in _NUMBERS.items()},
+        **{key: request.text(name) for name, key in _TEXTS.items()},
+        "ExtraHosts": [text.replace("=", ":", 1) for text in request.texts("extrahosts")],
+        "SecurityOpt": request.texts("securityopt"),
+        "Ulimits": _json(request, "ulimits", list[Any]),
+    }
+    arguments = _json(request, "buildargs", dict[str, str | None]) or {}
+    logins = Fields({"all": _header(request, "x-registry-config")}).named_objects("all")
+    return BuildOptions(
+        container=container_spec(Fields({"HostConfig": host})),
+        dockerfile=request.text("dockerfile") or "Dockerfile",
+        tags=_tags([parse_reference(text) for text in request.texts("t") if text]),
+        target=request.text("target"),
+        arguments={name: value for name, value in arguments.items() if value is not None},
+        labels=_json(request, "labels", dict[str, str]) or {},
+        credentials={registry_of(address): credentials_in(fields) for address, fields in logins.items()},
+        platform=request.text("platform"),
+        uses_cache=not request.flag("nocache"),
+        cache_from=_json(request, "cachefrom", list[str]) or (),
+        pulls=request.flag("pull"),
+    )

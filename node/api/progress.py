@@ -1,0 +1,80 @@
+"""Answers a request whose work takes long with lines of JSON (moby: pkg/jsonmessage).
+
+An error before the first line is an ordinary answer with its status. A later one is the last line. When the
+client leaves, the work ends.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from typing import Any
+
+from shoal.node.api.http import JSON_TYPE, Stream, json_bytes
+from shoal.node.builder.running import CommandFailed
+from shoal.node.errors import NodeError
+from shoal.node.images.content import Tell
+
+WAITING_MAX = 256
+"""So many lines wait for a slow client; then the work waits."""
+
+
+def error_line(error: NodeError) -> dict[str, Any]:
+    """The line that makes the docker command fail."""
+    code = {"code": error.code} if isinstance(error, CommandFailed) else {}
+    return {"errorDetail": {**code, "message": str(error)}, "error": str(error)}
+
+
+async def progress(work: Callable[[Tell], Awaitable[object]]) -> Stream:
+    """Begin some work, and return what it tells. Raises what it raises before its first line."""
+    lines: asyncio.Queue[dict[str, Any] | Exception | None] = asyncio.Queue(WAITING_MAX)
+
+    async def run() -> None:
+        try:
+            await work(lines.put)
+        except Exception as error:  # noqa: BLE001 - the reader raises it
+            await lines.put(error)
+        else:
+            await lines.put(None)
+
+    async def pieces(line: dict[str, Any] | Exception | None) -> AsyncGenerator[bytes, None]:
+        while isinstance(line, dict):
+            yield json_bytes(line)
+            line = await lines.get()
+        if isinstance(line, NodeError):
+            yield json_bytes(error_line(line))
+        elif line is not None:
+            yield json_bytes(error_line(NodeError(f"this met a bug in the node: {line!r}")))
+            raise line
+
+    working = asyncio.create_task(run())
+    try:
+        if isinstance(first := await lines.get(), Exception):
+            raise first
+    except asyncio.CancelledError:
+        working.cancel()
+        raise
+    return Stream(pieces(first), {"Content-Type": JSON_TYPE}, working.cancel)
+
+
+def quietly(build: Callable[[Tell], Awaitable[str]]) -> Callable[[Tell], Awaitable[None]]:
+    """`docker build --quiet`: tell only the id of the image, or the last lines before a failure."""
+    held: deque[dict[str, Any]] = deque(maxlen=WAITING_MAX)
+
+    async def work(tell: Tell) -> None:
+        async def hold(line: dict[str, Any]) -> None:
+            if not held:
+                await tell({"aux": {}})  # only a stream that has begun ends when its client leaves
+            held.append(line)
+
+        try:
+            identity = await build(hold)
+        except NodeError:
+            for line in held:
+                await tell(line)
+            raise
+        await tell({"aux": {"ID": identity}})
+        await tell({"stream": f"{identity}\n"})
+
+    return work

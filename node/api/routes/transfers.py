@@ -1,0 +1,117 @@
+"""Handles requests that bring images to a host, or away: pull, push, load, save, import, build, commit."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncGenerator
+from functools import partial
+
+from shoal.node import errors
+from shoal.node.api import parse_image
+from shoal.node.api.backend import Backend
+from shoal.node.api.http import Answer, Request, Stream, json_response
+from shoal.node.api.parse_container import container_spec
+from shoal.node.api.parse_image import credentials_of
+from shoal.node.api.progress import error_line, progress, quietly
+from shoal.node.api.router import route
+from shoal.node.api.routes.files import TAR_TYPE
+from shoal.node.images.content import Tell
+from shoal.node.model.reference import parse_reference
+
+
+class TransferRoutes:
+    """Answers these requests."""
+
+    def __init__(self, backend: Backend) -> None:
+        self._transfers = backend.transfers
+        self._builder = backend.builder
+
+    @route("POST", "/images/create", streams=True)
+    async def pull(self, request: Request) -> Answer:
+        """Fetch an image from its registry; with `fromSrc`, import an archive."""
+        if source := request.text("fromSrc"):
+            archive = request.content() if source == "-" else source
+            identity = await self._builder.import_archive(archive, parse_image.commit_options(request))
+            return await progress(lambda tell: tell({"status": identity}))
+        name, credentials = (
+            parse_reference(request.text("fromImage"), request.text("tag")),
+            credentials_of(request),
+        )
+
+        async def work(tell: Tell) -> None:
+            for version in await self._transfers.versions(name, credentials):
+                await self._transfers.pull(version, request.text("platform"), credentials, tell)
+
+        return await progress(work)
+
+    @route("POST", "/images/{name}/push")
+    async def push(self, request: Request, name: str) -> Answer:
+        """Send an image to its registry."""
+        reference = parse_reference(name, request.text("tag"))
+        return await progress(lambda tell: self._transfers.push(reference, credentials_of(request), tell))
+
+    @route("GET", "/distribution/{name}/json")
+    async def distribution(self, request: Request, name: str) -> Answer:
+        """Return an image's digest and platforms, which `docker service create` asks for."""
+        try:
+            return json_response(
+                await self._transfers.describe(parse_reference(name), credentials_of(request))
+            )
+        except errors.Unavailable as error:
+            raise errors.Failed(str(error)) from None  # the engine's status
+
+    @route("POST", "/auth")
+    async def log_in(self, request: Request) -> Answer:
+        """Check credentials. The docker command saves them, not the host."""
+        fields = request.fields()
+        registry = parse_image.registry_of(fields.text("serveraddress"))
+        await self._transfers.log_in(registry, parse_image.credentials_in(fields))
+        return json_response({"IdentityToken": "", "Status": "Login Succeeded"})
+
+    @route("POST", "/images/load", streams=True)
+    async def load(self, request: Request) -> Answer:
+        """Take the images of an archive."""
+
+        async def work(tell: Tell) -> None:
+            try:
+                for image in await self._transfers.load(request.content()):
+                    for line in [f": {tag}" for tag in image.tags] or [f" ID: {image.id}"]:
+                        await tell({"stream": f"Loaded image{line}\n"})
+            except errors.InvalidParameter as error:
+                await tell(error_line(error))  # the engine has answered 200 by then
+
+        return await progress(work)
+
+    @route("GET", "/images/get", "/images/{name}/get")
+    async def save(self, request: Request, *names: str) -> Answer:
+        """Return images as an archive."""
+        pieces = self._transfers.save(names or request.texts("names"))
+        first = await anext(pieces)  # an error comes before it
+
+        async def whole() -> AsyncGenerator[bytes, None]:
+            async with contextlib.aclosing(pieces):
+                yield first
+                async for piece in pieces:
+                    yield piece
+
+        return Stream(whole(), {"Content-Type": TAR_TYPE})
+
+    @route("POST", "/build", streams=True)
+    async def build(self, request: Request) -> Answer:
+        """Build an image."""
+        options = parse_image.build_options(request)
+        work = partial(self._builder.build, request.content(), options)
+        return await progress(quietly(work) if request.flag("q") else work)
+
+    @route("POST", "/build/cancel", "/session", "/grpc")
+    async def refuse_buildkit(self, _request: Request) -> Answer:
+        """Say how to use the classic builder."""
+        raise errors.NotImplemented(parse_image.NO_BUILDKIT)
+
+    @route("POST", "/commit")
+    async def commit(self, request: Request) -> Answer:
+        """Make an image of a container."""
+        wanted, options = container_spec(request.fields()), parse_image.commit_options(request)
+        return json_response(
+            {"Id": await self._builder.commit(request.text("container"), wanted, options)}, 201
+        )

@@ -1,0 +1,235 @@
+"""One `docker build`: the stages that its target needs, step by step.
+
+The key of a step in the cache is the image before it, its instruction, and the files that it reads. The cache
+also keeps the time of each step. So the same build has the same id, on every host.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import partial
+from typing import Any
+
+from msgspec import structs
+
+from shoal.node.builder import settings
+from shoal.node.builder.copying import copy_work, is_ignored
+from shoal.node.builder.dockerfile import Instruction, Mistake, parse
+from shoal.node.builder.running import Runner, mounts_of
+from shoal.node.builder.stages import declared, placed, stages_of
+from shoal.node.builder.step import Step, Work
+from shoal.node.errors import InvalidParameter, NotFound
+from shoal.node.images.content import ANONYMOUS, BuildFiles, BuiltStep, Credentials, Folder
+from shoal.node.images.transfers import Transfers
+from shoal.node.model.container import ContainerSpec
+from shoal.node.model.image import (
+    HistoryEntry,
+    ImageFiles,
+    ImageRecord,
+    derived,
+    digest_of,
+    empty_image,
+    new_image,
+    short_digest,
+)
+from shoal.node.model.reference import parse_reference
+from shoal.node.runtime import catalogue
+
+PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "NO_PROXY", "ALL_PROXY")
+"""Commands get these build arguments without an ARG, also in small letters."""
+HISTORY_CHARACTERS_MAX = 2_000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BuildOptions:
+    """Holds the options of `docker build`."""
+
+    container: ContainerSpec
+    """For the commands of RUN."""
+    dockerfile: str = "Dockerfile"
+    tags: Sequence[str] = ()
+    target: str = ""
+    arguments: Mapping[str, str] = field(default_factory=dict)
+    labels: Mapping[str, str] = field(default_factory=dict)
+    credentials: Mapping[str, Credentials] = field(default_factory=dict)
+    """By registry."""
+    platform: str = ""
+    uses_cache: bool = True
+    cache_from: Sequence[str] = ()
+    pulls: bool = False
+
+
+class Build:
+    """Builds one Dockerfile. Raises NodeError."""
+
+    def __init__(
+        self,
+        options: BuildOptions,
+        context: Folder,
+        runner: Runner,
+        transfers: Transfers,
+        now: Callable[[], datetime],
+    ) -> None:
+        self._options, self._context, self._runner = options, context, runner
+        self._transfers, self._now = transfers, now
+        self._files = runner.lease.build_files
+        self._instructions = parse(_take_dockerfile(self._files, context, options.dockerfile))
+        self._stages, self._outer = stages_of(
+            self._instructions, options.arguments, runner.content.architecture
+        )
+        self._built: dict[int, ImageRecord] = {}
+        self._found: dict[tuple[str, str], ImageRecord] = {}
+        self._uses_cache = options.uses_cache and (
+            not options.cache_from or any(map(transfers.present, options.cache_from))
+        )
+
+    async def run(self) -> ImageRecord:
+        """Return the image of the target, or of the last stage."""
+        options, names = self._options, [stage.name for stage in self._stages]
+        if options.target and options.target.lower() not in names:
+            known = ", ".join(filter(None, names)) or "none with a name"
+            raise InvalidParameter(f'target stage "{options.target}" could not be found: there is {known}')
+        image = await self._stage(names.index(options.target.lower()) if options.target else len(names) - 1)
+        used = {
+            word.partition("=")[0] for one in self._instructions if one.verb == "ARG" for word in one.words
+        }
+        if unused := [name for name in options.arguments if name not in used and name.upper() not in PROXIES]:
+            await self._say(f"[Warning] One or more build-args [{' '.join(unused)}] were not consumed")
+        if not options.labels:
+            return image
+        return _configured(image, labels={**image.config.labels, **dict(sorted(options.labels.items()))})
+
+    async def _say(self, line: str) -> None:
+        await self._runner.tell({"stream": f"{line}\n"})
+
+    async def _announce(self, instruction: Instruction) -> None:
+        every = self._instructions
+        await self._say(f"Step {every.index(instruction) + 1}/{len(every)} : {instruction.text}")
+
+    def _earlier(self, number: int, name: str) -> int | None:
+        """The stage that a name means in the stage of this number; None for an image."""
+        found = (
+            at for at, one in enumerate(self._stages[:number]) if name and name.lower() in (one.name, str(at))
+        )
+        return next(found, None)
+
+    async def _stage(self, number: int) -> ImageRecord:
+        if number in self._built:
+            return self._built[number]
+        stage = self._stages[number]
+        for name in (stage.base, *(name for one in stage.instructions for name in _origins(one))):
+            if (earlier := self._earlier(number, name)) is not None:
+                await self._stage(earlier)  # now, so that the steps of a stage stand together
+        await self._announce(stage.first)
+        with placed(stage.first):
+            image = await self._image(number, stage.base, stage.platform)
+            triggers = [settings.trigger(text) for text in image.config.on_build]
+        await self._say(f" ---> {short_digest(image.id)}")
+        if triggers:
+            image = _configured(image, on_build=())
+        if "PATH" not in settings.variables_of(image.config) and not image.files.base:
+            image = _configured(image, environment=(*image.config.environment, catalogue.PATH))
+        parent = self._earlier(number, stage.base)
+        arguments = stage.arguments
+        arguments.update({} if parent is None else self._stages[parent].arguments)
+        has_command = False
+        for at, instruction in enumerate((*triggers, *stage.instructions)):
+            is_trigger = at < len(triggers)
+            await (self._say(f"ONBUILD {instruction.text}") if is_trigger else self._announce(instruction))
+            has_command |= instruction.verb == "CMD"
+            if instruction.verb == "ENTRYPOINT" and not has_command:
+                image = _configured(image, command=())  # those were arguments for another program
+            step = Step(instruction, image, arguments, self._files, partial(self._source, number))
+            with placed(stage.first if is_trigger else instruction):
+                if instruction.verb == "ARG":
+                    arguments |= declared(instruction, step.variables, self._options.arguments, self._outer)
+                else:
+                    image = await self._step(step)
+        self._built[number] = image
+        return image
+
+    async def _source(self, number: int, name: str) -> Folder | ImageFiles:
+        if name and any(name.lower() == stage.name for stage in self._stages[number:]):
+            raise Mistake(f"expected the stage {name} above this one", name)
+        return (await self._image(number, name, "")).files if name else self._context
+
+    async def _image(self, number: int, name: str, platform: str) -> ImageRecord:
+        """Return an earlier stage, or an image, which is pulled if it must be."""
+        if (earlier := self._earlier(number, name)) is not None:
+            return await self._stage(earlier)
+        if name == "scratch":
+            return empty_image(self._runner.content.architecture)
+        key = name, platform or self._options.platform
+        if key not in self._found:
+            try:
+                self._found[key] = await self._fetch(*key)
+            except (InvalidParameter, NotFound) as error:
+                raise Mistake(str(error), name) from None
+        return self._found[key]
+
+    async def _fetch(self, term: str, platform: str) -> ImageRecord:
+        name, image = parse_reference(term), self._transfers.present(term)
+        if image is not None and image.id in catalogue.records():
+            # A Dockerfile means the original, whose package manager it uses.
+            is_good = catalogue.has_no_original(name) or catalogue.find(name.repository) is None
+        else:
+            fits = image is not None and (not platform or image.description.platform.fits(platform))
+            is_good = fits and not self._options.pulls
+        if image is None or not is_good:
+            credentials = self._options.credentials.get(name.registry, ANONYMOUS)
+            image = await self._transfers.pull(name, platform, credentials, self._runner.tell)
+        self._runner.lease.hold(image)
+        return image
+
+    async def _step(self, step: Step) -> ImageRecord:
+        instruction, image = step.instruction, step.image
+        work, config, author = Work(), image.config, image.description.author
+        if instruction.verb == "RUN":
+            work = await self._runner.work(step)
+        elif instruction.verb in ("COPY", "ADD"):
+            work = await copy_work(step)
+        elif instruction.verb == "MAINTAINER":
+            author = instruction.rest
+        else:
+            config = settings.changed(config, instruction, step.value_of)
+        if instruction.verb == "WORKDIR":
+            folder = f"{config.working_directory}/"
+            work = Work(make=lambda: self._files.copy(image.files, (), folder, config.user, None))
+        key = digest_of(repr((image.id, replace(instruction, lines=()), config, work.inputs)).encode())
+        if self._uses_cache and (built := self._files.recall(key)):
+            await self._say(" ---> Using cache")
+        else:
+            built = BuiltStep(layer=await work.make() if work.make else None, created=self._now())
+            self._files.remember(key, built)
+        entry = HistoryEntry(created=built.created, created_by=instruction.text[:HISTORY_CHARACTERS_MAX])
+        image = derived(image, entry, built.layer, config=config, author=author)
+        await self._say(f" ---> {short_digest(image.id)}")
+        return image
+
+
+def _take_dockerfile(files: BuildFiles, context: Folder, path: str) -> str:
+    """Read the Dockerfile, and delete it from the context if .dockerignore names it."""
+    data = files.read(context, path)
+    if data is None and (path != "Dockerfile" or (data := files.read(context, path := "dockerfile")) is None):
+        raise InvalidParameter(f"Cannot locate specified Dockerfile: {path}")
+    if files.read(context, f"{path}.dockerignore") not in (None, files.read(context, ".dockerignore")):
+        raise InvalidParameter(f"{path}.dockerignore is not offered: copy it to .dockerignore")
+    ignored = (files.read(context, ".dockerignore") or b"").decode(errors="replace")
+    for name in (posixpath.normpath(path), ".dockerignore"):
+        if is_ignored(name, ignored):
+            files.remove(context, name)
+    return data.decode(errors="replace")
+
+
+def _origins(instruction: Instruction) -> list[str]:
+    """The stages and images from which an instruction takes files."""
+    options = mounts_of(instruction, str) if instruction.verb == "RUN" else [dict(instruction.flags)]
+    return [one["from"] for one in options if "from" in one]
+
+
+def _configured(image: ImageRecord, **changes: Any) -> ImageRecord:
+    config = structs.replace(image.config, **changes)
+    return new_image(structs.replace(image.description, config=config), image.layers)

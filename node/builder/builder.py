@@ -1,0 +1,116 @@
+"""The three commands that make an image: build, commit and import."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from msgspec.structs import replace
+
+from shoal.node.builder.build import PROXIES, Build, BuildOptions
+from shoal.node.builder.running import BUILD_LABEL, Runner
+from shoal.node.builder.settings import with_changes
+from shoal.node.containers.containers import Containers
+from shoal.node.containers.defaults import config_of, with_image
+from shoal.node.containers.programs import Programs
+from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound, Unavailable
+from shoal.node.images.content import Content, Tell
+from shoal.node.images.images import Images
+from shoal.node.images.transfers import Transfers
+from shoal.node.model.container import ContainerSpec
+from shoal.node.model.image import HistoryEntry, ImageConfig, Platform, derived, empty_image, short_digest
+from shoal.node.seams import Clock
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CommitOptions:
+    """Holds the options of `docker commit` and `docker import`."""
+
+    tags: Sequence[str] = ()
+    comment: str = ""
+    author: str = ""
+    changes: Sequence[str] = ()
+    """Instructions such as "ENV A=1"."""
+    pauses: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class Builder:
+    """Makes images. Its methods return the id of the new one, and raise NodeError."""
+
+    images: Images
+    transfers: Transfers
+    content: Content
+    containers: Containers
+    programs: Programs
+    clock: Clock
+
+    def _now(self) -> datetime:
+        return datetime.fromtimestamp(self.clock.wall(), UTC)
+
+    async def build(self, archive: AsyncIterator[bytes], options: BuildOptions, tell: Tell) -> str:
+        """Build the Dockerfile in a tar archive, the build context."""
+        native = Platform("linux", self.content.architecture)
+        if options.platform and not native.fits(options.platform):
+            raise InvalidParameter(f"a build for {options.platform} is not offered: this machine is {native}")
+        proxies = [f"{name}={value}" for name, value in options.arguments.items() if name.upper() in PROXIES]
+        template = replace(options.container, environment=tuple(proxies))
+        async with self.content.lease() as lease:
+            context = await lease.build_files.receive(archive)
+            runner = Runner(self.containers, self.programs, self.content, lease, template, tell)
+            image = await Build(options, context, runner, self.transfers, self._now).run()
+            await self.images.add(image, options.tags, "create")
+        await tell({"aux": {"ID": image.id}})
+        await tell({"stream": f"Successfully built {short_digest(image.id)}\n"})
+        for tag in options.tags:
+            await tell({"stream": f"Successfully tagged {tag}\n"})
+        return image.id
+
+    async def commit(self, term: str, wanted: ContainerSpec, options: CommitOptions) -> str:
+        """Make an image of a container. What ``wanted`` says wins over the container's own options."""
+        container = self.containers.find(term)
+        parent = self.images.find(container.image_id)
+        config = with_changes(config_of(with_image(wanted, config_of(container.spec))), options.changes)
+        async with self.content.lease() as lease, contextlib.AsyncExitStack() as afterwards:
+            if container.runtime == "simulated":
+                raise InvalidParameter(
+                    f"{container.name} runs a simulated program, so it cannot be committed"
+                )
+            lease.hold(parent)
+            if options.pauses and container.state.status == "running":
+                with contextlib.suppress(Conflict):  # it has just ended
+                    await self.containers.pause(container.id)
+                    afterwards.push_async_callback(self._unpause, container.id)
+            step = HistoryEntry(
+                created=self._now(), created_by=" ".join(container.arguments), comment=options.comment
+            )
+            image = derived(parent, step, await lease.commit(container), config=config, author=options.author)
+            await self.images.add(replace(image, parent=parent.id), options.tags, "create")
+        return image.id
+
+    async def _unpause(self, identity: str) -> None:
+        with contextlib.suppress(NotFound, Failed):  # it was killed meanwhile
+            await self.containers.unpause(identity)
+
+    async def import_archive(self, archive: AsyncIterator[bytes] | str, options: CommitOptions) -> str:
+        """Make an image of a tar archive, or of the one at a URL."""
+        config = with_changes(ImageConfig(), options.changes)
+        comment = options.comment or f"Imported from {archive if isinstance(archive, str) else '-'}"
+        async with self.content.lease() as lease:
+            layer, step = (
+                await lease.import_layer(archive),
+                HistoryEntry(created=self._now(), comment=comment),
+            )
+            image = derived(empty_image(self.content.architecture), step, layer, config=config)
+            await self.images.add(image, options.tags, "import")
+        return image.id
+
+    async def remove_left_overs(self) -> None:
+        """Remove containers and files of builds during which this host has crashed."""
+        with contextlib.suppress(Unavailable, Failed):  # then the next pull or build says why
+            await self.content.free(())
+        for container in self.containers.list():
+            if BUILD_LABEL in container.spec.labels:
+                await self.containers.remove(container.id, force=True, volumes=True)

@@ -1,0 +1,85 @@
+"""COPY and ADD: files of the context, of other images, of the Dockerfile itself, and of the internet."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Sequence
+
+from shoal.node.builder.dockerfile import Instruction, Mistake
+from shoal.node.builder.settings import absolute
+from shoal.node.builder.step import Step, Work, mode_of
+from shoal.node.builder.words import expand
+from shoal.node.errors import NotFound
+from shoal.node.images.content import Selection
+from shoal.node.model.pattern import wildcard
+
+_URL = re.compile(r"https?://[^/?#]*([^?#]*).*")
+_GIT = re.compile(r"git@.*|(git|ssh)://.*|https?://[^#]*\.git(#.*)?")
+
+
+def paths_of(instruction: Instruction) -> Sequence[str]:
+    """Return the sources, and then the destination. Raises Mistake."""
+    paths = instruction.listed or instruction.words
+    if len(paths) < 2:
+        raise Mistake(f"expected a source and a destination after {instruction.verb}", instruction.rest)
+    return paths
+
+
+async def copy_work(step: Step) -> Work:
+    """Choose the files of a COPY or ADD. Raises NodeError."""
+    *sources, last = paths_of(step.instruction)
+    selections = [await _select(step, source) for source in sources]
+    written = step.value_of(last)
+    destination = absolute(written, step.image.config)
+    if posixpath.basename(written) in ("", ".", "..") or sum(one.matches for one in selections) != 1:
+        destination += "/"
+    owner, mode = step.flag("chown"), mode_of(step.flag("chmod")) if step.flag("chmod") else None
+    return Work(
+        ([one.digest for one in selections], destination, owner, mode),
+        lambda: step.files.copy(step.image.files, selections, destination, owner, mode),
+    )
+
+
+async def _select(step: Step, word: str) -> Selection:
+    files, adds = step.files, step.instruction.verb == "ADD"
+    for heredoc in step.instruction.heredocs:
+        if heredoc.marker == word:
+            text = expand(heredoc.text, step.variables, has_quotes=False) if heredoc.expands else heredoc.text
+            return await files.select(files.write(heredoc.name, text.encode(), 0o644), "*", extracts=False)
+    path = step.value_of(word)
+    if _GIT.fullmatch(path):
+        raise Mistake("a Git repository as a source is not offered: use RUN git clone", word)
+    if url := _URL.fullmatch(path):
+        if not adds:
+            raise Mistake("expected a path: only ADD takes a URL", word)
+        folder, digest = await files.download(path, posixpath.basename(url[1]) or "index")
+        if step.flag("checksum") not in ("", digest):
+            raise Mistake(f"{path} has the checksum {digest}", "--checksum")
+        return await files.select(folder, "*", extracts=False)
+    if step.flag("checksum"):
+        raise Mistake("expected a URL as the source of ADD --checksum", word)
+    return await select(step, step.flag("from"), path, extracts=adds)
+
+
+async def select(step: Step, origin: str, path: str, *, extracts: bool = False) -> Selection:
+    """Choose files of a stage, of an image, or of the context (""). Raises NodeError."""
+    source = await step.source(origin)
+    try:
+        return await step.files.select(source, path, extracts=extracts)
+    except NotFound:
+        where = origin or "the build context, or .dockerignore excludes it"
+        raise Mistake(f'"{path}" is not found in {where}', path) from None
+
+
+def is_ignored(path: str, dockerignore: str) -> bool:
+    """Whether .dockerignore excludes a path. The last line that fits decides.
+
+    Clients leave out such files themselves, but they always send the Dockerfile and .dockerignore.
+    """
+    ignored = False
+    for line in map(str.strip, dockerignore.splitlines()):
+        pattern = posixpath.normpath(line.removeprefix("!").strip()).lstrip("/")
+        if not line.startswith("#") and (wildcard(pattern, path) or wildcard(f"{pattern}/**", path)):
+            ignored = not line.startswith("!")
+    return ignored

@@ -1,0 +1,194 @@
+"""Splits a Dockerfile into instructions, and remembers where each character stood."""
+
+from __future__ import annotations
+
+import difflib
+import json
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from shoal.node.errors import InvalidParameter
+
+INSTRUCTIONS_MAX = 1_000
+INSTRUCTION_CHARACTERS_MAX = 65_535
+FLAGS = {
+    "FROM": ("platform",),
+    "RUN": ("mount", "network"),
+    "COPY": ("from", "chown", "chmod", "link"),
+    "ADD": ("chown", "chmod", "link", "checksum"),
+    "HEALTHCHECK": ("interval", "timeout", "start-period", "start-interval", "retries"),
+}
+VERBS = (
+    *FLAGS, "ARG", "CMD", "ENTRYPOINT", "ENV", "EXPOSE", "LABEL", "MAINTAINER", "ONBUILD", "SHELL",
+    "STOPSIGNAL", "USER", "VOLUME", "WORKDIR",
+)  # fmt: skip
+
+_DIRECTIVE = re.compile(r"#\s*(syntax|escape|check)\s*=\s*(\S+)\s*", re.IGNORECASE)
+_SYNTAX = re.compile(r"(docker\.io/)?docker/dockerfile(-upstream)?([:@].*)?")
+_HEREDOC = re.compile(r"""\d*<<(-?)(["']?)([\w.-]+)\2""")
+
+
+class Mistake(InvalidParameter):
+    """Something is wrong with an instruction. ``near`` is the text at that place."""
+
+    def __init__(self, reason: str, near: str = "") -> None:
+        super().__init__(reason)
+        self.near = near
+
+
+@dataclass(frozen=True, slots=True)
+class Heredoc:
+    """Lines between <<NAME and NAME."""
+
+    marker: str
+    """As it stands in the instruction, such as <<-"END"."""
+    name: str
+    text: str
+    expands: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Instruction:
+    """One instruction, with its lines joined."""
+
+    lines: tuple[tuple[int, str], ...]
+    """Number and text of each."""
+    verb: str
+    flags: tuple[tuple[str, str], ...] = ()
+    rest: str = ""
+    heredocs: tuple[Heredoc, ...] = ()
+    escape: str = "\\"
+
+    @property
+    def text(self) -> str:
+        """The whole instruction in one line."""
+        return "".join(text for _, text in self.lines).strip()
+
+    @property
+    def words(self) -> list[str]:
+        """The words after the flags, still with their quotes."""
+        return [found[0] for found in _words(self.rest, self.escape)]
+
+    @property
+    def listed(self) -> tuple[str, ...] | None:
+        """The arguments, if they are a list in JSON."""
+        try:
+            value = json.loads(self.rest)
+            return tuple(item.encode().decode() for item in value) if isinstance(value, list) else None
+        except (ValueError, RecursionError):
+            return None
+        except AttributeError:
+            raise Mistake("expected only texts in double quotes in this list", "[") from None
+
+    def placed(self, mistake: Mistake) -> InvalidParameter:
+        """Return the error for the user, with line and column."""
+        number, text = self.lines[0]
+        column = len(text) - len(text.lstrip())
+        for pattern in (
+            (rf"(?<!\w){re.escape(mistake.near)}", re.escape(mistake.near)) if mistake.near else ()
+        ):
+            places = [(at, found.start()) for at, line in self.lines if (found := re.search(pattern, line))]
+            if places:
+                number, column = places[0]
+                break
+        return InvalidParameter(f"Dockerfile line {number}, column {column + 1}: {mistake}")
+
+
+def parse(text: str) -> list[Instruction]:
+    """Read a Dockerfile. Raises InvalidParameter.
+
+    >>> parse("copy --from=build /a /b")[0].flags
+    (('from', 'build'),)
+    """
+    lines = text.removeprefix("\ufeff").replace("\r\n", "\n").split("\n")
+    escape, numbered = _escape(lines), enumerate(lines, start=1)
+    instructions: list[Instruction] = []
+    while joined := _next_lines(numbered, escape):
+        instruction = Instruction(joined, "", escape=escape)
+        try:
+            if len(instructions) == INSTRUCTIONS_MAX or len(instruction.text) > INSTRUCTION_CHARACTERS_MAX:
+                raise Mistake(
+                    f"expected at most {INSTRUCTIONS_MAX} instructions "
+                    f"of {INSTRUCTION_CHARACTERS_MAX} characters"
+                )
+            instruction = _split(instruction)
+            instructions.append(replace(instruction, heredocs=tuple(_heredocs(instruction, numbered))))
+        except Mistake as mistake:
+            raise instruction.placed(mistake) from None
+    return instructions
+
+
+def _escape(lines: Sequence[str]) -> str:
+    """Read the directives at the top; return the character that continues lines."""
+    escape = "\\"
+    for number, line in enumerate(lines, start=1):
+        if (found := _DIRECTIVE.fullmatch(line)) is None:
+            break
+        name, value, where = found[1].lower(), found[2], Instruction(((number, line),), "")
+        if name == "syntax" and not _SYNTAX.fullmatch(value):
+            raise where.placed(
+                Mistake(f"the syntax {value} is not offered: expected docker/dockerfile", value)
+            )
+        if name == "escape" and value not in ("\\", "`"):
+            raise where.placed(Mistake("expected \\ or ` as the escape character", value))
+        escape = value if name == "escape" else escape
+    return escape
+
+
+def _next_lines(numbered: Iterator[tuple[int, str]], escape: str) -> tuple[tuple[int, str], ...]:
+    """Take the lines of one instruction, without comments and empty lines."""
+    taken = []
+    for number, line in numbered:
+        if line.strip() in ("", escape) or line.lstrip().startswith("#"):
+            continue
+        goes_on = line.rstrip().endswith(escape) and not line.rstrip().endswith(2 * escape)
+        taken.append((number, line.rstrip()[:-1] if goes_on else line))
+        if not goes_on:
+            break
+    return tuple(taken)
+
+
+def _words(text: str, escape: str) -> Iterator[re.Match[str]]:
+    mark = re.escape(escape)
+    return re.finditer(rf"""(?:{mark}.|"(?:{mark}.|[^"])*+"?|'[^']*+'?|\S)++""", text)
+
+
+def _split(instruction: Instruction) -> Instruction:
+    text = instruction.text
+    first, *others = _words(text, instruction.escape)
+    if (verb := first[0].upper()) not in VERBS:
+        similar = difflib.get_close_matches(verb, VERBS, n=1) or sorted(VERBS)
+        raise Mistake(f"unknown instruction: {first[0][:80]}; expected {', '.join(similar)}")
+    flags: list[tuple[str, str]] = []
+    for word in others:
+        if not word[0].startswith("--"):
+            return replace(instruction, verb=verb, flags=tuple(flags), rest=text[word.start() :])
+        name, _, value = word[0][2:].partition("=")
+        if name not in FLAGS.get(verb, ()):
+            offered = ", ".join(f"--{flag}" for flag in FLAGS.get(verb, ())) or "no flag"
+            raise Mistake(f"{verb} --{name} is not offered: expected {offered}", f"--{name}")
+        if not value and name != "link":
+            raise Mistake(f"expected a value, as in --{name}=VALUE", f"--{name}")
+        flags.append((name, value))
+    raise Mistake(f"expected arguments after {verb}")
+
+
+def _heredocs(instruction: Instruction, numbered: Iterator[tuple[int, str]]) -> Iterator[Heredoc]:
+    if instruction.verb not in ("RUN", "COPY", "ADD", "ONBUILD") or instruction.listed is not None:
+        return
+    for found in filter(None, map(_HEREDOC.fullmatch, instruction.words)):
+        strips_tabs, quote, name = found.groups()
+        body = []
+        for _, line in numbered:
+            if (text := line.lstrip("\t") if strips_tabs else line) == name:
+                break
+            body.append(f"{text}\n")
+        else:
+            raise Mistake(f"expected a line {name} that ends this text", found[0])
+        yield Heredoc(found[0], name, "".join(body), expands=not quote)
+
+
+def with_heredocs(instruction: Instruction) -> str:
+    """Return the arguments and the lines that belong to them, as a shell reads them."""
+    return "\n".join([instruction.rest, *(one.text + one.name for one in instruction.heredocs)])

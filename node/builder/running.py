@@ -1,0 +1,181 @@
+"""RUN: a container runs the command, and what it writes is the next layer.
+
+It is an ordinary container of this host. So faults and captures apply to it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import codecs
+import contextlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.node.builder.copying import select
+from shoal.node.builder.dockerfile import Instruction, Mistake
+from shoal.node.builder.settings import DEFAULT_SHELL, Expand, absolute, command_of, variables_of
+from shoal.node.builder.step import Step, Work, mode_of
+from shoal.node.containers.containers import Containers
+from shoal.node.containers.programs import Programs
+from shoal.node.errors import Failed, NotFound
+from shoal.node.images.content import BuildFiles, Content, Lease, Selection, Tell
+from shoal.node.model.container import ContainerSpec
+from shoal.node.model.ids import short
+from shoal.node.model.image import ImageConfig, ImageRecord, Layer, new_image
+from shoal.node.model.output import STDERR, STDOUT, AttachSpec
+
+BUILD_LABEL = "shoal.build"
+"""Marks the containers of builds."""
+SCRIPT = "/dev/heredoc"
+MOUNT_OPTIONS = {
+    "bind": ("target", "source", "from", "rw", "ro"),
+    "cache": ("target", "id", "sharing", "mode", "uid", "gid", "rw", "ro"),
+    "tmpfs": ("target", "size"),
+}
+_SPELLINGS = {"dst": "target", "destination": "target", "src": "source", "readwrite": "rw", "readonly": "ro"}
+
+
+class CommandFailed(Failed):
+    """The command of a RUN has ended with an error."""
+
+    def __init__(self, command: Sequence[str], code: int) -> None:
+        super().__init__(f"The command '{' '.join(command)}' returned a non-zero code: {code}")
+        self.code = code
+
+
+def mounts_of(instruction: Instruction, value_of: Expand) -> list[dict[str, str]]:
+    """Read each --mount. Raises Mistake."""
+    mounts = []
+    for flag, text in instruction.flags:
+        if flag == "network":
+            if text not in ("default", "none", "host"):
+                raise Mistake("expected default, none or host", "--network")
+            continue
+        pairs = (option.partition("=") for option in value_of(text).strip('"').split(","))
+        mount = {_SPELLINGS.get(name, name): value if equals else "true" for name, equals, value in pairs}
+        if (kind := mount.pop("type", "bind")) not in MOUNT_OPTIONS:
+            raise Mistake(
+                f"RUN --mount=type={kind} is not offered: expected {', '.join(MOUNT_OPTIONS)}", text
+            )
+        for name in mount:
+            if name not in MOUNT_OPTIONS[kind]:
+                raise Mistake(f"{name} is not offered here: expected {', '.join(MOUNT_OPTIONS[kind])}", text)
+        if not mount.get("target"):
+            raise Mistake("expected target=PATH", text)
+        mounts.append({**mount, "type": kind})
+    return mounts
+
+
+@dataclass(frozen=True, slots=True)
+class Runner:
+    """Runs the commands of one build."""
+
+    containers: Containers
+    programs: Programs
+    content: Content
+    lease: Lease
+    template: ContainerSpec
+    """What the user wants for all its containers: network, limits, variables for proxies."""
+    tell: Tell
+
+    async def work(self, step: Step) -> Work:
+        """Choose the files that a RUN mounts. Raises NodeError."""
+        mounts = mounts_of(step.instruction, step.value_of)
+        bound = {
+            mount["target"]: await select(step, mount.get("from", ""), mount.get("source", "."))
+            for mount in mounts
+            if mount["type"] == "bind"
+        }
+
+        async def make() -> Layer | None:
+            async with self.content.lease() as brief:  # it holds the folders for this one command
+                spec = await self._spec(step, brief.build_files, mounts, bound)
+                return await self._run(spec, _bare(step.image))
+
+        return Work((sorted(step.arguments.items()), [one.digest for one in bound.values()]), make)
+
+    async def _spec(
+        self,
+        step: Step,
+        files: BuildFiles,
+        mounts: Sequence[Mapping[str, str]],
+        bound: Mapping[str, Selection],
+    ) -> ContainerSpec:
+        config, heredocs = step.image.config, step.instruction.heredocs
+        binds, memory = [], {}
+        for mount in sorted(mounts, key=lambda one: one.get("id", one["target"])):  # all lock in one order
+            target = absolute(mount["target"], config)
+            if mount["type"] == "tmpfs":
+                memory[target] = f"exec,size={mount['size']}" if "size" in mount else "exec"
+            elif mount["type"] == "bind":
+                source = await files.bind_source(bound[mount["target"]])
+                binds.append(_bind(source, target, mount.get("rw") == "true" or mount.get("ro") == "false"))
+            else:
+                source = await files.cache_source(
+                    mount.get("id", target),
+                    f"{mount.get('uid', 0)}:{mount.get('gid', 0)}",
+                    mode_of(mount.get("mode", "755")),
+                    is_shared=mount.get("sharing", "shared") == "shared",
+                )
+                binds.append(_bind(source, target, mount.get("ro") != "true" and mount.get("rw") != "false"))
+        command = command_of(step.instruction, config)
+        if heredocs and step.instruction.rest == heredocs[0].marker:
+            command = (*(config.shell or DEFAULT_SHELL), heredocs[0].text)
+            if heredocs[0].text.startswith("#!"):
+                folder = files.write("script", heredocs[0].text.encode(), 0o755)
+                command, binds = (SCRIPT,), [*binds, _bind(f"{folder}/script", SCRIPT, False)]
+        given = (*self.template.environment, *(f"{name}={value}" for name, value in step.arguments.items()))
+        network = step.flag("network")
+        return replace(
+            self.template,
+            image=step.image.id,
+            command=command,
+            environment=tuple(text for text in given if text.partition("=")[0] not in variables_of(config)),
+            labels={BUILD_LABEL: ""},
+            network_mode=self.template.network_mode if network in ("", "default") else network,
+            host_config={**self.template.host_config, "Mounts": binds, "Tmpfs": memory, "Runtime": "crun"},
+        )
+
+    async def _run(self, spec: ContainerSpec, image: ImageRecord) -> Layer | None:
+        # A build can be cancelled at any moment, but the change of a container must come to its end.
+        creating = asyncio.ensure_future(self.containers.create("", spec, image))
+        starting = None
+        try:
+            identity, warnings = await asyncio.shield(creating)
+            for line in (*(f"[Warning] {text}" for text in warnings), f"Running in {short(identity)}"):
+                await self.tell({"stream": f" ---> {line}\n"})
+            wanted = AttachSpec(stream=True, stdout=True, stderr=True)
+            with contextlib.closing(self.programs.attach(identity, wanted)) as terminal:
+                ended = self.programs.wait(identity, "next-exit")
+                await asyncio.shield(starting := asyncio.ensure_future(self.containers.start(identity)))
+                decoders = {one: codecs.getincrementaldecoder("utf-8")("replace") for one in (STDOUT, STDERR)}
+                async for output in terminal:
+                    text = decoders[output.stream].decode(output.data)
+                    await self.tell({"stream": f"\x1b[91m{text}\x1b[0m" if output.stream == STDERR else text})
+            if code := (await ended).exit_code:
+                raise CommandFailed(spec.command, code)
+            return await self.lease.commit(self.containers.find(identity))
+        finally:
+            await asyncio.shield(self._remove(creating, starting))
+
+    async def _remove(self, creating: asyncio.Future[Any], starting: asyncio.Future[None] | None) -> None:
+        await asyncio.gather(creating, starting or creating, return_exceptions=True)  # _run reports them
+        if creating.exception() is None:
+            with contextlib.suppress(NotFound):  # a user was quicker
+                await self.containers.remove(creating.result()[0], force=True, volumes=True)
+
+
+def _bind(source: str, target: str, is_writable: bool) -> dict[str, Any]:
+    return {"Type": "bind", "Source": source, "Target": target, "ReadOnly": not is_writable}
+
+
+def _bare(image: ImageRecord) -> ImageRecord:
+    """The image without what is meant for its later containers: entrypoint, volumes, health check ..."""
+    config = image.config
+    left = ImageConfig(
+        user=config.user, environment=config.environment, working_directory=config.working_directory
+    )
+    return new_image(replace(image.description, config=left), image.layers)

@@ -1,0 +1,147 @@
+"""The instructions that change no files, but what containers get: ENV, CMD, EXPOSE ..."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.node.builder.dockerfile import Instruction, Mistake, parse, with_heredocs
+from shoal.node.builder.words import expand
+from shoal.node.errors import InvalidParameter
+from shoal.node.model.image import Healthcheck, ImageConfig
+from shoal.node.runtime.signals import number_of
+
+Expand = Callable[[str], str]
+"""Replaces the variables in a word."""
+
+DEFAULT_SHELL = ("/bin/sh", "-c")
+_PORTS = re.compile(r"(?:[0-9]+:)?([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
+_UNITS_NS = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
+_DURATION = re.compile(rf"([0-9]{{1,6}}(?:\.[0-9]{{1,9}})?)({'|'.join(_UNITS_NS)})")
+
+
+def variables_of(config: ImageConfig) -> dict[str, str]:
+    """Return the variables of an image by name."""
+    return dict(text.partition("=")[::2] for text in config.environment)
+
+
+def command_of(instruction: Instruction, config: ImageConfig) -> tuple[str, ...]:
+    """Return the arguments of RUN, CMD or ENTRYPOINT: a list as it is, a text for the shell."""
+    listed = instruction.listed
+    return listed if listed is not None else (*(config.shell or DEFAULT_SHELL), with_heredocs(instruction))
+
+
+def absolute(path: str, config: ImageConfig) -> str:
+    """Return a path as seen from the working directory."""
+    return "/" + posixpath.normpath(posixpath.join("/", config.working_directory, path)).lstrip("/")
+
+
+def changed(config: ImageConfig, instruction: Instruction, value_of: Expand) -> ImageConfig:
+    """Apply one instruction. Raises Mistake."""
+    match instruction.verb:
+        case "ENV":
+            variables = variables_of(config) | dict(_pairs(instruction, value_of))
+            return replace(config, environment=tuple(f"{name}={value}" for name, value in variables.items()))
+        case "LABEL":
+            return replace(config, labels=config.labels | dict(_pairs(instruction, value_of)))
+        case "CMD":
+            return replace(config, command=command_of(instruction, config))
+        case "ENTRYPOINT":
+            return replace(config, entrypoint=command_of(instruction, config))
+        case "EXPOSE":
+            ports: dict[str, Any] = {port: {} for port in _ports(value_of(instruction.rest).split())}
+            return replace(config, exposed_ports=config.exposed_ports | ports)
+        case "VOLUME":
+            paths = [value_of(word) for word in instruction.listed or instruction.words]
+            if not all(paths):
+                raise Mistake("expected a path that is not empty", instruction.rest)
+            return replace(config, volumes=config.volumes | {path: {} for path in paths})
+        case "USER":
+            return replace(config, user=value_of(instruction.rest))
+        case "WORKDIR":
+            return replace(config, working_directory=absolute(value_of(instruction.rest), config))
+        case "STOPSIGNAL":
+            return replace(config, stop_signal=_signal(value_of(instruction.rest)))
+        case "SHELL":
+            if not instruction.listed:
+                raise Mistake('expected a list, such as ["/bin/bash", "-c"]', instruction.rest)
+            return replace(config, shell=instruction.listed)
+        case "HEALTHCHECK":
+            return replace(config, healthcheck=_healthcheck(instruction))
+        case "ONBUILD":
+            trigger(with_heredocs(instruction))
+            return replace(config, on_build=(*config.on_build, with_heredocs(instruction)))
+    raise Mistake(f"{instruction.verb} is not a valid change command")
+
+
+def with_changes(config: ImageConfig, changes: Sequence[str]) -> ImageConfig:
+    """Apply `--change` of `docker commit` or `import`. Raises InvalidParameter."""
+    for instruction in parse("\n".join(changes)):
+        variables = variables_of(config)
+        config = changed(config, instruction, lambda word: expand(word, variables))  # noqa: B023 - used at once
+    return config
+
+
+def trigger(text: str) -> Instruction:
+    """Read what follows ONBUILD. Raises Mistake."""
+    try:
+        found = parse(text)
+    except InvalidParameter as error:
+        raise Mistake(f"after ONBUILD: {str(error).partition(': ')[2]}") from None
+    if len(found) != 1 or found[0].verb in ("ONBUILD", "FROM", "MAINTAINER"):
+        raise Mistake("expected another instruction after ONBUILD, but not FROM or MAINTAINER")
+    return found[0]
+
+
+def _pairs(instruction: Instruction, value_of: Expand) -> Iterator[tuple[str, str]]:
+    first, *others = words = instruction.words
+    if "=" not in first and others:  # the old form: NAME and a value with spaces
+        words = [f"{first}={instruction.rest.removeprefix(first).lstrip()}"]
+    for word in words:
+        name, equals, value = word.partition("=")
+        if not equals or not value_of(name):
+            raise Mistake(f'expected NAME=VALUE, not "{word}"', word)
+        yield value_of(name), value_of(value)
+
+
+def _ports(words: Sequence[str]) -> Iterator[str]:
+    for word in dict.fromkeys(words):
+        found = _PORTS.fullmatch(word.lower())
+        if found is None or not 0 < int(found[1]) <= int(found[2] or found[1]) < 65536:
+            raise Mistake(f'expected a port such as 80, 53/udp or 8000-8010, not "{word}"', word)
+        for number in range(int(found[1]), int(found[2] or found[1]) + 1):
+            yield f"{number}/{found[3] or 'tcp'}"
+
+
+def _signal(name: str) -> str:
+    try:
+        number_of(name)
+    except InvalidParameter:
+        raise Mistake(f'expected a signal such as SIGTERM, not "{name}"', name) from None
+    return name
+
+
+def _healthcheck(instruction: Instruction) -> Healthcheck:
+    kind, *command = instruction.rest.split(maxsplit=1)
+    if kind.upper() == "NONE" and not command:
+        return Healthcheck(("NONE",))
+    if kind.upper() != "CMD" or not command:
+        raise Mistake("expected CMD and a command, or NONE", kind)
+    listed = Instruction((), "CMD", rest=command[0]).listed
+    numbers = {name.replace("-", "_"): _number(name, text) for name, text in instruction.flags}
+    return Healthcheck(("CMD", *listed) if listed else ("CMD-SHELL", command[0]), **numbers)
+
+
+def _number(flag: str, text: str) -> int:
+    """Read the number of retries, or a duration as nanoseconds."""
+    if flag == "retries" or text == "0":
+        if not re.fullmatch("[0-9]{1,9}", text):
+            raise Mistake(f'expected a number, not "{text}"', f"--{flag}")
+        return int(text)
+    if _DURATION.sub("", text):
+        raise Mistake(f'expected a duration such as 30s or 1m30s, not "{text}"', f"--{flag}")
+    return round(sum(float(number) * _UNITS_NS[unit] for number, unit in _DURATION.findall(text)))

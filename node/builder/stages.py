@@ -1,0 +1,105 @@
+"""Groups instructions into stages, and finds mistakes before the first step runs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+
+from shoal.node.builder import settings
+from shoal.node.builder.copying import paths_of
+from shoal.node.builder.dockerfile import Instruction, Mistake
+from shoal.node.builder.running import mounts_of
+from shoal.node.builder.words import expand
+from shoal.node.errors import InvalidParameter
+from shoal.node.model.image import ImageConfig
+
+STAGES_MAX = 100
+
+
+@dataclass(frozen=True, slots=True)
+class Stage:
+    """A FROM and the instructions up to the next."""
+
+    first: Instruction
+    base: str
+    name: str
+    platform: str
+    instructions: list[Instruction] = field(default_factory=list)
+    arguments: dict[str, str] = field(default_factory=dict)
+    """The variables of its ARG instructions, as far as it is built."""
+
+
+@contextmanager
+def placed(instruction: Instruction) -> Iterator[None]:
+    """Give each Mistake its line and column."""
+    try:
+        yield
+    except Mistake as mistake:
+        raise instruction.placed(mistake) from None
+
+
+def declared(
+    instruction: Instruction, known: Mapping[str, str], given: Mapping[str, str], outer: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the variables of an ARG: from `--build-arg`, else its default, else from ``outer``."""
+    found: dict[str, str] = {}
+    for word in instruction.words:
+        name, equals, default = word.partition("=")
+        if not name:
+            raise Mistake("expected a name before =", word)
+        if name in given:
+            found[name] = given[name]
+        elif equals:
+            found[name] = expand(default, {**known, **found}, instruction.escape)
+        elif name in outer:
+            found[name] = outer[name]
+    return found
+
+
+def stages_of(
+    instructions: Sequence[Instruction], given: Mapping[str, str], architecture: str
+) -> tuple[list[Stage], dict[str, str]]:
+    """Return the stages, and the variables from before the first one. Raises InvalidParameter."""
+    platform = {"PLATFORM": f"linux/{architecture}", "OS": "linux", "ARCH": architecture, "VARIANT": ""}
+    outer = {side + key: value for side in ("BUILD", "TARGET") for key, value in platform.items()}
+    stages: list[Stage] = []
+    for instruction in instructions:
+        with placed(instruction):
+            if instruction.verb == "FROM":
+                stages.append(_stage(instruction, outer, stages))
+            elif stages:
+                _check(instruction)
+                stages[-1].instructions.append(instruction)
+            elif instruction.verb == "ARG":
+                outer |= declared(instruction, outer, given, {})
+            else:
+                raise Mistake(f"expected FROM before {instruction.verb}")
+    if not stages:
+        raise InvalidParameter("the Dockerfile has no FROM: it begins with a line such as FROM alpine")
+    return stages, outer
+
+
+def _stage(instruction: Instruction, outer: Mapping[str, str], before: Sequence[Stage]) -> Stage:
+    base, *rest = instruction.words
+    if rest and not re.fullmatch(r"as [a-z][a-z0-9_.-]*", " ".join(rest).lower()):
+        raise Mistake("expected FROM IMAGE, or FROM IMAGE AS NAME", rest[0])
+    name = rest[1].lower() if rest else ""
+    if name and any(stage.name == name for stage in before):
+        raise Mistake(f"expected a new name: another stage is called {name}", rest[1])
+    if len(before) == STAGES_MAX:
+        raise Mistake(f"expected at most {STAGES_MAX} stages")
+    if not (image := expand(base, outer, instruction.escape)):
+        raise Mistake(f"{base} is empty: expected an ARG for it before the first FROM", base)
+    return Stage(instruction, image, name, expand(dict(instruction.flags).get("platform", ""), outer))
+
+
+def _check(instruction: Instruction) -> None:
+    """Raise what is a Mistake whatever the variables are."""
+    if instruction.verb in ("COPY", "ADD"):
+        paths_of(instruction)
+    elif instruction.verb == "RUN":
+        mounts_of(instruction, str)
+    elif instruction.verb not in ("ARG", "MAINTAINER") and "$" not in instruction.rest:
+        settings.changed(ImageConfig(), instruction, lambda word: expand(word, {}, instruction.escape))

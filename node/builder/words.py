@@ -1,0 +1,99 @@
+"""Replaces variables and removes quotes, as a Dockerfile does outside of commands.
+
+Source: the Dockerfile reference, "Environment replacement".
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from shoal.node.builder.dockerfile import Mistake
+from shoal.node.model.pattern import wildcard
+
+CHARACTERS_MAX = 1 << 20
+DEPTH_MAX = 20
+TRIMMED_CHARACTERS_MAX = 4096
+_NAME = re.compile(r"\w+")
+_OPERATOR = re.compile(r"\}|:?[-+?]|##?|%%?")
+
+
+def expand(text: str, variables: Mapping[str, str], escape: str = "\\", *, has_quotes: bool = True) -> str:
+    """Return a text with the values of its variables. Raises Mistake.
+
+    >>> expand('"${NAME:-nobody} lives in $HOME"', {"HOME": "/root"})
+    'nobody lives in /root'
+    """
+    return _Reader(text, variables, escape).until("", 0, is_quoted=not has_quotes)
+
+
+class _Reader:
+    def __init__(self, text: str, variables: Mapping[str, str], escape: str) -> None:
+        self._text, self._variables, self._escape = text, variables, escape
+        self._at = 0
+
+    def until(self, end: str, depth: int, *, is_quoted: bool = False) -> str:
+        """Read up to a character, or to the end of the text."""
+        begun, result = self._at, ""
+        while (character := self._next()) != end:
+            if not character:
+                raise Mistake(f"expected a closing {end}", self._text[begun - 1 :].split()[0])
+            if end == "'":
+                result += character
+            elif character == "$":
+                result += self._variable(depth)
+            elif character == self._escape:
+                following = self._next()
+                result += (
+                    character + following
+                    if is_quoted and following not in ("$", end, character)
+                    else following
+                )
+            elif character in "\"'" and not is_quoted:
+                result += self.until(character, depth, is_quoted=True)
+            else:
+                result += character
+            if len(result) > CHARACTERS_MAX:
+                raise Mistake(f"expected at most {CHARACTERS_MAX} characters with the values of variables")
+        return result
+
+    def _next(self) -> str:
+        self._at += 1
+        return self._text[self._at - 1 : self._at]
+
+    def _take(self, pattern: re.Pattern[str]) -> str:
+        found = pattern.match(self._text, self._at)
+        self._at = found.end() if found else self._at
+        return found[0] if found else ""
+
+    def _variable(self, depth: int) -> str:
+        if not self._text.startswith("{", self._at):
+            return self._variables.get(name, "") if (name := self._take(_NAME)) else "$"
+        self._next()
+        name, operator = self._take(_NAME), self._take(_OPERATOR)
+        if not name or not operator or depth > DEPTH_MAX:
+            raise Mistake("expected ${NAME}, or one of :- :+ :? # % after the name", f"${{{name}")
+        value = self._variables.get(name, "")
+        if operator == "}":
+            return value
+        word = self.until("}", depth + 1)
+        if operator[0] in "#%":
+            return _trimmed(value, operator, word)
+        is_set = bool(value) if operator[0] == ":" else name in self._variables
+        if operator[-1] == "+":
+            return word if is_set else ""
+        if operator[-1] == "?" and not is_set:
+            raise Mistake(f"{name}: {word or 'expected a value'}", f"${{{name}")
+        return value if is_set else word
+
+
+def _trimmed(value: str, operator: str, pattern: str) -> str:
+    """Remove the shortest (#) or longest (##) beginning that fits a pattern, or such an end (%, %%)."""
+    if len(value) > TRIMMED_CHARACTERS_MAX:
+        raise Mistake(f"expected at most {TRIMMED_CHARACTERS_MAX} characters before {operator}", operator)
+    cuts = range(len(value) + 1)
+    for cut in cuts if operator in ("#", "%%") else reversed(cuts):
+        removed, left = (value[:cut], value[cut:]) if operator[0] == "#" else (value[cut:], value[:cut])
+        if wildcard(pattern.replace("*", "***"), removed):
+            return left
+    return value

@@ -1,0 +1,43 @@
+"""Says which name servers a host has, and which containers may use them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from shoal.node.dns import files
+from shoal.node.dns.outside import MACHINE_NAMES
+from shoal.node.networks.running_sandbox import RunningSandbox
+
+
+@dataclass(frozen=True, slots=True)
+class HostNames:
+    """Without arguments, it is that of a host with no way out."""
+
+    gateway: str = ""
+    """The address of the LAN's gateway, which is a name server, too; "" if there is none."""
+    has_internet: bool = False
+    has_host_ports: bool = False
+    refused: Callable[[str, str, bool], None] = lambda container, name, is_internal: None
+
+    @property
+    def resolver_file(self) -> str:
+        """The host's /etc/resolv.conf."""
+        return f"nameserver {self.gateway}\n" if self.gateway else ""
+
+    def servers_for(self, running: RunningSandbox, name: str) -> tuple[str, ...]:
+        """Who is asked for a name that the networks of a container do not have.
+
+        Nobody for internal networks: a question could carry data out (CVE-2024-29018).
+        """
+        is_internal = all(one.network.internal for one in running.attachments.values())
+        if self.gateway and not is_internal and (self.has_internet or name.lower() in MACHINE_NAMES):
+            return (self.gateway,)
+        if name.rpartition(".")[2] not in running.attachments:
+            self.refused(running.container, name, is_internal)
+        return ()
+
+    def extra_host(self, text: str, host_gateway: str) -> tuple[str, str]:
+        """Read an --add-host. With host.docker.internal:host-gateway, projects mean the real machine."""
+        means_machine = self.has_host_ports and text.partition(":")[0] in MACHINE_NAMES
+        return files.parse_extra_host(text, self.gateway if means_machine else host_gateway)

@@ -1,0 +1,59 @@
+"""Decides about names that no network of a container has: which are asked in the internet?"""
+
+from __future__ import annotations
+
+import ipaddress
+
+import dns.exception
+import dns.message
+import dns.rcode
+import dns.rdatatype
+import dns.rrset
+
+MACHINE_NAMES = ("host.docker.internal", "gateway.docker.internal")
+"""They mean the real machine, as in Docker Desktop."""
+TIME_TO_LIVE_S = 60
+_COMMON_ENDINGS = ("com", "org", "net", "edu", "gov", "dev", "info")
+
+
+def is_worth_asking(name: str) -> bool:
+    """Whether the internet may know a name. It knows no single word, and no private address (RFC 6303)."""
+    backwards, is_reverse, _ = name.lower().partition(".in-addr.arpa")
+    if not is_reverse:
+        return "." in name and not (name.startswith("tasks.") and name.count(".") == 1)
+    try:
+        return ipaddress.ip_address(".".join(reversed(backwards.split(".")))).is_global
+    except ValueError:
+        return False
+
+
+def is_public(name: str) -> bool:
+    """Whether a name looks like one of the internet, and not like that of a container."""
+    ending = name.lower().rpartition(".")[2]
+    return is_worth_asking(name) and (ending in _COMMON_ENDINGS or (len(ending) == 2 and ending.isalpha()))
+
+
+def question_in(query: bytes) -> str:
+    """Return the name that a query asks for; "" if it is no query."""
+    try:
+        return dns.message.from_wire(query).question[0].name.to_text(omit_final_dot=True)
+    except (dns.exception.DNSException, ValueError, IndexError):
+        return ""
+
+
+def own_answer(query: bytes, gateway: str, *, has_internet: bool) -> bytes | None:
+    """Return what the gateway answers by itself; None if the name server of the real machine is asked."""
+    try:
+        response = dns.message.make_response(dns.message.from_wire(query), recursion_available=True)
+        question = response.question[0]
+    except (dns.exception.DNSException, ValueError, IndexError):
+        return query[:2] + b"\x80\x01" + bytes(8)  # FORMERR
+    name = question.name.to_text(omit_final_dot=True).lower()
+    if name in MACHINE_NAMES:
+        if question.rdtype == dns.rdatatype.A:
+            response.answer = [dns.rrset.from_text(question.name, TIME_TO_LIVE_S, "IN", "A", gateway)]
+    elif not has_internet or (question.rdtype != dns.rdatatype.NS and not is_worth_asking(name)):
+        response.set_rcode(dns.rcode.NXDOMAIN)
+    else:
+        return None
+    return response.to_wire()

@@ -1,0 +1,111 @@
+"""`docker save` and `docker load`: images in one tar archive.
+
+It is an OCI image layout, with Docker's manifest.json beside it (moby: image/tarexport).
+"""
+
+from __future__ import annotations
+
+import tarfile
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from pathlib import Path
+
+import msgspec
+
+from shoal.node.edge.images.compression import pieces_of
+from shoal.node.edge.images.manifests import INDEX_TYPE, Descriptor, Manifest, manifest_of
+from shoal.node.edge.images.store import LayerStore
+from shoal.node.edge.images.workspace import Workspace, file_in
+from shoal.node.errors import InvalidParameter
+from shoal.node.model.image import ImageRecord, digest_of, read_description, short_digest
+from shoal.node.model.reference import parse_reference
+
+LIST_BYTES_MAX = 4 << 20
+
+
+class _Entry(msgspec.Struct, rename="pascal"):
+    """One image of manifest.json, by the paths of its parts."""
+
+    config: str
+    repo_tags: list[str] | None = None
+    layers: list[str] | None = None
+
+
+async def load(work: Workspace, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
+    """Put the layers of an archive into the store, and return its images. Raises NodeError, OSError."""
+    folder, images = await work.receive(archive, "the archive"), []
+    try:
+        entries = msgspec.json.decode(_read(folder, "manifest.json"), type=list[_Entry])
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise InvalidParameter(f"manifest.json of the archive cannot be read: {error}") from None
+    for entry in entries:
+        document = _read(folder, entry.config)
+        ids, paths = read_description(document).rootfs.diff_ids, entry.layers or ()
+        if len(ids) != len(paths):
+            raise InvalidParameter(
+                f"invalid manifest, layers length mismatch: expected {len(ids)}, got {len(paths)}"
+            )
+        layers = [
+            work.find(identity)
+            or await work.add_layer(_file(folder, path), f"layer {short_digest(identity)}", identity)
+            for identity, path in zip(ids, paths, strict=True)
+        ]
+        names = [parse_reference(tag) for tag in entry.repo_tags or ()]
+        tags = tuple(str(name) for name in names if not name.digest)  # only a registry proves a digest
+        images.append(ImageRecord(id=digest_of(document), document=document, layers=tuple(layers), tags=tags))
+    return images
+
+
+def _file(folder: Path, name: str) -> Path:
+    if (path := file_in(folder, name)) is None:
+        raise InvalidParameter(
+            f"the archive has no file {name[:200]!r}: docker load reads what docker save writes, and "
+            "docker import what docker export writes"
+        )
+    path.chmod(0o600)
+    return path
+
+
+def _read(folder: Path, name: str) -> bytes:
+    with _file(folder, name).open("rb") as file:
+        return file.read(LIST_BYTES_MAX)
+
+
+async def save(store: LayerStore, images: Sequence[ImageRecord]) -> AsyncGenerator[bytes, None]:
+    """Write images, piece by piece. Raises OSError."""
+    files: dict[str, bytes | Path] = {"oci-layout": b'{"imageLayoutVersion":"1.0.0"}'}
+    entries, described = [], []
+    for image in images:
+        manifest, blobs = await manifest_of(image, store)
+        data = msgspec.json.encode(manifest)
+        files |= {_path(image.id): image.document, _path(digest_of(data)): data}
+        files |= {_path(digest): blob for digest, blob in blobs.items()}
+        entries.append(
+            _Entry(_path(image.id), [*image.tags], [_path(one.digest) for one in manifest.layers or ()])
+        )
+        for names in [_annotations(tag) for tag in image.tags] or [None]:
+            described.append(Descriptor(digest_of(data), len(data), manifest.media_type, annotations=names))
+    files["index.json"] = msgspec.json.encode(Manifest(2, INDEX_TYPE, manifests=tuple(described)))
+    files["manifest.json"] = msgspec.json.encode(entries)
+    for name, content in files.items():
+        header = tarfile.TarInfo(name)
+        header.size = len(content) if isinstance(content, bytes) else content.stat().st_size
+        yield header.tobuf()
+        if isinstance(content, bytes):
+            yield content
+        else:
+            async for piece in pieces_of(content):
+                yield piece
+        yield bytes(-header.size % tarfile.BLOCKSIZE)
+    yield bytes(2 * tarfile.BLOCKSIZE)
+
+
+def _path(digest: str) -> str:
+    return f"blobs/{digest.replace(':', '/')}"
+
+
+def _annotations(tag: str) -> dict[str, str] | None:
+    name = parse_reference(tag)
+    return {
+        "io.containerd.image.name": f"{name.registry}/{name.path}:{name.tag}",
+        "org.opencontainers.image.ref.name": name.tag,
+    }

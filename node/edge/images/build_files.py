@@ -1,0 +1,151 @@
+"""The files of a build, on this machine's disk. See BuildFiles (node/images/content.py)."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from shoal.node.builder.dockerfile import Mistake
+from shoal.node.edge.images.manifests import file_digest
+from shoal.node.edge.images.workspace import DISK_FULL, Workspace, file_in
+from shoal.node.edge.oci.keeper_client import KeeperError
+from shoal.node.edge.oci.root_trees import RootTree
+from shoal.node.errors import InvalidParameter, NotFound
+from shoal.node.images.content import BuiltStep, Folder, Selection
+from shoal.node.model.image import ImageFiles, Layer, digest_of
+
+SMALL_FILE_BYTES_MAX = 1 << 20
+LOCK_POLL_S = 0.1
+
+
+@dataclass(frozen=True, slots=True)
+class DiskBuildFiles:
+    """See BuildFiles."""
+
+    work: Workspace
+    tree: Callable[[ImageFiles], Awaitable[RootTree]]
+    fetch: Callable[[str], AsyncIterator[bytes]]
+
+    async def receive(self, archive: AsyncIterator[bytes]) -> Folder:
+        """See BuildFiles."""
+        return str(await self.work.receive(archive, "the build context"))
+
+    def read(self, folder: Folder, path: str) -> bytes | None:
+        """See BuildFiles."""
+        file = file_in(Path(folder), path)
+        if file is not None and file.stat().st_size > SMALL_FILE_BYTES_MAX:
+            raise InvalidParameter(f"{path} has more than {SMALL_FILE_BYTES_MAX} bytes")
+        return None if file is None else file.read_bytes()
+
+    def remove(self, folder: Folder, path: str) -> None:
+        """See BuildFiles."""
+        if (file := Path(folder, path)).parent.resolve().is_relative_to(Path(folder).resolve()):
+            file.unlink(missing_ok=True)
+
+    def write(self, name: str, data: bytes, mode: int) -> Folder:
+        """See BuildFiles."""
+        (file := self.work.new_folder() / name).write_bytes(data)
+        file.chmod(mode)
+        return str(file.parent)
+
+    async def download(self, url: str, name: str) -> tuple[Folder, str]:
+        """See BuildFiles."""
+        file = await self.work.spool(self.fetch(url))
+        digest = await file_digest(file)
+        file.rename(file.parent / name).chmod(0o600)
+        return str(file.parent), digest
+
+    async def _place(self, source: Folder | ImageFiles) -> dict[str, Any]:
+        """See enter in node/edge/keeper/archives.py."""
+        tree = RootTree((Path(source),), ()) if isinstance(source, str) else await self.tree(source)
+        return {
+            "directory": str(self.work.new_folder()),
+            "process": 0,
+            "layers": [str(layer) for layer in tree.layers or [self.work.new_folder()]],
+            "binds": [(str(bind.source), bind.destination, True) for bind in tree.binds],
+        }
+
+    async def select(self, source: Folder | ImageFiles, pattern: str, *, extracts: bool) -> Selection:
+        """See BuildFiles."""
+        place = await self._place(source)
+        archive = f"{place['directory']}/selected"
+        try:
+            found = await self.work.ask(
+                "select_files", place=place, archive=archive, pattern=pattern, extracts=extracts
+            )
+        except KeeperError as error:
+            if error.number in (errno.ENOENT, errno.ENOTDIR):
+                raise NotFound(str(error)) from None
+            raise _explained(error) from None
+        return Selection(archive, **found)
+
+    async def copy(
+        self,
+        onto: ImageFiles,
+        selections: Sequence[Selection],
+        destination: str,
+        owner: str,
+        mode: int | None,
+    ) -> Layer | None:
+        """See BuildFiles."""
+        return await self.work.commit(await self._copy(onto, selections, destination, owner, mode))
+
+    async def _copy(
+        self,
+        onto: ImageFiles,
+        selections: Sequence[Selection],
+        destination: str,
+        owner: str,
+        mode: int | None,
+    ) -> Path:
+        place = await self._place(onto)
+        try:
+            await self.work.ask(
+                "copy_files",
+                place=place,
+                sources=[one.archive for one in selections],
+                destination=destination,
+                owner=owner,
+                mode=mode,
+                is_file=any(one.is_file for one in selections),
+            )
+        except KeeperError as error:
+            raise _explained(error) from None
+        return Path(place["directory"])
+
+    async def bind_source(self, selection: Selection) -> str:
+        """See BuildFiles."""
+        return f"{await self._copy(ImageFiles(), [selection], '/files', '', None)}/upper/files"
+
+    async def cache_source(self, name: str, owner: str, mode: int, *, is_shared: bool) -> str:
+        """See BuildFiles. It waits while another build has the folder for itself."""
+        folder = self.work.store.folder("mount", digest_of(repr((name, owner, mode)).encode()))
+        while not self.work.lock(folder, is_exclusive=not is_shared):
+            if folder.exists():
+                await asyncio.sleep(LOCK_POLL_S)
+            else:
+                self.work.publish(
+                    await self._copy(ImageFiles(), (), "/files/", owner, mode) / "upper", folder
+                )
+        return f"{folder}/files"
+
+    def recall(self, key: str) -> BuiltStep | None:
+        """See BuildFiles."""
+        step = self.work.store.recall(key)
+        return step if step and (step.layer is None or self.work.find(step.layer.id)) else None
+
+    def remember(self, key: str, step: BuiltStep) -> None:
+        """See BuildFiles."""
+        self.work.store.remember(key, step)
+
+
+def _explained(error: KeeperError) -> Exception:
+    if error.number == errno.EROFS:
+        return Mistake(
+            f"{error}. This built-in image shows that folder of your machine: write to /app instead"
+        )
+    return error if error.number in DISK_FULL else Mistake(str(error))

@@ -1,0 +1,44 @@
+"""Reads archives, however they are compressed."""
+
+from __future__ import annotations
+
+import asyncio
+import importlib
+import sys
+from collections.abc import AsyncGenerator, Callable
+from pathlib import Path
+
+from shoal.node.errors import InvalidParameter
+
+PIECE_BYTES = 1 << 20
+BYTES_MAX = 40 << 30
+_BEGINNINGS = {b"\x1f\x8b\x08": "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"BZh": "bz2", b"\xfd7zXZ\x00": "lzma"}
+_ZSTD = "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd"
+
+
+def compression_of(path: Path) -> str:
+    """Return "gzip", "zstd", "bz2", "lzma", or ""."""
+    with path.open("rb") as file:
+        first = file.read(8)
+    return next((name for beginning, name in _BEGINNINGS.items() if first.startswith(beginning)), "")
+
+
+async def pieces_of(
+    path: Path, compression: str = "", see: Callable[[bytes], None] = lambda piece: None
+) -> AsyncGenerator[bytes, None]:
+    """Read a file in another thread, where ``see`` gets each piece, too. Raises InvalidParameter, OSError."""
+    module = importlib.import_module(_ZSTD if compression == "zstd" else compression or "io")
+    with module.open(path, "rb") as file:
+
+        def read() -> bytes:
+            try:
+                piece: bytes = file.read(PIECE_BYTES)
+            except Exception as error:  # noqa: BLE001 - each of these modules has errors of its own
+                raise InvalidParameter(f"it cannot be read: {error}") from None
+            see(piece)
+            return piece
+
+        while piece := await asyncio.to_thread(read):
+            if file.tell() > BYTES_MAX:
+                raise InvalidParameter(f"it has more than {BYTES_MAX >> 30} GiB")
+            yield piece

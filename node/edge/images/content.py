@@ -1,0 +1,171 @@
+"""Puts store, keeper and registries together. See Content and Lease (node/images/content.py)."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from collections.abc import AsyncIterator, Collection, Iterator, Sequence
+from pathlib import Path
+
+from shoal.node.config import NodeConfig
+from shoal.node.edge.images import archives, web
+from shoal.node.edge.images.build_files import DiskBuildFiles
+from shoal.node.edge.images.pull import pull
+from shoal.node.edge.images.push import push
+from shoal.node.edge.images.registry import RegistryClient
+from shoal.node.edge.images.store import LayerStore
+from shoal.node.edge.images.workspace import DISK_FULL, Workspace
+from shoal.node.edge.keeper import user_ids
+from shoal.node.edge.oci.root_trees import IMAGES_CACHE
+from shoal.node.edge.oci.runtime import CrunRuntime
+from shoal.node.edge.oci.seccomp import GO_ARCHITECTURES
+from shoal.node.errors import Failed, NodeError, Unavailable
+from shoal.node.images.content import ANONYMOUS, Credentials, Tell, Unused
+from shoal.node.model.container import ContainerRecord
+from shoal.node.model.ids import short
+from shoal.node.model.image import ImageRecord, Layer
+from shoal.node.model.reference import DOCKER_HUB, Reference
+
+DOCKER_HUB_ADDRESS = "https://registry-1.docker.io"
+NO_INTERNET = "this cluster was started with --no-internet"
+
+
+class DiskContent:
+    """See Content."""
+
+    def __init__(self, config: NodeConfig, runtime: CrunRuntime) -> None:
+        self.architecture = GO_ARCHITECTURES.get(os.uname().machine, os.uname().machine)
+        self.asks_docker_hub = config.internet or bool(config.registry_mirror)
+        self.runtime = runtime
+        self._config = config
+        # Files belong to the ids that stand for the users of containers. With other ids, they are of no use.
+        root = (
+            config.layer_store or IMAGES_CACHE.with_name("layers")
+        ) / f"ids-{user_ids.find().users[-1][1]}"
+        self._store = LayerStore(root.absolute(), config.directory)
+        runtime.trees.find_layer = lambda identity: self._store.folder("layer", identity) / "files"
+
+    @contextlib.contextmanager
+    def _disk_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            if getattr(error, "number", error.errno) in DISK_FULL:
+                raise Failed(
+                    f"no space left on device for {self._store.root.parent}: docker system prune frees some"
+                ) from None
+            raise error if isinstance(error, NodeError) else Failed(str(error)) from None
+
+    @contextlib.asynccontextmanager
+    async def lease(self) -> AsyncIterator[DiskLease]:
+        """See Content."""
+        work = Workspace(self._store, await self.runtime.keeper())
+        with self._disk_errors():
+            try:
+                yield DiskLease(self, work)
+            finally:
+                await asyncio.shield(work.close())
+
+    @contextlib.asynccontextmanager
+    async def registry(
+        self, name: Reference, credentials: Credentials, *, pushes: bool = False
+    ) -> AsyncIterator[RegistryClient]:
+        """See Content. As with Docker, a registry on this machine may do without TLS."""
+        config, is_here = self._config, web.is_loopback(name.registry.partition(":")[0])
+        addresses = [DOCKER_HUB_ADDRESS if name.registry == DOCKER_HUB else f"https://{name.registry}"]
+        if name.registry == DOCKER_HUB and config.registry_mirror and name.path and not pushes:
+            addresses, credentials = [config.registry_mirror], ANONYMOUS
+        elif not (config.internet or is_here):
+            raise Unavailable(NO_INTERNET)
+        elif is_here or name.registry in config.insecure_registries:
+            addresses.append(f"http://{name.registry}")
+        async with web.new_session() as session:
+            client = RegistryClient(session, name, credentials)
+            await client.connect(addresses)
+            try:
+                yield client
+            except (*web.BROKEN, ValueError) as error:
+                raise Failed(f"the registry {name.registry} has failed: {web.reason_of(error)}") from None
+
+    def download(self, url: str) -> AsyncIterator[bytes]:
+        """Fetch a file from the internet. Raises Failed."""
+        if not self._config.internet:
+            raise Failed(f"cannot download {url}: {NO_INTERNET}")
+        return web.download(url)
+
+    def keep(self, layers: Collection[str]) -> None:
+        """See Content."""
+        with self._disk_errors():
+            self._store.keep(layers)
+
+    async def unused(self) -> Sequence[Unused]:
+        """See Content."""
+        return [one for one, _ in await self._unused()]
+
+    async def _unused(self) -> list[tuple[Unused, Path]]:
+        found = []
+        with self._disk_errors():
+            for identity, folder in self._store.unkept():
+                with contextlib.suppress(FileNotFoundError, Unavailable):  # it is gone, or not ours to delete
+                    if identity.startswith("sha256:"):
+                        size = self._store.read(identity).layer.size
+                    else:
+                        size = (await (await self.runtime.keeper()).ask("measure", directory=str(folder)))[0][
+                            "bytes"
+                        ]
+                    found.append((Unused(identity, size, folder.stat().st_mtime), folder))
+        return found
+
+    async def free(self, ids: Collection[str]) -> Sequence[Unused]:
+        """See Content."""
+        chosen = [(one, folder) for one, folder in await self._unused() if one.id in ids] if ids else []
+        if not chosen and not self._store.has_left_overs():
+            return ()
+        async with self.lease():  # its end deletes them
+            return [one for one, folder in chosen if self._store.discard(one.id, folder)]
+
+
+class DiskLease:
+    """See Lease."""
+
+    def __init__(self, content: DiskContent, work: Workspace) -> None:
+        self._content, self._work = content, work
+        self.build_files = DiskBuildFiles(work, content.runtime.trees.of_files, content.download)
+
+    def hold(self, image: ImageRecord) -> None:
+        """See Lease."""
+        if not all(self._work.find(layer.id) for layer in image.layers):
+            raise Failed(f"the files of {(*image.names, image.id)[0]} are gone: pull, load or build it again")
+
+    async def pull(self, name: Reference, platform: str, credentials: Credentials, tell: Tell) -> ImageRecord:
+        """See Lease."""
+        async with self._content.registry(name, credentials) as registry:
+            wanted = "" if platform == "linux" else platform
+            return await pull(registry, self._work, wanted, f"linux/{self._content.architecture}", tell)
+
+    async def push(self, image: ImageRecord, name: Reference, credentials: Credentials, tell: Tell) -> str:
+        """See Lease."""
+        self.hold(image)
+        async with self._content.registry(name, credentials, pushes=True) as registry:
+            return await push(registry, self._work.store, image, tell)
+
+    async def load(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
+        """See Lease."""
+        return await archives.load(self._work, archive)
+
+    def save(self, images: Sequence[ImageRecord]) -> AsyncIterator[bytes]:
+        """See Lease."""
+        for image in images:
+            self.hold(image)
+        return archives.save(self._work.store, images)
+
+    async def import_layer(self, archive: AsyncIterator[bytes] | str) -> Layer:
+        """See Lease."""
+        pieces = self._content.download(archive) if isinstance(archive, str) else archive
+        return await self._work.add_layer(await self._work.spool(pieces), "the archive")
+
+    async def commit(self, container: ContainerRecord) -> Layer | None:
+        """See Lease. The empty places for its mounts are not the container's work."""
+        directory = self._content.runtime.directory_of(short(container.id))
+        return await self._work.commit(directory, [mount.destination for mount in container.mounts])

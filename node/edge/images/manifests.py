@@ -1,0 +1,81 @@
+"""Reads and writes the lists of an image's parts (opencontainers/image-spec: manifest.md, image-index.md)."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+from msgspec import Meta
+
+from shoal.node.edge.images.compression import BYTES_MAX
+from shoal.node.edge.images.store import LayerStore
+from shoal.node.errors import Failed
+from shoal.node.images.transfers import MANIFEST_TYPE
+from shoal.node.model.image import LAYERS_MAX, Digest, ImageRecord, Platform
+
+INDEX_TYPE = "application/vnd.oci.image.index.v1+json"
+CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
+LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
+ACCEPTED = (
+    INDEX_TYPE,
+    MANIFEST_TYPE,
+    "application/vnd.docker.distribution.manifest.list.v2+json",
+    "application/vnd.docker.distribution.manifest.v2+json",
+)
+
+
+class Descriptor(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
+    """Names a blob or another manifest."""
+
+    digest: Digest
+    size: Annotated[int, Meta(ge=0, le=BYTES_MAX)]
+    media_type: str = ""
+    platform: Platform | None = None
+    annotations: dict[str, str] | None = None
+
+
+class Manifest(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
+    """Lists the parts of one image, or as an index the images for several platforms."""
+
+    schema_version: int
+    media_type: str = ""
+    config: Descriptor | None = None
+    layers: Annotated[tuple[Descriptor, ...], Meta(max_length=LAYERS_MAX)] | None = None
+    manifests: tuple[Descriptor, ...] = ()
+
+
+def read_manifest(data: bytes, registry: str) -> Manifest:
+    """Raises Failed."""
+    try:
+        manifest = msgspec.json.decode(data, type=Manifest)
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise Failed(f"{registry} sends a manifest that cannot be read: {error}") from None
+    if manifest.schema_version != 2:
+        raise Failed(f"{registry} sends a manifest of schema {manifest.schema_version}, which is not offered")
+    return manifest
+
+
+async def file_digest(path: Path) -> str:
+    """Return the digest of a large file. Raises OSError."""
+
+    def compute() -> str:
+        with path.open("rb") as file:
+            return f"sha256:{hashlib.file_digest(file, 'sha256').hexdigest()}"
+
+    return await asyncio.to_thread(compute)
+
+
+async def manifest_of(image: ImageRecord, store: LayerStore) -> tuple[Manifest, dict[str, Path]]:
+    """Describe an image of the store. Return the blobs of its layers, too, by digest. Raises OSError."""
+    layers, blobs = [], {}
+    for layer in image.layers:
+        blob, compression = store.folder("layer", layer.id) / "blob", store.read(layer.id).compression
+        digest = await file_digest(blob) if compression else layer.id
+        layers.append(Descriptor(digest, blob.stat().st_size, f"{LAYER_TYPE}+{compression}".rstrip("+")))
+        blobs[digest] = blob
+    return Manifest(
+        2, MANIFEST_TYPE, Descriptor(image.id, len(image.document), CONFIG_TYPE), tuple(layers)
+    ), blobs

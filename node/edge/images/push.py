@@ -1,0 +1,45 @@
+"""`docker push`: the blobs that the registry lacks, then the manifest (distribution-spec, "Push")."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+import msgspec
+from yarl import URL
+
+from shoal.node.edge.images.compression import pieces_of
+from shoal.node.edge.images.manifests import manifest_of
+from shoal.node.edge.images.registry import RegistryClient
+from shoal.node.edge.images.store import LayerStore
+from shoal.node.images.content import Tell
+from shoal.node.model.image import ImageRecord, digest_of, short_digest
+
+
+async def push(registry: RegistryClient, store: LayerStore, image: ImageRecord, tell: Tell) -> str:
+    """Send an image. Return the digest of its manifest."""
+    registry.actions = "pull,push"
+    manifest, blobs = await manifest_of(image, store)
+    for digest, path in blobs.items():
+        line = {"progressDetail": {}, "id": short_digest(digest)}
+        await tell({"status": "Pushing", **line})
+        is_new = await _upload(registry, digest, path.stat().st_size, partial(pieces_of, path))
+        await tell({"status": "Pushed" if is_new else "Layer already exists", **line})
+    await _upload(registry, image.id, len(image.document), lambda: image.document)
+    data, tag = msgspec.json.encode(manifest), registry.name.tag
+    async with registry.request(
+        "PUT", f"manifests/{tag}", {"Content-Type": manifest.media_type}, lambda: data
+    ):
+        await tell({"status": f"{tag}: digest: {digest_of(data)} size: {len(data)}"})
+    return digest_of(data)
+
+
+async def _upload(registry: RegistryClient, digest: str, size: int, body: Callable[[], object]) -> bool:
+    async with registry.request("HEAD", f"blobs/{digest}", also=(404,)) as response:
+        if response.ok:
+            return False
+    async with registry.request("POST", "blobs/uploads/") as response:
+        place = URL(response.headers.get("Location", "")).update_query(digest=digest)
+    headers = {"Content-Type": "application/octet-stream", "Content-Length": str(size)}
+    async with registry.request("PUT", place, headers, body):
+        return True

@@ -1,0 +1,163 @@
+"""The temporary files and the locks of one pull, load or build, and the one way of a layer into the store.
+
+blob --decompress, digest--> pipe --> the keeper unpacks --> rename: now all hosts see it
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import fcntl
+import hashlib
+import os
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from shoal.node.edge.images.compression import BYTES_MAX, PIECE_BYTES, compression_of, pieces_of
+from shoal.node.edge.images.store import LayerStore, StoredLayer, lock
+from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
+from shoal.node.edge.oci.streams import write_input
+from shoal.node.errors import Failed, InvalidParameter
+from shoal.node.model.image import Layer
+
+DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
+
+
+class Workspace:
+    """Its methods raise NodeError and OSError."""
+
+    def __init__(self, store: LayerStore, keeper: KeeperClient) -> None:
+        self.store = store
+        self._keeper = keeper
+        self._locks: dict[Path, int] = {}
+        self._root: Path | None = None
+        self._count = 0
+        self._requests: set[asyncio.Future[Any]] = set()
+
+    def lock(self, folder: Path, *, is_exclusive: bool = False) -> bool:
+        """Lock a folder until the end of this work; False if it is gone, or another has it."""
+        if folder not in self._locks and (opened := lock(folder, is_exclusive=is_exclusive)) is not None:
+            self._locks[folder] = opened
+        return folder in self._locks
+
+    def new_folder(self) -> Path:
+        """Make an empty folder for temporary files."""
+        while self._root is None or not self.lock(self._root):  # another host has taken it for a left-over
+            self.store.prepare()
+            (root := self.store.new_name()).mkdir()
+            self._root = root
+        self._count += 1
+        (folder := self._root / str(self._count)).mkdir()
+        return folder
+
+    def find(self, identity: str) -> Layer | None:
+        """Return a layer of the store, and hold it; None if it is not there."""
+        return self.store.read(identity).layer if self.lock(self.store.folder("layer", identity)) else None
+
+    async def ask(self, what: str, **fields: Any) -> dict[str, Any]:
+        """Ask the keeper, however long it takes. It goes on if this task is cancelled."""
+        return (await asyncio.shield(self._begin(what, (), **fields)))[0]
+
+    def _begin(
+        self, what: str, files: Sequence[int], **fields: Any
+    ) -> asyncio.Task[tuple[dict[str, Any], list[int]]]:
+        request = asyncio.create_task(self._keeper.ask(what, files, patience_s=None, **fields))
+        self._requests.add(request)
+        for file in files:
+            asyncio.get_running_loop().call_soon(os.close, file)  # by then, the request has a copy
+        return request
+
+    async def spool(self, pieces: AsyncIterator[bytes]) -> Path:
+        """Write a temporary file."""
+        with (path := self.new_folder() / "file").open("wb") as file:
+            async for piece in pieces:
+                if file.write(piece) and file.tell() > BYTES_MAX:
+                    raise InvalidParameter(f"more than {BYTES_MAX >> 30} GiB are refused")
+        return path
+
+    async def unpack(self, archive: Path, folder: Path, what: str, *, is_layer: bool) -> Layer:
+        """Extract a tar archive into a new folder. ``what`` names it in errors."""
+        digest, compression = hashlib.sha256(), compression_of(archive)
+        read, write = os.pipe()
+        os.set_blocking(write, False)
+        with contextlib.suppress(PermissionError):  # the user has many large pipes
+            fcntl.fcntl(write, fcntl.F_SETPIPE_SZ, PIECE_BYTES)
+        unpacking = self._begin("unpack_layer", [read], directory=str(folder), is_layer=is_layer)
+        try:
+            try:
+                async with contextlib.aclosing(pieces_of(archive, compression, digest.update)) as pieces:
+                    async for piece in pieces:
+                        await write_input(write, piece)
+            except BrokenPipeError:
+                pass  # the answer says why
+            finally:
+                os.close(write)
+            answer, _ = await asyncio.shield(unpacking)
+        except (KeeperError, InvalidParameter) as error:
+            if isinstance(error, KeeperError) and error.number in DISK_FULL:
+                raise
+            raise InvalidParameter(f"{what} is refused: {error}") from None
+        return Layer(f"sha256:{digest.hexdigest()}", answer["bytes"])
+
+    async def receive(self, pieces: AsyncIterator[bytes], what: str) -> Path:
+        """Extract a tar archive that is no layer, and return its folder."""
+        archive = await self.spool(pieces)
+        await self.unpack(archive, folder := archive.with_name("files"), what, is_layer=False)
+        archive.unlink()
+        return folder
+
+    async def add_layer(self, blob: Path, what: str, expected: str = "") -> Layer:
+        """Put a tar archive into the store. ``expected`` is the id that it must have."""
+        if (compression := compression_of(blob)) not in ("", "gzip", "zstd"):  # registries take no others
+            blob, compression = await self.spool(pieces_of(blob, compression)), ""
+        new = self.new_folder()
+        layer = await self.unpack(blob, new / "files", what, is_layer=True)
+        if expected not in ("", layer.id):
+            raise InvalidParameter(f"{what} is refused: it has the digest {layer.id}, not {expected}")
+        (new / "blob").hardlink_to(blob)
+        (new / "layer.json").write_bytes(msgspec.json.encode(StoredLayer(layer, compression)))
+        self.lock(new)
+        self.publish(new, self.store.folder("layer", layer.id))
+        if self.find(layer.id) is None:
+            raise Failed(f"another host has just deleted {what}: try again")
+        return layer
+
+    def publish(self, new: Path, folder: Path) -> None:
+        """Move a complete folder into the store, unless another host was quicker."""
+        try:
+            new.rename(folder)
+        except OSError as error:
+            if error.errno not in (errno.ENOTEMPTY, errno.EEXIST):
+                raise
+
+    async def commit(self, directory: Path, left_out: Sequence[str] = ()) -> Layer | None:
+        """Make a layer of what was written above an image; None if that is nothing."""
+        if not (upper := directory / "upper").exists():
+            return None
+        blob = self.new_folder() / "blob"
+        packed = await self.ask("pack_layer", directory=str(upper), archive=str(blob), left_out=left_out)
+        return await self.add_layer(blob, "the new layer") if packed["files"] else None
+
+    async def close(self) -> None:
+        """Delete the temporary files, also those of hosts that were killed, and give up all locks."""
+        try:
+            await asyncio.gather(*self._requests, return_exceptions=True)  # who asked has heard of errors
+            for folder in list(self.store.root.glob("work-*")):
+                if self.lock(folder, is_exclusive=True) and not self._keeper.is_closed:
+                    await self._keeper.ask("delete", patience_s=None, directory=str(folder))
+        finally:
+            for opened in self._locks.values():
+                os.close(opened)
+
+
+def file_in(folder: Path, name: str) -> Path | None:
+    """Return an ordinary file of an unpacked archive; None if there is none, or if a link leads out."""
+    try:
+        path = (folder / name).resolve()
+        return path if path.is_relative_to(folder.resolve()) and path.is_file() else None
+    except (OSError, ValueError, RuntimeError):  # a name that is too long, or links in a circle
+        return None

@@ -1,0 +1,117 @@
+"""The two halves of COPY and ADD. Each runs with the files of one side as its root directory.
+
+the source --select--> a tar archive --copy--> the image
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import glob
+import hashlib
+import importlib
+import os
+import tarfile
+from collections.abc import Sequence
+from typing import IO, Any
+
+from shoal.node.edge.keeper import files, layers
+
+for _name in ("gzip", "bz2", "lzma"):  # tarfile would import them when that is no longer possible
+    with contextlib.suppress(ImportError):
+        importlib.import_module(_name)
+
+
+def select(pattern: str, archive: IO[bytes], *, extracts: bool) -> dict[str, Any]:
+    """Pack the files that a pattern names, and the contents of its folders. See Selection."""
+    pattern = os.path.normpath(f"/{pattern.lstrip('/')}")
+    matches = sorted(glob.glob(pattern.replace("[^", "[!"), include_hidden=True))
+    if not matches and (os.path.exists(pattern) or not glob.has_magic(pattern)):
+        matches = [pattern]
+    is_file = False
+    with layers.writer(archive) as tar:
+        for match in matches:
+            path = os.path.realpath(match, strict=True)
+            if os.path.isdir(path):
+                for each in sorted(entry.path for entry in files.walk(path)):
+                    layers.add(tar, each, each.removeprefix(path).lstrip("/"))
+            elif extracts and _is_archive(path):
+                with tarfile.open(path) as inner:
+                    for entry in layers.entries(inner):
+                        entry.type = tarfile.REGTYPE if entry.isreg() else entry.type
+                        entry.pax_headers = {
+                            key: text for key, text in entry.pax_headers.items() if "xattr" in key
+                        }
+                        tar.addfile(entry, inner.extractfile(entry) if entry.isreg() else None)
+            else:
+                layers.add(tar, path, os.path.basename(match))
+                is_file = len(matches) == 1
+    return {"digest": f"{_digest(archive)}{is_file}", "matches": len(matches), "is_file": is_file}
+
+
+def _is_archive(path: str) -> bool:
+    if not os.path.isfile(path):
+        return False
+    try:
+        with tarfile.open(path) as tar:
+            return tar.next() is not None  # a file of zeros would count as an empty one
+    except (tarfile.TarError, EOFError):
+        return False
+
+
+def _digest(archive: IO[bytes]) -> str:
+    archive.seek(0)
+    digest = hashlib.sha256()
+    with tarfile.TarFile(fileobj=archive) as tar:
+        for entry in tar:
+            known = entry.name, entry.type, entry.mode, entry.uid, entry.gid, entry.linkname, entry.size
+            digest.update(ascii((known, entry.pax_headers)).encode())
+            content = tar.extractfile(entry) if entry.isreg() else None
+            while content and (piece := content.read(layers.PIECE_BYTES)):
+                digest.update(piece)
+    return digest.hexdigest()
+
+
+def copy(
+    archives: Sequence[IO[bytes]], destination: str, owner: str, mode: int | None, *, is_file: bool
+) -> None:
+    """Extract archives into a folder. ``is_file``: they hold one file, and this can be its new name."""
+    ids = _ids(owner) if owner else None
+    renames = is_file and not destination.endswith("/") and not os.path.isdir(destination)
+    destination = os.path.realpath(destination)
+    _make_folder(os.path.dirname(destination) if renames else destination, ids)
+    if not archives and mode is not None:
+        os.chmod(destination, mode)
+    for archive in archives:
+        with layers.reader(archive) as tar:
+            for entry in layers.entries(tar):
+                path = destination if renames else os.path.join(destination, entry.name)
+                if not entry.isdir() and os.path.isdir(path) and not os.path.islink(path):
+                    raise OSError(errno.EISDIR, "a file cannot replace the folder", path)
+                entry.uid, entry.gid = ids or (entry.uid, entry.gid)
+                entry.mode = entry.mode if mode is None else mode
+                _make_folder(os.path.dirname(path), ids)
+                layers.create(tar, entry, path, destination)
+
+
+def _make_folder(path: str, ids: tuple[int, int] | None) -> None:
+    if not os.path.isdir(path):
+        _make_folder(os.path.dirname(path), ids)
+        os.mkdir(path)
+        layers.change_owner(path, *(ids or (0, 0)))
+
+
+def _ids(owner: str) -> tuple[int, int]:
+    """Read "USER" or "USER:GROUP", each a name or a number. Raises ValueError."""
+    user, _, group = owner.partition(":")
+    uid, gid = _look_up(user, "etc/passwd")
+    return int(uid), int(_look_up(group, "etc/group")[0] if group else gid)
+
+
+def _look_up(name: str, path: str) -> Sequence[str]:
+    for fields in (line.split(":") for line in f"{files.read('/', path)}\nroot:x:0:0".splitlines()):
+        if fields[0] == name and len(fields) > 3:
+            return fields[2:4]
+    if not name.isdecimal():
+        raise ValueError(f'the image has no "{name}" in /{path}')
+    return name, name

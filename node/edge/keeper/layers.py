@@ -1,0 +1,208 @@
+"""Turns tar archives into layers, and layers into tar archives.
+
+An archive comes from a stranger. So the process has the layer as its root directory (archives.confine).
+No link leads out of it. A deleted file is written in two ways (image-spec, layer.md; Linux, overlayfs.rst):
+
+                                    in an archive          in a layer
+    a file is deleted               .wh.NAME               NAME, a character device 0/0
+    a folder hides all below it     NAME/.wh..wh..opq      NAME, with the attribute user.overlay.opaque
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import resource
+import shutil
+import stat
+import tarfile
+from collections.abc import Collection, Iterator
+from typing import IO, Any, cast
+
+from shoal.node.edge.keeper import files
+
+FILES_MAX = 500_000
+BYTES_MAX = 32 << 30
+MEMORY_BYTES_MAX = 1 << 30
+PIECE_BYTES = 1 << 20
+WHITEOUT, OPAQUE = ".wh.", ".wh..wh..opq"
+_OPAQUE_ATTRIBUTE, _CAPABILITY = "user.overlay.opaque", "security.capability"
+_CAPABILITY_HEADER = f"SCHILY.xattr.{_CAPABILITY}"
+
+
+class _Forward:
+    """Lets tarfile read a pipe as it reads a file. Its own way for pipes copies all data several times."""
+
+    def __init__(self, pipe: IO[bytes]) -> None:
+        self._pipe, self._position = pipe, 0
+
+    def read(self, count: int) -> bytes:
+        if not 0 <= count <= 16 * PIECE_BYTES:
+            raise ValueError(f"it has a header of {count} bytes")
+        data = self._pipe.read(count)
+        self._position += len(data)
+        return data
+
+    def tell(self) -> int:
+        return self._position
+
+    def seek(self, position: int) -> None:
+        if position < self._position:
+            raise ValueError("it has a file of negative size")
+        while self._position < position and self.read(min(position - self._position, PIECE_BYTES)):
+            pass
+
+
+def reader(pipe: IO[bytes]) -> tarfile.TarFile:
+    """Open a tar archive that can only be read from its beginning to its end. Raises ValueError."""
+    try:
+        return tarfile.TarFile(fileobj=cast("IO[bytes]", _Forward(pipe)), copybufsize=PIECE_BYTES)
+    except tarfile.ReadError:
+        raise ValueError("it is no tar archive") from None
+
+
+def writer(file: IO[bytes]) -> tarfile.TarFile:
+    """Begin a tar archive."""
+    return tarfile.TarFile(fileobj=file, mode="w", copybufsize=PIECE_BYTES)
+
+
+def entries(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
+    """Yield what an archive holds, with relative names, but without devices. Raises ValueError."""
+    with contextlib.suppress(ValueError):  # the limit is lower already
+        resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES_MAX, MEMORY_BYTES_MAX))
+    count = size = 0
+    while (entry := tar.next()) is not None:
+        vars(tar)["members"].clear()
+        count, size = count + 1, size + abs(entry.size)
+        if count > FILES_MAX:
+            raise ValueError(f"it has more than {FILES_MAX} files")
+        if size > BYTES_MAX:
+            raise ValueError(f"its files have more than {BYTES_MAX >> 30} GiB")
+        entry.name = _relative(entry.name)
+        if entry.islnk():
+            entry.linkname = _relative(entry.linkname)
+        if entry.name != "." and not (entry.ischr() or entry.isblk()):
+            yield entry
+
+
+def _relative(name: str) -> str:
+    if (path := os.path.normpath(name.lstrip("/"))).partition("/")[0] == "..":
+        raise ValueError(f"the path {name[:200]!r} leads out of it")
+    return path
+
+
+def unpack(pipe: IO[bytes], *, is_layer: bool) -> dict[str, Any]:
+    """Extract an archive into the root directory; return the size of its files.
+
+    Unless it is a layer, all files belong to root, and no name has a special meaning.
+    """
+    size, folders = 0, {}
+    with reader(pipe) as tar:
+        for entry in entries(tar):
+            above, name = os.path.split(path := f"/{entry.name}")
+            if above not in folders:
+                os.makedirs(above, exist_ok=True)
+            if is_layer and name == OPAQUE:
+                os.setxattr(above, _OPAQUE_ATTRIBUTE, b"y")
+            elif is_layer and name.startswith(WHITEOUT):
+                with contextlib.suppress(FileExistsError):  # it deletes only what is in lower layers
+                    os.mknod(f"{above}/{name.removeprefix(WHITEOUT)}", stat.S_IFCHR, 0)
+            else:
+                if not is_layer:
+                    entry.uid = entry.gid = 0
+                create(tar, entry, path, "/")
+                size += entry.size
+                if entry.isdir():
+                    folders[path] = entry.mtime
+    for path, modified_s in folders.items():  # each new file in a folder has changed its time
+        with contextlib.suppress(OSError, OverflowError):
+            os.utime(path, (modified_s, modified_s))
+    while pipe.read(PIECE_BYTES):  # the zeros at its end belong to its digest
+        pass
+    return {"bytes": size}
+
+
+def create(tar: tarfile.TarFile, entry: tarfile.TarInfo, path: str, root: str) -> None:
+    """Make one file of an archive, in place of what is there. Hard links name files below ``root``."""
+    if not (entry.isdir() and os.path.isdir(path)):
+        try:
+            os.unlink(path)
+        except FileNotFoundError:
+            pass
+        except IsADirectoryError:
+            shutil.rmtree(path)
+        if entry.isdir():
+            os.mkdir(path)
+        elif entry.issym():
+            os.symlink(entry.linkname, path)
+        elif entry.islnk():
+            os.link(os.path.join(root, entry.linkname), path, follow_symlinks=False)
+            return
+        elif entry.isfifo():
+            os.mkfifo(path)
+        else:
+            tar.makefile(entry, path)
+    change_owner(path, entry.uid, entry.gid)
+    if not entry.issym():
+        os.chmod(path, stat.S_IMODE(entry.mode))
+    if entry.isreg() and (capability := entry.pax_headers.get(_CAPABILITY_HEADER)):
+        with contextlib.suppress(OSError):  # not each file system keeps them
+            os.setxattr(path, _CAPABILITY, capability.encode(errors="surrogateescape"))
+    with contextlib.suppress(OverflowError):
+        os.utime(path, (entry.mtime, entry.mtime), follow_symlinks=False)
+
+
+def change_owner(path: str, uid: int, gid: int) -> None:
+    """Give a file to a user. It stays root's if containers on this machine do not have that user."""
+    try:
+        os.lchown(path, uid, gid)
+    except OSError as error:
+        if error.errno != errno.EINVAL:
+            raise
+
+
+def pack(archive: IO[bytes], left_out: Collection[str]) -> dict[str, Any]:
+    """Write the root directory, a layer, as an archive; return the number of its files."""
+    paths = [
+        path
+        for path in sorted(entry.path for entry in files.walk("/"))
+        if path not in left_out or _is_filled(path)
+    ]
+    with writer(archive) as tar:
+        for path in paths:
+            with contextlib.suppress(FileNotFoundError):  # it was removed meanwhile
+                found = os.lstat(path)
+                if stat.S_ISCHR(found.st_mode):
+                    above, name = os.path.split(path[1:])
+                    tar.addfile(tarfile.TarInfo(os.path.join(above, WHITEOUT + name)))
+                    continue
+                add(tar, path, path[1:])
+                if stat.S_ISDIR(found.st_mode) and _attribute(path, _OPAQUE_ATTRIBUTE) == b"y":
+                    tar.addfile(tarfile.TarInfo(f"{path[1:]}/{OPAQUE}"))
+    return {"files": len(paths)}
+
+
+def _is_filled(path: str) -> bool:
+    return os.path.isdir(path) and bool(os.listdir(path))
+
+
+def add(tar: tarfile.TarFile, path: str, name: str) -> None:
+    """Write one file into an archive; of a folder only itself, and no socket."""
+    if not (entry := tar.gettarinfo(path, name)):
+        return
+    entry.mtime = int(entry.mtime)  # a fraction needs a second header
+    if not entry.isreg():
+        tar.addfile(entry)
+        return
+    if capability := _attribute(path, _CAPABILITY):
+        entry.pax_headers = {_CAPABILITY_HEADER: capability.decode(errors="surrogateescape")}
+    with open(path, "rb") as file:
+        tar.addfile(entry, file)
+
+
+def _attribute(path: str, name: str) -> bytes:
+    try:
+        return os.getxattr(path, name)
+    except OSError:
+        return b""

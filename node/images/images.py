@@ -1,0 +1,188 @@
+"""Decides which image a name means on this host, and gives and takes names.
+
+    1. what was pulled, loaded, built, committed or tagged under this name
+    2. the built-in image of this name; for a version such as nginx:1.27, only if Docker Hub is out of reach
+    3. an image whose id begins so
+
+Source: moby daemon/images (image.go, image_delete.go).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Collection, Iterable, Sequence
+
+from msgspec.structs import replace
+
+from shoal.kvstore.store import Delete, Put, Transaction
+from shoal.node.errors import Conflict, InvalidParameter, NotFound
+from shoal.node.images.content import Content, Unused
+from shoal.node.model.container import ContainerRecord
+from shoal.node.model.ids import short
+from shoal.node.model.image import ImageRecord, short_digest
+from shoal.node.model.reference import Reference, parse_reference
+from shoal.node.runtime import catalogue
+from shoal.node.state import keys
+from shoal.node.state.codec import encode
+from shoal.node.state.engine_events import Events
+from shoal.node.state.ledger import Ledger
+
+IMAGES_MAX = 1_000
+NAMES_MAX = 1_000
+"""Of one image."""
+_ID = re.compile(r"(?:sha256:)?([0-9a-f]{1,64})")
+
+
+class Images:
+    """Lists, finds, adds and removes the images of a host."""
+
+    def __init__(self, ledger: Ledger, content: Content, events: Events) -> None:
+        self._ledger = ledger
+        self._content = content
+        self._events = events
+        self._changing = asyncio.Lock()
+
+    def list(self) -> Sequence[ImageRecord]:
+        """All images, the newest first."""
+        stored = self._ledger.view.images
+        own = [image for image in stored.values() if image.id not in catalogue.records()]
+        built_in = [
+            _with_names(image, stored[image.id].names if image.id in stored else ())
+            for image in catalogue.records().values()
+        ]
+        return [*sorted(own, key=lambda image: -image.created_s), *built_in]
+
+    def get(self, identity: str) -> ImageRecord | None:
+        """Return the image with this whole id, perhaps without some names; None if it was removed."""
+        return self._ledger.view.images.get(identity) or catalogue.records().get(identity)
+
+    def find(self, term: str) -> ImageRecord:
+        """Find an image by name, id or beginning of an id. Raises NotFound, InvalidParameter."""
+        name, images = parse_reference(term), self.list()
+        if named := [image for image in images if str(name) in image.names]:
+            return named[0]
+        built_in = catalogue.find(name.repository)
+        if built_in and (name.version == "latest" or not self._content.asks_docker_hub):
+            return _with_names(next(image for image in images if image.id == built_in.id), [str(name)])
+        if digits := _ID.fullmatch(term):
+            begun = [image for image in images if image.id.startswith(f"sha256:{digits[1]}")]
+            if len(begun) == 1:
+                return begun[0]
+        raise NotFound(f"No such image: {name}")
+
+    def users(self, image: ImageRecord) -> Sequence[ContainerRecord]:
+        """The containers of an image."""
+        return [one for one in self._ledger.view.containers.values() if one.image_id == image.id]
+
+    async def add(self, image: ImageRecord, names: Sequence[str], action: str) -> None:
+        """Keep an image, and give it further names, which other images lose. ``action`` names the event."""
+        if any(name.endswith(f":{catalogue.TAG}") for name in names):
+            raise InvalidParameter(f"the tag {catalogue.TAG} belongs to the images of Shoal: choose another")
+        async with self._changing:
+            stored = dict(self._ledger.view.images)
+            named = _with_names(stored.pop(image.id, replace(image, tags=(), digests=())), names)
+            if len(stored) >= IMAGES_MAX or len(named.names) > NAMES_MAX:
+                raise Conflict(
+                    f"a host holds at most {IMAGES_MAX} images with {NAMES_MAX} names each; "
+                    "remove some first (docker image prune)"
+                )
+            self._keep(image)
+            for other in stored.values():
+                if set(names) & set(other.names):
+                    await self._write(_without_names(other, names))
+            await self._write(named)
+        self._events.emit("image", action, image.id, {"name": names[0] if names else image.id})
+
+    async def tag(self, term: str, name: Reference) -> None:
+        """Give an image a further name."""
+        if name.digest:
+            raise InvalidParameter("refusing to create a tag with a digest reference")
+        await self.add(self.find(term), [str(name)], "tag")
+
+    async def remove(self, term: str, *, force: bool) -> tuple[Sequence[dict[str, str]], int]:
+        """Take a name from an image, and delete it with its last one. Raises NotFound, Conflict.
+
+        Return what happened, as "Untagged" and "Deleted", and how many bytes are free now.
+        """
+        async with self._changing:
+            found, name = self.find(term), str(parse_reference(term))
+            image = self._ledger.view.images.get(found.id)
+            if image is None or (name in found.names and name not in image.names):
+                raise Conflict(f"{term} is built into Shoal, and cannot be removed")
+            is_built_in = image.id in catalogue.records()
+            users = () if is_built_in else self.users(image)
+            lost = _lost_names(image, term, users, force=force)
+            left = _without_names(image, lost)
+            is_deleted = not left.names and (not users or name not in image.names)
+            if is_deleted:
+                await self._ledger.change(lambda _: Transaction((), (Delete(keys.IMAGES + image.id),)))
+            else:
+                await self._write(left)
+        told = [{"Untagged": each} for each in lost]
+        for each in lost:
+            self._events.emit("image", "untag", image.id, {"name": each})
+        if is_built_in or not is_deleted:
+            return told, 0
+        self._events.emit("image", "delete", image.id, {"name": image.id})
+        freed = await self.free(image.files.layers)
+        told += [{"Deleted": identity} for identity in (image.id, *(one.id for one in freed))]
+        return told, sum(one.size for one in freed)
+
+    async def unused(self) -> Sequence[Unused]:
+        """List the files that no host of this user needs: the build cache."""
+        async with self._changing:
+            self._keep()
+        return await self._content.unused()
+
+    async def free(self, ids: Collection[str]) -> Sequence[Unused]:
+        """Delete those of these files that no host needs, and return them."""
+        async with self._changing:
+            self._keep()
+        return await self._content.free(ids)
+
+    def _keep(self, *new: ImageRecord) -> None:
+        view = self._ledger.view
+        needed = [image.files for image in (*view.images.values(), *new)]
+        needed += [container.files for container in view.containers.values() if container.files]
+        self._content.keep({layer for files in needed for layer in files.layers})
+
+    async def _write(self, image: ImageRecord) -> None:
+        await self._ledger.change(lambda _: Transaction((), (Put(keys.IMAGES + image.id, encode(image)),)))
+
+
+def _with_names(image: ImageRecord, names: Iterable[str]) -> ImageRecord:
+    every = dict.fromkeys((*image.names, *names))
+    tags = tuple(name for name in every if "@" not in name)
+    return replace(image, tags=tags, digests=tuple(name for name in every if "@" in name))
+
+
+def _without_names(image: ImageRecord, names: Collection[str]) -> ImageRecord:
+    return _with_names(replace(image, tags=(), digests=()), (one for one in image.names if one not in names))
+
+
+def _lost_names(image: ImageRecord, term: str, users: Sequence[ContainerRecord], *, force: bool) -> list[str]:
+    """The names that `docker rmi TERM` takes from an image. Raises Conflict."""
+    name, digits = parse_reference(term), short_digest(image.id)
+    if str(name) in image.names:
+        same = [one for one in image.names if parse_reference(one).repository == name.repository]
+        lost = same if [one for one in same if one in image.tags] == [str(name)] else [str(name)]
+        if users and not force and len(lost) == len(image.names):
+            raise Conflict(
+                f'conflict: unable to remove repository reference "{term}" (must force) - '
+                f"container {short(users[0].id)} is using its referenced image {digits}"
+            )
+        return lost
+    unable = f"conflict: unable to delete {digits}"
+    for user in users:
+        if user.state.status in ("running", "paused", "restarting"):
+            raise Conflict(
+                f"{unable} (cannot be forced) - image is being used by running container {short(user.id)}"
+            )
+    if len(image.tags) > 1 and not force:
+        raise Conflict(f"{unable} (must be forced) - image is referenced in multiple repositories")
+    if users and not force:
+        raise Conflict(
+            f"{unable} (must be forced) - image is being used by stopped container {short(users[0].id)}"
+        )
+    return [*image.names]

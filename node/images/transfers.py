@@ -1,0 +1,145 @@
+"""Brings images to a host and away: pull, push, load and save."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.node.errors import InvalidParameter, NotFound, Unavailable
+from shoal.node.images.content import ANONYMOUS, Content, Credentials, Tell
+from shoal.node.images.images import Images
+from shoal.node.model.image import ImageRecord
+from shoal.node.model.reference import Reference, parse_reference
+from shoal.node.runtime import catalogue
+
+MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
+
+
+class NoRegistry(NotFound):
+    """The host does not have an image, and reaches no registry."""
+
+
+class Transfers:
+    """Moves images between a host, registries and archives. All methods raise NodeError."""
+
+    def __init__(self, images: Images, content: Content) -> None:
+        self._images = images
+        self._content = content
+
+    def present(self, term: str) -> ImageRecord | None:
+        """Return the image of this name; None if the host has none."""
+        try:
+            return self._images.find(term)
+        except NotFound:
+            return None
+
+    async def pull(self, name: Reference, platform: str, credentials: Credentials, tell: Tell) -> ImageRecord:
+        """Fetch an image. If no registry is in reach, the built-in image of its name stands for it."""
+        before = self.present(str(name))
+        if before is not None and catalogue.has_no_original(name):
+            await tell({"status": f"Status: Image is up to date for {name}"})
+            return before
+        try:
+            async with self._content.lease() as lease:
+                image = await lease.pull(name, platform, credentials, tell)
+                await self._images.add(image, [str(name), *image.digests], "pull")
+        except Unavailable as error:
+            if before is not None and before.id not in catalogue.records():
+                raise
+            return await self._stand_in(name, str(error), tell)
+        await tell({"status": f"Digest: {image.digests[0].partition('@')[2]}"})
+        news = "Image is up to date" if before and before.id == image.id else "Downloaded newer image"
+        await tell({"status": f"Status: {news} for {name}"})
+        return image
+
+    async def _stand_in(self, name: Reference, reason: str, tell: Tell) -> ImageRecord:
+        built_in = catalogue.find(name.repository)
+        if built_in is None:
+            raise NoRegistry(catalogue.missing(str(name), reason))
+        if self.present(str(name)) is None:
+            await self._images.add(catalogue.records()[built_in.id], [str(name)], "pull")
+        await tell({"status": f"{name} is not pulled: {reason}"})
+        await tell({"status": f"Status: {built_in.warning}"})
+        return self._images.find(str(name))
+
+    async def pull_quietly(self, term: str) -> ImageRecord:
+        """Fetch the image of a service's task."""
+
+        async def tell_nobody(_: object) -> None:
+            pass
+
+        return await self.pull(parse_reference(term), "", ANONYMOUS, tell_nobody)
+
+    async def versions(self, name: Reference, credentials: Credentials) -> Sequence[Reference]:
+        """Return what `docker pull` fetches: without tag and digest, that is all tags."""
+        if name.tag or name.digest:
+            return [name]
+        try:
+            async with self._content.registry(name, credentials) as registry:
+                return [parse_reference(name.repository, tag) for tag in await registry.tags()]
+        except Unavailable:
+            return [name]  # its pull says why
+
+    async def describe(self, name: Reference, credentials: Credentials) -> dict[str, Any]:
+        """Return digest and platforms of an image, so that all hosts of a service run the same."""
+        image, built_in = self.present(str(name)), catalogue.find(name.repository)
+        if image is not None and built_in is not None and image.id == built_in.id:
+            return {
+                "Descriptor": {"mediaType": MANIFEST_TYPE, "digest": image.id, "size": len(image.document)},
+                "Platforms": [{"architecture": image.description.architecture, "os": "linux"}],
+            }
+        async with self._content.registry(name, credentials) as registry:
+            return await registry.describe()
+
+    async def log_in(self, server: str, credentials: Credentials) -> None:
+        """Check credentials at a registry, "host" or "host:port"."""
+        async with self._content.registry(Reference(server, ""), credentials) as registry:
+            await registry.log_in()
+
+    async def push(self, name: Reference, credentials: Credentials, tell: Tell) -> None:
+        """Send an image to its registry; without a tag, all of that repository."""
+        await tell({"status": f"The push refers to repository [{name.registry}/{name.path}]"})
+        tags = [tag for tag in self._tags_of(name) if not name.tag or tag == str(name)]
+        if not tags:
+            raise NotFound(f"An image does not exist locally with the tag: {name.repository}")
+        for tag in tags:
+            image = self._images.find(tag)
+            if image.files.base:
+                raise InvalidParameter(
+                    f"{tag} needs the built-in image {image.files.base}, which no registry has: "
+                    "bring it to other hosts with docker save and docker load"
+                )
+            async with self._content.lease() as lease:
+                digest = await lease.push(image, parse_reference(tag), credentials, tell)
+                await self._images.add(image, [f"{name.repository}@{digest}"], "push")
+
+    async def load(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
+        """Take the images of an archive. Return them, with the tags that they have there."""
+        async with self._content.lease() as lease:
+            images = await lease.load(archive)
+            for image in images:
+                if image.files.base and image.files.base not in catalogue.names():
+                    raise InvalidParameter(f"this Shoal has no built-in image {image.files.base}")
+                await self._images.add(image, image.tags, "load")
+            return images
+
+    async def save(self, terms: Sequence[str]) -> AsyncGenerator[bytes, None]:
+        """Write images as an archive. A name without a tag means all tags of that repository."""
+        chosen: dict[str, ImageRecord] = {}
+        for term in terms:
+            name = parse_reference(term)
+            for each in (not (name.tag or name.digest) and self._tags_of(name)) or [term]:
+                image, tag = self._images.find(each), str(parse_reference(each))
+                tags = chosen[image.id].tags if image.id in chosen else ()
+                if tag in image.tags and tag not in tags and name.tag != catalogue.TAG:
+                    tags = (*tags, tag)
+                chosen[image.id] = replace(image, tags=tags)
+        async with self._content.lease() as lease:
+            async for piece in lease.save([*chosen.values()]):
+                yield piece
+
+    def _tags_of(self, name: Reference) -> Sequence[str]:
+        names = (parse_reference(tag) for image in self._images.list() for tag in image.tags)
+        return [str(one) for one in names if one.repository == name.repository and one.tag != catalogue.TAG]

@@ -1,0 +1,193 @@
+"""The gateway of the hosts' LAN. It turns packets into calls of ordinary sockets, as slirp does.
+
+Its stack has all addresses outside the LAN. A connection ends there, and a second one goes on from the real
+machine. The first one is accepted only when the second stands, so a closed port is refused.
+
+Each host has a copy of the gateway, all with the same addresses. So no host needs another to get out.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+from functools import partial
+from ipaddress import IPv4Interface
+
+from shoal.node.chaos.faults import Direction
+from shoal.node.chaos.lan_link import LanLink
+from shoal.node.config import NodeConfig
+from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.segment import Port
+from shoal.node.dns.outside import own_answer
+from shoal.node.drivers.machine import LAN_INTERFACE, LAN_MTU, Machine
+from shoal.node.model.address import address_mac, format_ipv4, format_mac, parse_ipv4
+from shoal.node.networks.docker_proxy import join
+from shoal.node.seams import Internet, Stream
+from shoal.node.stack.name_sockets import PORT as NAME_SERVER_PORT
+from shoal.node.stack.sandbox import Sandbox, answer_tcp, join_guest
+from shoal.node.tasks import TaskScope
+from shoal.node.wire import icmp, ipv4, tcp, udp
+from shoal.node.wire.ipv4 import Packet
+from shoal.node.wire.malformed import Malformed
+
+FLOWS_MAX = 4096
+WAITING_MAX = 64
+"""Datagrams of one flow."""
+CONNECT_S = 60.0
+IDLE_S, NAME_IDLE_S = 60.0, 10.0
+"""A flow of datagrams ends after this silence; the shorter one is for name servers."""
+
+Flow = tuple[int, bytes, int, bytes, int]
+"""Protocol, source and its port, destination and its port. A ping has its identifier, and 0."""
+_NAMES = {ipv4.PROTOCOL_TCP: "tcp", ipv4.PROTOCOL_UDP: "udp", ipv4.PROTOCOL_ICMP: "icmp"}
+_CODES = {
+    errno.ECONNREFUSED: icmp.PORT_UNREACHABLE,
+    errno.ENETUNREACH: icmp.NET_UNREACHABLE,
+    errno.EACCES: icmp.ADMINISTRATIVELY_PROHIBITED,
+}
+
+
+class Gateway:
+    """Carries TCP, UDP and pings between one host's LAN and the internet."""
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        machine: Machine,
+        sandbox: Sandbox,
+        link: LanLink,
+        internet: Internet,
+        tasks: TaskScope,
+    ) -> None:
+        self._config, self._sandbox, self._internet, self._tasks = config, sandbox, internet, tasks
+        self._address = parse_ipv4(config.lan_gateway)
+        self._counters = machine.switchboard.counters
+        self._flows: dict[Flow, asyncio.Queue[bytes]] = {}
+        _plug(config, machine, sandbox, link)
+        self._link = join_guest(sandbox, lambda _packet, _now: None)
+        sandbox.stack.guest = self._take
+
+    def _take(self, packet: Packet, _now: float) -> bool:
+        """Carry a packet out; False leaves it to the stack."""
+        ends = packet.source, packet.destination
+        if self._sandbox.stack.own.is_group(packet.destination):
+            return True  # no broadcast leaves
+        with contextlib.suppress(Malformed):  # the stack counts it
+            if packet.protocol == ipv4.PROTOCOL_UDP:
+                datagram = udp.parse(packet.payload, *ends)
+                self._carry(packet, datagram.source_port, datagram.destination_port, datagram.payload)
+                return True
+            if packet.protocol == ipv4.PROTOCOL_ICMP and packet.destination != self._address:
+                if isinstance(echo := icmp.parse(packet.payload), icmp.Echo) and echo.request:
+                    self._carry(packet, echo.identifier, 0, packet.payload)
+                    return True
+            elif packet.protocol == ipv4.PROTOCOL_TCP and self._sandbox.stack.tcp.is_request(packet):
+                segment = tcp.parse(packet.payload, *ends)
+                self._carry(packet, segment.source_port, segment.destination_port, None)
+                return True
+        return False
+
+    def _carry(self, packet: Packet, source_port: int, port: int, data: bytes | None) -> None:
+        """Begin a flow if it is new, and give it a datagram. A SYN has no data."""
+        flow = packet.protocol, packet.source, source_port, packet.destination, port
+        if data is not None and (packet.destination, port) == (self._address, NAME_SERVER_PORT):
+            answer = own_answer(data, self._config.lan_gateway, has_internet=self._config.internet)
+            if answer is not None:
+                self._reply(flow, answer)
+                return
+        if flow not in self._flows:
+            if len(self._flows) >= FLOWS_MAX:
+                self._counters.drop(Drop.TRANSLATION_FULL)
+                return
+            self._flows[flow] = asyncio.Queue(WAITING_MAX)
+            if not self._tasks.is_closed:
+                self._tasks.start(self._serve(flow, packet), "gateway")
+        if self._flows[flow].full():
+            self._counters.drop(Drop.SOCKET_QUEUE_FULL)
+        elif data is not None:
+            self._flows[flow].put_nowait(data)
+
+    async def _serve(self, flow: Flow, first: Packet) -> None:
+        try:
+            async with asyncio.timeout(CONNECT_S):
+                outer = await self._connect(_NAMES[first.protocol], first.destination, flow[4])
+            with contextlib.closing(outer):
+                if first.protocol == ipv4.PROTOCOL_TCP:
+                    with contextlib.closing(answer_tcp(self._sandbox, first)) as inner:
+                        await inner.connected()
+                        await join(inner, outer)
+                else:
+                    await self._exchange(flow, outer)
+        except OSError as error:
+            self._counters.count(Drop.REAL_MACHINE if error.errno == errno.EACCES else Drop.INTERNET_REFUSED)
+            message = icmp.Error(
+                icmp.UNREACHABLE, _CODES.get(error.errno or 0, icmp.HOST_UNREACHABLE), first.emit()
+            )
+            self._send(Packet(self._address, first.source, ipv4.PROTOCOL_ICMP, message.emit()))
+        finally:
+            del self._flows[flow]
+
+    async def _connect(self, protocol: str, address: bytes, port: int) -> Stream:
+        """Decide where a flow may go. Raises OSError."""
+        if address == self._address and port in self._config.host_ports:
+            return await self._internet.connect_to_machine(protocol, port)
+        if address == self._address and port != NAME_SERVER_PORT:
+            raise OSError(errno.EACCES, "--host-port does not name it")
+        if not self._config.internet:
+            raise OSError(errno.ENETUNREACH, "there is no internet")
+        if address == self._address:
+            return await self._internet.connect_to_name_server(protocol)
+        return await self._internet.connect(protocol, format_ipv4(address), port)
+
+    async def _exchange(self, flow: Flow, outer: Stream) -> None:
+        """Carry datagrams both ways, until both sides are silent. Raises OSError."""
+        idle_s = NAME_IDLE_S if flow[4] == NAME_SERVER_PORT else IDLE_S
+        leaving, coming = asyncio.ensure_future(self._flows[flow].get()), asyncio.ensure_future(outer.read())
+        try:
+            while (
+                await asyncio.wait((leaving, coming), timeout=idle_s, return_when=asyncio.FIRST_COMPLETED)
+            )[0]:
+                if coming.done():
+                    self._reply(flow, coming.result())
+                    coming = asyncio.ensure_future(outer.read())
+                if leaving.done():
+                    await outer.write(leaving.result())
+                    leaving = asyncio.ensure_future(self._flows[flow].get())
+        finally:
+            leaving.cancel()
+            coming.cancel()
+
+    def _reply(self, flow: Flow, data: bytes) -> None:
+        protocol, client, client_port, server, port = flow
+        if protocol == ipv4.PROTOCOL_UDP:
+            payload = udp.Datagram(port, client_port, data).emit(server, client)
+        else:  # the kernel has given the ping an identifier of its own
+            payload = icmp.Echo(False, client_port, int.from_bytes(data[6:8], "big"), data[8:]).emit()
+        number = self._sandbox.stack.output.identification()
+        self._send(Packet(server, client, protocol, payload, identification=number))
+
+    def _send(self, packet: Packet) -> None:
+        self._link.send(packet, self._sandbox.clock.now())
+
+
+def _plug(config: NodeConfig, machine: Machine, sandbox: Sandbox, link: LanLink) -> None:
+    """Connect the gateway to the LAN. The faults of the host's cable lie between them."""
+    board, now, receive = machine.switchboard, sandbox.clock.now, sandbox.receiver(LAN_INTERFACE)
+    network = IPv4Interface(config.lan_address).network
+
+    def deliver(frame: bytes, moment: float) -> None:
+        if machine.lan.bridge.addresses.find(frame[6:12], moment) is not None:  # else it has its own copy
+            link.carry(Direction.OUTGOING, frame, lambda late: receive(late, now()), board.counters.swallow)
+
+    def transmit(frame: bytes, _moment: float) -> None:
+        lost = partial(board.counters.count, Drop.UNDERLAY_FAULT)
+        link.carry(Direction.INCOMING, frame, lambda late: board.transmit(port, late, now()), lost)
+
+    port = Port(f"{sandbox.name}/{LAN_INTERFACE}", address_mac(parse_ipv4(config.lan_gateway)), deliver)
+    sandbox.attach(
+        LAN_INTERFACE, format_mac(port.mac), LAN_MTU, transmit, f"{config.lan_gateway}/{network.prefixlen}"
+    )
+    mask, lan = int(network.netmask), int(network.network_address)
+    sandbox.stack.own.further = lambda address: int.from_bytes(address, "big") & mask != lan
+    board.plug(machine.lan, port)

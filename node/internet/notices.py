@@ -1,0 +1,62 @@
+"""Tells users why a container does not reach the internet.
+
+A program says only "bad address" or "Network is unreachable". So one line with the reason goes to the place
+where the user reads that: once for each container, and for each `docker exec`.
+"""
+
+from __future__ import annotations
+
+import weakref
+
+from shoal.node.containers.execs import Execs
+from shoal.node.containers.instances import Instances
+from shoal.node.dns.outside import is_public, question_in
+from shoal.node.model.address import format_ipv4
+from shoal.node.model.output import STDERR, STDOUT
+from shoal.node.runtime.console import Console
+from shoal.node.stack.name_sockets import PORT as NAME_SERVER_PORT
+from shoal.node.wire import ipv4
+from shoal.node.wire.ipv4 import Packet
+
+SWITCHED_OFF = "this cluster was started with --no-internet"
+SIMULATED = "a simulated or graded cluster has no internet"
+INTERNAL = "all networks of this container are internal"
+
+
+class Notices:
+    """Writes these lines."""
+
+    def __init__(self, instances: Instances, execs: Execs) -> None:
+        self._instances, self._execs = instances, execs
+        self.reason = SIMULATED
+        """Why the host has no internet."""
+        self._told: weakref.WeakSet[Console] = weakref.WeakSet()
+
+    def name_refused(self, container: str, name: str, is_internal: bool) -> None:
+        """The name server of a container has passed no question on."""
+        if is_public(name):
+            self._tell(container, name, INTERNAL if is_internal else self.reason)
+
+    def packet_refused(self, packet: Packet) -> None:
+        """A packet was meant for the internet, or for a name server there."""
+        target, source = format_ipv4(packet.destination), f"{format_ipv4(packet.source)}/"
+        is_question = (packet.protocol, int.from_bytes(packet.payload[2:4], "big")) == (
+            ipv4.PROTOCOL_UDP,
+            NAME_SERVER_PORT,
+        )
+        if is_question and not is_public(target := question_in(packet.payload[8:])):
+            return
+        for identity, instance in self._instances.by_id.items():
+            attachments = instance.running_sandbox.attachments.values() if instance.running_sandbox else ()
+            if any(one.endpoint.address.startswith(source) for one in attachments):
+                self._tell(identity, target, self.reason)
+
+    def _tell(self, identity: str, target: str, reason: str) -> None:
+        container, instance = self._instances.find(identity)
+        line = f"shoal: {target} is out of reach: {reason}".encode()
+        for console, is_terminal in self._execs.consoles(identity) or [
+            (instance.console, container.spec.tty)
+        ]:
+            if console not in self._told:
+                self._told.add(console)
+                console.write(STDOUT if is_terminal else STDERR, line + (b"\r\n" if is_terminal else b"\n"))

@@ -1,0 +1,143 @@
+"""Runs the Compose project of a scenario on a live cluster, with the user's own `docker compose`."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import json
+import os
+import shutil
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from shoal.launch.stage import LiveStage
+from shoal.scenario.commands import PlacedContainer, last_line
+from shoal.scenario.project import NAME, Project
+from shoal.scenario.stage import NotHere
+from shoal.scenario.user import User, complaint, ok
+
+READY_S = 600.0
+"""How long a service may take to become healthy, or to do its one job."""
+POLL_S = 0.2
+COMPLETED = "service_completed_successfully"
+
+
+@functools.cache
+def _compose() -> tuple[str, ...]:
+    """The command. Raises NotHere."""
+    for command in (("docker", "compose"), ("docker-compose",)):
+        if shutil.which(command[0]) and not _run(*command, "version").returncode:
+            return command
+    raise NotHere("this scenario needs Docker Compose: see https://docs.docker.com/compose/install/")
+
+
+def _run(*command: str, **options: Any) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, capture_output=True, text=True, check=False, **options)  # noqa: S603 - no shell
+
+
+@functools.lru_cache(1)
+def read_model(file: Path) -> Mapping[str, Any]:
+    """Let Compose read its file, with variables, profiles and includes. Raises NotHere."""
+    done = _run(*_compose(), "--file", str(file), "config", "--format", "json")
+    if done.returncode:
+        raise NotHere(f"Compose cannot read {file}: {last_line(done.stderr)}")
+    model: Mapping[str, Any] = json.loads(done.stdout)
+    return model
+
+
+class _Failed(Exception):
+    """The project does not come up. The text says why."""
+
+
+class RunningProject:
+    """Starts a project, and removes it with its volumes. Its images stay."""
+
+    def __init__(self, project: Project, stage: LiveStage) -> None:
+        self._project, self._stage = project, stage
+        self._file = json.dumps(project.file())  # it can hold passwords, so it goes through a pipe
+        self._command = (*_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain")
+        self._used: list[str] = []
+
+    def _environment(self, node: str) -> dict[str, str]:
+        own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
+        return {
+            **own,
+            "DOCKER_HOST": f"unix://{self._stage.configs[node].socket_path}",
+            "DOCKER_BUILDKIT": "0",
+        }
+
+    async def up(self, user: User) -> str:
+        """Build and start all services, and wait until they are healthy. Return what went wrong, or ""."""
+        project = self._project
+        try:
+            for node in dict.fromkeys(map(project.node_of, project.services)):
+                if any("build" in service for service in project.services.values()):
+                    # On each host, for one service can use the image of another. The others find the cache.
+                    await self._do(node, "build", *(["--quiet"] if self._used else []))
+                self._used.append(node)
+            for name, service in project.services.items():
+                for other, how in service.get("depends_on", {}).items():
+                    if other in project.services and how["condition"] != "service_started":
+                        await self._wait(user, other, ends=how["condition"] == COMPLETED)
+                await self._start(user, name)
+            for name in project.services:
+                await self._wait(user, name, ends=False)
+        except _Failed as error:
+            return str(error)
+        return ""
+
+    async def _do(self, node: str, *arguments: str) -> None:
+        process = await asyncio.create_subprocess_exec(
+            *self._command, *arguments, stdin=subprocess.PIPE, stdout=2, env=self._environment(node)
+        )
+        try:
+            await process.communicate(self._file.encode())
+        finally:
+            if process.returncode is None:
+                process.terminate()
+                await process.wait()
+        if process.returncode:
+            raise _Failed(f"docker compose {' '.join(arguments)} has failed on {node}: see its output above")
+
+    async def _start(self, user: User, service: str) -> None:
+        node = self._project.node_of(service)
+        await self._do(node, "up", "--detach", "--no-deps", "--quiet-pull", service)
+        for number, (name, container) in enumerate(self._project.containers_of(service).items(), start=1):
+            renamed = await self._stage.request(
+                node, "POST", f"/containers/{NAME}-{service}-{number}/rename?name={name}"
+            )
+            if not ok(renamed):
+                raise _Failed(f"the container of {service} cannot get the name {name}: {complaint(renamed)}")
+            user.containers[name] = PlacedContainer(node, container)
+
+    async def _wait(self, user: User, service: str, *, ends: bool) -> None:
+        deadline = self._stage.now() + READY_S
+        for name in self._project.containers_of(service):
+            while True:
+                if not ok(answer := await user.ask(name, "GET", "/json")):
+                    raise _Failed(complaint(answer))
+                state = json.loads(answer.text)["State"]
+                status = (
+                    state.get("Health", state)["Status"] if state["Status"] == "running" else state["Status"]
+                )
+                if status == "exited" and not state["ExitCode"]:
+                    user.containers[name].expected = False
+                    break
+                if status in ("running", "healthy") and not ends:
+                    break
+                if status in ("exited", "unhealthy") or self._stage.now() > deadline:
+                    code = f" with exit code {state['ExitCode']}" if state["ExitCode"] else ""
+                    raise _Failed(f"the service {name} does not come up: it is {status}{code}")
+                await asyncio.sleep(POLL_S)
+
+    async def down(self) -> list[str]:
+        """Remove all that `up` has made. Return a sentence for each host where that has failed."""
+        problems = []
+        for node in self._used:
+            command = (*self._command, "down", "--volumes", "--timeout", "0")
+            done = await asyncio.to_thread(_run, *command, input=self._file, env=self._environment(node))
+            if done.returncode:
+                problems.append(f"the project stays on {node}: {last_line(done.stderr)}")
+        return problems

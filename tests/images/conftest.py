@@ -1,0 +1,70 @@
+"""Clusters and registries for the tests of images."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.images.internet import laptop_with_internet
+from tests.images.making import busybox
+from tests.images.registries import real_registry
+from tests.images.terminal import Terminal
+
+
+def _need(*programs: str) -> None:
+    if missing := [
+        name
+        for name in ("docker", "crun", "busybox", "docker-registry", "skopeo", *programs)
+        if not shutil.which(name)
+    ]:
+        pytest.skip(f"not installed: {', '.join(missing)}")
+
+
+@contextlib.contextmanager
+def _cluster(terminal: Terminal, options: str) -> Iterator[Terminal]:
+    terminal(f"shoal up -d --no-broker {options}")
+    try:
+        yield terminal
+        assert "node.bug" not in terminal("cat home/default/node-*/node.log")
+    finally:
+        terminal("shoal down")
+
+
+@pytest.fixture(scope="package")
+def folder() -> Iterator[Path]:
+    """A short path, for sockets lie in it."""
+    yield (path := Path(tempfile.mkdtemp(prefix="shoal-")))
+    shutil.rmtree(path, ignore_errors=True)
+
+
+@pytest.fixture(scope="package")
+def sh(folder: Path) -> Iterator[Terminal]:
+    """Two hosts without the internet. node-1 has the image `base`, with BusyBox."""
+    _need()
+    with _cluster(Terminal(folder / "offline"), "--hosts 2") as terminal:
+        (folder / "base.tar").write_bytes(busybox())
+        terminal(f"docker import -c 'CMD [\"sh\"]' {folder}/base.tar base")
+        yield terminal
+
+
+@pytest.fixture(scope="package")
+def registry(folder: Path) -> Iterator[str]:
+    _need()
+    with real_registry(folder / "registry") as address:
+        yield address
+
+
+@pytest.fixture(scope="package")
+def laptop(folder: Path) -> Iterator[Terminal]:
+    """Three hosts with the internet."""
+    _need("dnsmasq", "nginx", "openssl")
+    if os.geteuid():
+        pytest.skip("only root can make the namespace that stands for the internet")
+    with laptop_with_internet(folder) as terminal, _cluster(terminal, "--host-port 5000"):
+        yield terminal

@@ -1,0 +1,54 @@
+"""A user's terminal, with a home, a store of layers and clusters of its own."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+
+BEFORE = """
+on() { docker -H "unix://$(shoal_socket "$1")" "${@:2}"; }
+shoal_socket() { echo "$SHOAL_HOME/default/$1/docker.sock"; }
+fails() { if "$@"; then echo "it has not failed: $*"; return 1; fi; }
+"""
+
+
+class Terminal:
+    """Runs bash, where `docker` means node-1, `on node-2 ...` another host, and `fails ...` must fail."""
+
+    def __init__(self, folder: Path, inside: Sequence[str] = (), **variables: str) -> None:
+        self.folder, self.inside, self.layers = folder, inside, folder / "layers"
+        (plugins := folder / "docker/cli-plugins").mkdir(parents=True)
+        (plugins / "docker-compose").symlink_to(shutil.which("docker-compose") or "it is not installed")
+        self.environment = {
+            **{key: value for key, value in os.environ.items() if not key.lower().endswith("_proxy")},
+            "SHOAL_HOME": f"{folder}/home",
+            "SHOAL_NODE_LAYER_STORE": str(self.layers),
+            "DOCKER_CONFIG": f"{folder}/docker",
+            "DOCKER_HOST": f"unix://{folder}/home/default/node-1/docker.sock",
+            "DOCKER_BUILDKIT": "0",
+            **variables,
+        }
+
+    def start(self, script: str, folder: Path | None = None) -> subprocess.Popen[str]:
+        command = [*self.inside, "bash", "-eo", "pipefail", "-c", BEFORE + script]
+        return subprocess.Popen(
+            command, cwd=folder or self.folder, env=self.environment, text=True, errors="replace",
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        )  # fmt: skip
+
+    def __call__(self, script: str, folder: Path | None = None) -> str:
+        """Return all that the commands print. They must succeed."""
+        with self.start(script, folder) as process:
+            try:
+                said = process.communicate()[0]
+            finally:
+                process.kill()
+        assert process.returncode == 0, said
+        return said.strip()
+
+    def left_overs(self) -> list[str]:
+        """The temporary files in the store."""
+        return [path.name for kind in ("work", "download") for path in self.layers.glob(f"*/{kind}-*")]

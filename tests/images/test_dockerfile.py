@@ -1,0 +1,96 @@
+"""Reading Dockerfiles and the names of images."""
+
+from __future__ import annotations
+
+import contextlib
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from shoal.node.builder.copying import is_ignored
+from shoal.node.builder.dockerfile import VERBS, parse
+from shoal.node.builder.stages import stages_of
+from shoal.node.builder.words import expand
+from shoal.node.errors import InvalidParameter
+from shoal.node.model.reference import parse_reference
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("  RUNN true", "line 2, column 3: unknown instruction: RUNN; expected RUN"),
+        ("ENV A=1 \\\n# why\n    B", 'line 4, column 5: expected NAME=VALUE, not "B"'),
+        ('LABEL a="open', 'line 2, column 9: expected a closing "'),
+        ("EXPOSE 80 http", "line 2, column 11: expected a port"),
+        ("COPY a", "line 2, column 6: expected a source and a destination"),
+        ("COPY --parents a b", "line 2, column 6: COPY --parents is not offered"),
+        ("RUN --mount=type=secret,id=a true", "column 13: RUN --mount=type=secret is not offered"),
+        ("RUN <<END\ntrue", "line 2, column 5: expected a line END"),
+        ("HEALTHCHECK --interval=5 CMD true", "column 13: expected a duration"),
+        ("SHELL bash", "column 7: expected a list"),
+        ("CMD [1]", "column 5: expected only texts"),
+        ("ONBUILD FROM a", "but not FROM"),
+        ("FROM a b", "line 2, column 8: expected FROM IMAGE"),
+    ],
+)
+def test_a_mistake_has_line_column_and_what_was_expected(text: str, said: str) -> None:
+    with pytest.raises(InvalidParameter, match=said):
+        stages_of(parse(f"FROM alpine\n{text}"), {}, "amd64")
+
+
+def test_lines_are_joined_also_in_files_from_windows() -> None:
+    found = parse("\ufeff# escape=`\r\nfrom a\r\nRUN one ` \r\n\r\n  # why\r\n  two '<<A' c:\\\r\n")
+    assert [(one.verb, one.rest) for one in found] == [("FROM", "a"), ("RUN", "one   two '<<A' c:\\")]
+
+
+@pytest.mark.parametrize(
+    ("word", "value"),
+    [
+        ("$A/${A}x$NONE$", "a.b/c/a.b/cx$"),
+        ('\'$A\' \\$A "\\"\\n"', '$A $A "\\n'),
+        ("${EMPTY:-1}${EMPTY-2}${NONE-3}${A:+4}${EMPTY:+5}${NONE:-${NONE:-6}}", "1346"),
+        ("${A#*.} ${A##*/} ${A%.*} ${A%%[.]*}", "b/c c a a"),
+    ],
+)
+def test_variables(word: str, value: str) -> None:
+    assert expand(word, {"A": "a.b/c", "EMPTY": ""}) == value
+
+
+@given(
+    st.lists(
+        st.sampled_from(
+            [*(f"\n{verb} " for verb in VERBS), *"\n \\\"'${}:-=,[]#a1\0", "<<a", "--mount=", "${a"]
+        )
+    )
+)
+def test_no_text_meets_a_bug(pieces: list[str]) -> None:
+    with contextlib.suppress(InvalidParameter):
+        stages_of(parse("FROM a " + "".join(pieces)), {}, "amd64")
+    with contextlib.suppress(InvalidParameter):
+        expand("".join(pieces), {"a": "1"})
+
+
+def test_the_last_line_of_dockerignore_that_fits_decides() -> None:
+    lines = ("**/Docker*", "/build/", "*\n!build", "Dockerfile", "#build")
+    assert [is_ignored("build/Dockerfile", text) for text in lines] == [True, True, False, False, False]
+
+
+@pytest.mark.parametrize(
+    ("text", "registry", "path", "shown"),
+    [
+        ("nginx", "docker.io", "library/nginx", "nginx:latest"),
+        ("index.docker.io/a/b:1", "docker.io", "a/b", "a/b:1"),
+        ("localhost:5000/a", "localhost:5000", "a", "localhost:5000/a:latest"),
+        (f"ghcr.io/a:1@sha256:{64 * '0'}", "ghcr.io", "a", f"ghcr.io/a@sha256:{64 * '0'}"),
+    ],
+)
+def test_names(text: str, registry: str, path: str, shown: str) -> None:
+    name = parse_reference(text)
+    assert (name.registry, name.path, str(name)) == (registry, path, shown)
+
+
+@pytest.mark.parametrize("text", ["", "Nginx", "a/../b", "a:", "user@evil.com/a", "a@sha256:1", "a" * 300])
+def test_bad_names(text: str) -> None:
+    with pytest.raises(InvalidParameter, match="invalid reference format"):
+        parse_reference(text)

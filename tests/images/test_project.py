@@ -1,0 +1,116 @@
+"""examples/project, without a changed line: a web application, PostgreSQL, Redis and nginx."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.images.originals import PROJECT
+from tests.images.terminal import Terminal
+from tests.patience import wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+
+
+def page(laptop: Terminal) -> str:
+    return laptop("curl -s -m 10 localhost:8080 || true")
+
+
+def test_compose_up_on_one_host(laptop: Terminal) -> None:
+    try:
+        assert "Successfully installed" in laptop("docker compose up --build --wait", PROJECT)
+        wait_until(lambda: "guests" in page(laptop))
+        assert json.loads(laptop("curl -s -d name=Ada localhost:8080")) == {"guests": ["Ada"], "visits": 2}
+        assert laptop("docker compose ps -a --services", PROJECT).split() == ["cache", "db", "proxy", "web"]
+        assert laptop("docker compose run --rm console get visits 2>/dev/null", PROJECT) == "2"
+        assert "Running in" not in laptop("docker compose down; docker compose up --build --wait", PROJECT)
+        wait_until(lambda: "Ada" in page(laptop))
+    finally:
+        laptop("docker compose down -v -t 0", PROJECT)
+
+
+def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_path: Path) -> None:
+    shutil.copytree(PROJECT, project := tmp_path / "project")
+    text = (PROJECT.parents[1] / "docs/project.md").read_text().partition("## By hand, on three hosts")[2]
+    try:
+        laptop("unset DOCKER_HOST\n" + re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[0], project)
+        wait_until(lambda: "guests" in page(laptop))
+        laptop("curl -sf -d name=Grace localhost:8080; shoal chaos partition node-1,node-2 node-3 --for 5m")
+        assert json.loads(page(laptop)) == {"guests": ["Grace"], "visits": None}
+        laptop("shoal chaos heal; shoal kill node-2")
+        assert "the database is away" in page(laptop)
+        laptop("shoal restart node-2")
+        wait_until(lambda: bool(re.search(r'"Grace"\],"visits":\d', page(laptop))))
+    finally:
+        laptop("for n in 1 2 3; do on node-$n compose down -v -t 0; done", project)
+
+
+def test_a_scenario_plays_against_the_project(laptop: Terminal) -> None:
+    said = laptop(f"shoal play {PROJECT}/lost-host.yaml --name default --report report.html")
+    assert "client -> proxy" in said
+    assert "503" in (laptop.folder / "report.html").read_text()
+    assert "play" not in laptop(
+        "for n in 1 2 3; do on node-$n ps -a; on node-$n volume ls; done; docker network ls"
+    )
+
+
+def test_a_scenario_waits_for_jobs_and_knows_replicas(sh: Terminal, tmp_path: Path) -> None:
+    (tmp_path / "compose.yaml").write_text("""
+        volumes: {data: {name: precious}}
+        services:
+          job: {image: base, command: [sh, -c, "sleep 1; A=done; echo $$A >/data/a"], volumes: ["data:/data"]}
+          old: {image: base, command: [sleep, "99"], container_name: known}
+          web:
+            image: base
+            command: [sh, -c, "cp /data/a / && sleep 99"]
+            volumes: ["data:/data"]
+            deploy: {replicas: 2}
+            depends_on: {job: {condition: service_completed_successfully}}
+    """)
+
+    def play(more: str, shoal: str = "fails shoal") -> str:
+        (tmp_path / "s.yaml").write_text(f"title: t\nnodes: 2\ncompose: compose.yaml\n{more}")
+        return sh(f"{shoal} play s.yaml --name default", tmp_path)
+
+    sh("docker volume create precious")
+    command = "[sh, -c, 'ping -c1 known && cat /a']"
+    step = f"timeline: [{{at: 0s, do: exec, container: web-2, command: {command}, prints: done}}]"
+    play(step, "shoal")
+    sh("docker volume rm precious")
+    assert 'no container "web-3"' in play(step.replace("web-2", "web-3"))
+    assert "share the volume data" in play("place: {job: node-2}")
+    assert 'there is no service "wbe"' in play("place: {wbe: node-2}")
+    assert "a Compose project has real programs" in sh("fails shoal sim s.yaml", tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("network", "name"),
+    [
+        ("enable_ipv6: true", "IPv6"),
+        ("driver: ipvlan", "ipvlan"),
+        ("driver: overlay, driver_opts: {encrypted: ''}", "encrypted"),
+    ],
+)
+def test_what_is_not_offered_is_refused_by_name(
+    sh: Terminal, tmp_path: Path, network: str, name: str
+) -> None:
+    (tmp_path / "compose.yaml").write_text(
+        f"services: {{a: {{image: base}}}}\nnetworks: {{default: {{{network}}}}}"
+    )
+    assert re.search(f"{name}.* not simulated", sh("fails docker compose -p refused up", tmp_path))
+
+
+def test_compose_watch_brings_changes_into_the_container(sh: Terminal, tmp_path: Path) -> None:
+    (tmp_path / "Dockerfile").write_text('FROM base\nCMD ["sleep", "99"]')
+    watch = "develop: {watch: [{action: sync, path: src, target: /src}]}"
+    (tmp_path / "compose.yaml").write_text(f"name: watched\nservices: {{a: {{build: ., {watch}}}}}")
+    sh(
+        """mkdir src; docker-compose watch &>log &
+        trap 'kill $!; wait; cat log; docker compose down -t 0' EXIT
+        until docker compose exec a cat /src/new; do kill -0 $!; date >src/new; sleep 1; done""",
+        tmp_path,
+    )
