@@ -83,8 +83,6 @@ class Containers:
         self._told: set[str] = set()
         """Notices that users have got: once is enough to know, and again would be a nuisance."""
 
-    # -- list and find ----------------------------------------------------------------------------------
-
     def list(self) -> Sequence[ContainerRecord]:
         """All containers, the newest first."""
         return self._records.all()
@@ -99,8 +97,6 @@ class Containers:
         if running is None:
             return {}
         return {one.network.name: one.endpoint for one in running.chosen_attachments}
-
-    # -- create, rename and remove ----------------------------------------------------------------------
 
     async def create(
         self, name: str, spec: ContainerSpec, unlisted: ImageRecord | None = None
@@ -201,8 +197,6 @@ class Containers:
             if instance.running_sandbox is not None:
                 await self._sandboxes.rename(renamed, instance.running_sandbox)
         self._supervisor.emit(renamed, "rename", oldName=f"/{container.name}")
-
-    # -- start and stop ----------------------------------------------------------------------------------
 
     async def start(self, term: str) -> None:
         """Start a container. Raises NotModified if it runs already."""

@@ -164,7 +164,8 @@ async def _start(
     seams = Seams(
         clock, underlay, control, store, own, telemetry, outside, plugins, runtime.bind, swarm_stores=stores
     )
-    seams = replace(seams, content=DiskContent(config, runtime), internet=RealInternet())
+    if not _is_open_to_all(config):  # else strangers could reach all that this machine reaches
+        seams = replace(seams, content=DiskContent(config, runtime), internet=RealInternet())
     agent = Agent(config, seams, _rng(config))
     underlay.refused_late = lambda: agent.counters.count(Drop.UNDERLAY_FULL)
     parts.push_async_callback(telemetry.close)
@@ -212,6 +213,10 @@ def _services(
     }
 
 
+def _is_open_to_all(config: NodeConfig) -> bool:
+    return bool(config.engine_address) and config.certificates is None
+
+
 def _runtime(config: NodeConfig, telemetry: Telemetry) -> CrunRuntime:
     log = config.directory / "keeper.log"
     runtime = CrunRuntime(
@@ -221,7 +226,7 @@ def _runtime(config: NodeConfig, telemetry: Telemetry) -> CrunRuntime:
         lambda: telemetry.emit("keeper.crashed", log=log),
         lambda reason: telemetry.emit("fabric.away", reason=reason),
     )
-    if config.engine_address and config.certificates is None:
+    if _is_open_to_all(config):
         runtime.forbid(OPEN_TO_ALL)
     return runtime
 

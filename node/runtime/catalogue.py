@@ -216,5 +216,5 @@ def missing(reference: str, reason: str) -> str:
     """Tell a user why an image cannot be pulled, and what is there."""
     return (
         f"No such image: {reference}, and {reason}. These images need no registry: {', '.join(names())}. "
-        "Others come from another machine: docker save -o FILE IMAGE there, docker load -i FILE in a live cluster"
+        "Others come from another machine: docker save there, and docker load in a live cluster"
     )

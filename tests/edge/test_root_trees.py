@@ -86,7 +86,7 @@ async def test_every_image_says_that_it_is_not_the_original(image: str, cache: P
             "True",
         ),
         ("debian", "bash -c 'echo $BASH_VERSION'", "5."),
-        ("ubuntu", "apt update 2>&1 || true", "install what you need there"),
+        ("ubuntu", "apt update 2>&1 || true", "pull the original image"),
         ("ubuntu", "apt install vim-nox 2>&1 || true", "Unable to locate package"),
         ("alpine", "wget --help 2>&1", "BusyBox"),
         ("hello-world", "/hello", "Hello from Shoal!"),
