@@ -104,7 +104,7 @@ def prepare(place: str, paths: Iterable[str]) -> Template:
         _become_first()
         linux.leave_keys()
         linux.mount("", "/", flags=linux.RECURSIVE | linux.PRIVATE)
-        linux.mount("tmpfs", place, "tmpfs", linux.NO_SETUID, "size=1m,mode=0755")
+        linux.mount("tmpfs", place, "tmpfs", linux.NO_SETUID, "size=16m,mode=0755")
         links = {path: os.readlink(path) for path in FOLDERS if os.path.islink(path)}
         shown = _outermost(path for path in (*FOLDERS, *SETTINGS, *paths) if path not in links)
         for number, path in enumerate(shown):
@@ -175,6 +175,11 @@ def _outermost(paths: Iterable[str]) -> list[str]:
 def _show(path: str, target: str) -> None:
     """Mount a file or folder of this machine, so that it can only be read."""
     _make_target(target, is_folder=os.path.isdir(path))
+    if path in SETTINGS and os.path.isfile(path):
+        # To install a package replaces ld.so.cache, and a file without a name cannot be mounted again.
+        with open(path, "rb") as original, open(target, "wb") as copy:
+            copy.write(original.read())
+        path = target
     linux.mount(path, target, flags=linux.BIND | linux.RECURSIVE)
     linux.make_read_only(target)
 

@@ -41,7 +41,11 @@ def main() -> None:
     if wish["is_forbidden"]:
         forbid_namespaces()
     paths = [path for path in jail.interpreter_paths() if os.access(path, os.R_OK)]
+    if replaced := wish["replaced"]:
+        vars(jail)["SETTINGS"] += (replaced,)
     template = jail.prepare(wish["place"], paths)
+    if replaced:
+        os.replace(f"{replaced}~", replaced)
     print(json.dumps(dict(template.missing)), flush=True)
     if wish["disk_bytes"]:
         jail.make_disk(described.root, wish["disk_bytes"], 100, os.stat(described.root).st_uid)

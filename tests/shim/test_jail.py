@@ -58,7 +58,9 @@ def container(tmp_path: Path, is_root: bool) -> Path:
 def run(container: Path, is_root: bool) -> Run:
     """run(code, mounts=..., limits=..., disk_bytes=...) runs a program there."""
 
-    def go(code: str, *, disk_bytes: int = 0, is_forbidden: bool = False, **more: object) -> Outcome:
+    def go(
+        code: str, *, disk_bytes: int = 0, is_forbidden: bool = False, replaced: str = "", **more: object
+    ) -> Outcome:
         wish = {
             "jail": {"root": str(container), "hostname": "c1", **more},
             "place": str(container.parent / "place"),
@@ -66,6 +68,7 @@ def run(container: Path, is_root: bool) -> Run:
             "user": 0 if is_root or os.geteuid() else PROGRAM_USER,
             "disk_bytes": disk_bytes,
             "is_forbidden": is_forbidden,
+            "replaced": replaced,
         }
         done = subprocess.run(
             [sys.executable, ROOT / "tests" / "shim" / "jailed.py", json.dumps(wish)],
@@ -279,3 +282,10 @@ def test_a_link_does_not_lead_out_through_the_open_files_of_the_next_start(run: 
     (container / "tools").symlink_to(f"/proc/self/fd/3/{os.getpid()}/root{victim}")
     run("", mounts=[{"source": "/etc/passwd", "target": "/tools/bin/node"}])
     assert list(victim.iterdir()) == []
+
+
+def test_jails_still_start_after_an_update_has_replaced_a_setting(run: Run, container: Path) -> None:
+    (container / "cache").write_text("old")
+    (container / "cache~").write_text("new")
+    path = str(container / "cache")
+    assert run(f"print(open({path!r}).read())", replaced=path).text.strip() == "old"
