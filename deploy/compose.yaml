@@ -76,6 +76,29 @@ services:
       start_period: 30s
       start_interval: 1s
 
+  web: # the live page; `docker compose logs web` has its address
+    image: ${NODE_IMAGE:-shoal}
+    pull_policy: never # the service node has built it
+    entrypoint: [sh, -ec]
+    command:
+      - python3 -m shoal connect etcd:2379; exec python3 -m shoal web --in-container --port ${WEB_PORT:-8800}
+    networks: [access, underlay]
+    ports: ["127.0.0.1:${WEB_PORT:-8800}:${WEB_PORT:-8800}"]
+    restart: unless-stopped
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    tmpfs: ["/run/shoal:mode=0700,uid=1000"]
+    environment: {SHOAL_HOME: /run/shoal}
+    depends_on:
+      node: {condition: service_healthy}
+    healthcheck: # it listens
+      test: [CMD, python3, -c, "import socket; socket.create_connection(('127.0.0.1', ${WEB_PORT:-8800}))"]
+      interval: 10s
+      timeout: 5s
+      start_period: 30s
+      start_interval: 1s
+
   etcd-1:
     <<: *etcd
     environment:

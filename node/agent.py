@@ -69,6 +69,7 @@ from shoal.node.networks.routing_mesh import RoutingMesh
 from shoal.node.observe.captures import Captures
 from shoal.node.observe.latency import Stopwatch, TimedControl, TimedStore
 from shoal.node.observe.metrics import MetricsReader
+from shoal.node.observe.overview import OverviewReader
 from shoal.node.observe.status import CheckerStateReader, StatusReader
 from shoal.node.observe.system import System
 from shoal.node.plugins.compensations import Compensations
@@ -325,6 +326,7 @@ class Agent:
             balancing=self.reconciler.services.balancing,
             clock=clock,
         )
+        self.overview = OverviewReader(self.status, self.own, self.instances, self.host)
         self.captures = Captures(
             config, board, self.container_records, self.ledgers.values(), clock, clock.lead
         )

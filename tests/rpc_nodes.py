@@ -23,6 +23,7 @@ from shoal.node.edge.inspection import InspectionService
 from shoal.node.edge.rpc_server import RpcServer
 from shoal.node.errors import NotFound
 from shoal.node.model.container import ContainerRecord
+from shoal.node.model.overview import HostOverview, Overview
 from shoal.node.model.status import CheckerState, DropCount, NodeStatus, SegmentTables
 from shoal.node.observe.captures import Captures
 from shoal.node.rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
@@ -109,6 +110,7 @@ async def serving(
                 clock,
                 lambda: bench.overrun,
                 bench.captures,
+                lambda: Overview(host=HostOverview()),
             ),
         },
         admission,

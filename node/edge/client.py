@@ -8,6 +8,8 @@ from contextlib import asynccontextmanager
 from types import TracebackType
 from typing import Any, NamedTuple
 
+import msgspec
+
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import ActiveFault
@@ -23,6 +25,7 @@ from shoal.node.edge.messages import (
 )
 from shoal.node.edge.rpc_errors import errors_raised
 from shoal.node.model.capture import CaptureFilter, Caught
+from shoal.node.model.overview import Overview
 from shoal.node.model.status import CheckerState, DropCount, NodeStatus, SegmentTables
 from shoal.node.rpc.v1 import (
     chaos_pb2,
@@ -113,6 +116,12 @@ class NodeClient:
         """Return the node's status."""
         response = await self._call(self._inspection.Status, inspection_pb2.StatusRequest())
         return record_of(NodeStatus, response)
+
+    async def overview(self) -> tuple[Overview, tuple[ActiveFault, ...], float]:
+        """Return what the live page shows, the active faults, and the seconds of the node's clock."""
+        response = await self._call(self._inspection.Overview, inspection_pb2.OverviewRequest())
+        faults = tuple(active_fault(fault) for fault in response.faults)
+        return msgspec.json.decode(response.overview, type=Overview), faults, response.now
 
     async def tables(self, segment: str = "") -> tuple[SegmentTables, ...]:
         """Return the forwarding tables of one segment, or with "" of all. Raises NotFound."""

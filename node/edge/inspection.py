@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -12,11 +13,18 @@ import msgspec
 from shoal.kvstore.errors import StoreError
 from shoal.node.chaos.changes import FaultChanges
 from shoal.node.chaos.table import FaultTable
-from shoal.node.edge.messages import caught_message, checker_state_message, message_of, record_of
+from shoal.node.edge.messages import (
+    active_fault_message,
+    caught_message,
+    checker_state_message,
+    message_of,
+    record_of,
+)
 from shoal.node.edge.rpc_errors import errors_told
 from shoal.node.edge.telemetry import LogTelemetry
 from shoal.node.errors import Unavailable
 from shoal.node.model.capture import CaptureFilter
+from shoal.node.model.overview import Overview
 from shoal.node.model.status import CheckerState, DropCount
 from shoal.node.observe.captures import Captures
 from shoal.node.observe.status import StatusReader
@@ -34,26 +42,25 @@ OVERRUN = "underlay_overrun"
 """The name of the counter for datagrams that the kernel dropped because the node read too late."""
 
 
+@dataclass(eq=False)
 class InspectionService:
     """Answers calls about the node's state; inspection.proto describes each call."""
 
-    def __init__(
-        self,
-        status: StatusReader,
-        checker_state: Callable[[], Awaitable[CheckerState]],
-        faults: FaultTable,
-        clock: Clock,
-        overrun: Callable[[], int],
-        captures: Captures,
-    ) -> None:
-        """``overrun()`` counts the datagrams that the kernel dropped before the node saw them."""
-        self._status = status
-        self._checker_state = checker_state
-        self._faults = faults
-        self._clock = clock
-        self._overrun = overrun
-        self._captures = captures
-        self._observers = 0
+    _status: StatusReader
+    _checker_state: Callable[[], Awaitable[CheckerState]]
+    _faults: FaultTable
+    _clock: Clock
+    _overrun: Callable[[], int]
+    """Counts the datagrams that the kernel dropped before the node saw them."""
+    _captures: Captures
+    _overview: Callable[[], Overview]
+    _observers: int = 0
+
+    async def Overview(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See inspection.proto."""
+        now = self._clock.now()
+        faults = [active_fault_message(one) for one in self._faults.list(now) if not one.fault.is_hidden]
+        return rpc.OverviewResponse(overview=msgspec.json.encode(self._overview()), faults=faults, now=now)
 
     async def Status(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         """See inspection.proto."""

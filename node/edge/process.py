@@ -207,7 +207,7 @@ def _services(
             agent.faults, clock, telemetry, agent.container_records.all
         ),
         add_InspectionServiceServicer_to_server: InspectionService(
-            agent.status, read_state, agent.faults, clock, overrun, captures
+            agent.status, read_state, agent.faults, clock, overrun, captures, agent.overview.read
         ),
         add_LogServiceServicer_to_server: LogService(telemetry.log, agent.telemetry),
     }

@@ -154,7 +154,7 @@ class Capture:
         self._stations: dict[hop.ObservationPoint, CapturePoint] = {}
         self._stale_at = -math.inf
         self._wall_offset_s = 0.0
-        self._look_around()
+        self.look_around()
         takes_all = wanted == CaptureFilter(frame_bytes_max=wanted.frame_bytes_max)
         self.close = captures.observers.add(self._keep if takes_all else self._hear)
         """Catch nothing more."""
@@ -184,7 +184,7 @@ class Capture:
         if now >= self._stale_at:
             self._stale_at = now + FRESH_S
             self._wall_offset_s = wall_offset_s(clock)
-            self._look_around()
+            self.look_around()
             news = self._news()
         at, places, moved = self._some()
         if lead := self._captures.lead():
@@ -218,7 +218,7 @@ class Capture:
         del at[:count], places[:count], frames[:count]
         return some
 
-    def _look_around(self) -> None:
+    def look_around(self) -> None:
         """Containers and networks come and go: find out again what is wanted."""
         wanted, captures = self._wanted, self._captures
         self._stations.clear()

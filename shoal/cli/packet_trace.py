@@ -13,7 +13,6 @@ import click
 
 from shoal.capture.reasons import ClusterTables, reasons
 from shoal.capture.walk import Step, before_close, places_of, steps_of, walk_of
-from shoal.cli.fault_text import describe
 from shoal.cli.node_calls import check_running
 from shoal.launch.cluster import Cluster, ClusterError, NodeEntry
 from shoal.launch.connections import connect_node
@@ -29,6 +28,7 @@ from shoal.node.model.capture import CaptureFilter, Caught
 from shoal.node.seams import Unreachable
 from shoal.node.wire import arp, ethernet, show
 from shoal.node.wire.malformed import Malformed
+from shoal.scenario.fault_text import describe
 
 TOLD_S = 10.0
 """How long to wait after the ping until all nodes have sent what they saw."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -13,21 +14,36 @@ import click
 if TYPE_CHECKING:
     from shoal.scenario.model import Scenario
     from shoal.scenario.result import Result
+    from shoal.scenario.stage import Stage
+    from shoal.web.runs import Recording
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Reports:
     """Writes the report files that the user asked for."""
 
     html: Path | None = None
     junit: Path | None = None
+    recording: Recording | None = None
+
+    def record(self, scenario: Scenario, name: str, stage: Stage) -> AbstractAsyncContextManager[None]:
+        """Record a live cluster during the context, if the page is wanted."""
+        if self.html is None:
+            return nullcontext()
+        from shoal.web.runs import Recording, recorded_live
+
+        self.recording = Recording()
+        return recorded_live(self.recording, scenario, name, stage)
 
     def write(self, scenario: Scenario, result: Result, again: str) -> None:
-        """Write the reports of one run."""
-        from shoal.report.page import page
-
+        """Write the reports of one run. A simulated one is played again for its journal."""
         if self.html is not None:
-            self.html.write_text(page(scenario, result, again))
+            from shoal.web.document import page, whole
+            from shoal.web.runs import about_run, record_simulation
+
+            recording = self.recording or record_simulation(scenario, result.seed)[0]
+            about = about_run(recording, scenario, result, again)
+            self.html.write_text(page(whole(about, recording.journal)), "utf-8")
         self._junit([result])
 
     def write_many(self, scenario: Scenario, results: list[Result], again: str) -> None:
@@ -58,7 +74,7 @@ def report_options(command: Callable[..., int]) -> Callable[..., int]:
     place = click.Path(dir_okay=False, writable=True, path_type=Path)
     for option in (
         click.option("--junit", type=place, help="Write the results as JUnit XML."),
-        click.option("--report", type=place, help="Write a report as an HTML page."),
+        click.option("--report", type=place, help="Write a page that plays the run in a browser."),
     ):
         wrapped = option(wrapped)
     return wrapped

@@ -4,11 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 from collections import deque
 
 from shoal.maelstrom.messages import Message, is_client
-from shoal.maelstrom.result import Result
+from shoal.maelstrom.result import Result, text_of
+from shoal.node.model.overview import HostOverview, Overview
+from shoal.node.swarm.address_book import LAN
 from shoal.report.messages import Row
+from shoal.scenario import result as scenario_result
+from shoal.web import document
+from shoal.web.journal import Journal
+from shoal.web.recorder import Recorder
 
 MESSAGES_MAX = 200_000
 TEXT_CHARACTERS = 90
@@ -54,3 +61,59 @@ def _text(message: Message) -> str:
         [str(message.body.get("type")), *(f"{key}={json.dumps(value)}" for key, value in fields.items())]
     )
     return text if len(text) <= TEXT_CHARACTERS else f"{text[:TEXT_CHARACTERS]}..."
+
+
+def replay_page(log: MessageLog, result: Result, diagram: list[str], again: str) -> str:
+    """Return the page that plays a run: nodes stand for hosts, and messages for packets."""
+    names, rows = log.rows(result, math.inf, MESSAGES_MAX)
+    recorder = Recorder(journal := Journal())
+    recorder.advance(0.0)
+    for name in names:
+        recorder.answered(name, Overview(host=HostOverview()), ())
+    for row in rows:
+        journal.advance(row.at)
+        if row.source:
+            lost = "" if row.arrived else "not_arrived"
+            ends = {"network": LAN, "source": row.source, "target": row.target, "lost": lost}
+            text = f"{row.source} → {row.target}: {row.text}"
+            journal.add("packet", {**ends, "text": text, "outer": (), "inner": [text], "walk": ()})
+            if lost:
+                journal.add("drops", {"node": row.target, "network": LAN, "reason": lost, "count": 1})
+        else:
+            _record_fault(recorder, row.text)
+    failures = [
+        scenario_result.Failure(kind="judge", name=one.kind, at=one.at_s or journal.now, text=one.sentence)
+        for one in result.mistakes
+    ]
+    journal.advance(max([journal.now, *(one.at for one in failures)]))
+    shown = scenario_result.Result(
+        title=result.title, world="simulated", seed=result.seed, failures=(*failures,)
+    )
+    run = {
+        "again": again,
+        "summary": [*text_of(result, again)],
+        "result": shown,
+        "messages": diagram,
+        "forks": (),
+    }
+    return document.page(document.whole({"title": result.title, "origin": 0.0, "run": run}, journal))
+
+
+def _record_fault(recorder: Recorder, text: str) -> None:
+    """Record a sentence of shoal/maelstrom/faults.py or script.py."""
+    journal, well = recorder.journal, Overview(host=HostOverview())
+    journal.add("event", text)
+    match text.split(" ", 1):
+        case [node, "crashes"]:
+            recorder.absent(node, "dead")
+        case [node, "freezes"]:
+            recorder.absent(node, "frozen")
+        case [node, "starts again" | "continues"]:
+            recorder.answered(node, well, ())
+        case ["all", "is healed"]:
+            journal.set("change", "network", None)
+            for node, host in journal.all("host").items():
+                if host["state"] == "frozen":
+                    recorder.answered(node, well, ())
+        case _:
+            journal.set("change", "network", f"The last change of the network: {text}.")

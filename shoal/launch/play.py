@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
 from pathlib import Path
 
 from shoal.checkers.catalogue import checkers
@@ -20,9 +20,17 @@ from shoal.scenario.project import Project
 from shoal.scenario.result import Result
 from shoal.scenario.stage import NotHere
 
+Beside = Callable[[str, LiveStage], AbstractAsyncContextManager[None]]
+"""Gets the name of the cluster. The scenario is played within its context."""
+
 
 def play(
-    scenario: Scenario, name: str = "", *, emit: Emit = ignore, progress: lifecycle.Progress = lambda _: None
+    scenario: Scenario,
+    name: str = "",
+    *,
+    emit: Emit = ignore,
+    progress: lifecycle.Progress = lambda _: None,
+    beside: Beside = lambda _name, _stage: nullcontext(),
 ) -> Result:
     """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
 
@@ -32,9 +40,9 @@ def play(
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
         raise NotHere(f"this scenario cannot be played here: {reason}")
     if name:
-        return _run(scenario, name, emit)
+        return _run(scenario, name, emit, beside)
     with own_cluster(scenario, progress) as started:
-        return _run(scenario, started, emit)
+        return _run(scenario, started, emit, beside)
 
 
 @contextmanager
@@ -57,14 +65,14 @@ def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[st
         lifecycle.stop(name)
 
 
-def _run(scenario: Scenario, name: str, emit: Emit) -> Result:
+def _run(scenario: Scenario, name: str, emit: Emit, beside: Beside) -> Result:
     try:
-        return asyncio.run(_play(scenario, name, emit))
+        return asyncio.run(_play(scenario, name, emit, beside))
     except asyncio.CancelledError:  # by SIGTERM or SIGHUP
         raise KeyboardInterrupt from None
 
 
-async def _play(scenario: Scenario, name: str, emit: Emit) -> Result:
+async def _play(scenario: Scenario, name: str, emit: Emit, beside: Beside) -> Result:
     playing = asyncio.current_task()
     assert playing is not None
     for number in (signal.SIGTERM, signal.SIGHUP):
@@ -72,7 +80,7 @@ async def _play(scenario: Scenario, name: str, emit: Emit) -> Result:
             # As asyncio does for Ctrl-C: an exception from a signal handler could end another task.
             asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
-    async with LiveStage(name, observes=not measures) as stage:
+    async with LiveStage(name, observes=not measures) as stage, beside(name, stage):
         start = None
         if scenario.compose:
             project = Project(read_model(Path(scenario.compose)), scenario.place)

@@ -34,7 +34,7 @@ async def connect(name: str, endpoints: Sequence[str], certificates: Path | None
     members, records = await _members(endpoints, certificates)
     make_directory(directory.parent)
     make_directory(directory)
-    if certificates is not None:
+    if certificates is not None and certificates != directory / "certificates" / BENCH:
         _copy_certificate(certificates, directory / "certificates" / BENCH)
     cluster = Cluster(
         name=name,

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from html import escape
+from pathlib import Path
 from typing import TypeAlias
 
 VOID = frozenset({"meta", "br", "hr", "line", "rect", "circle", "path"})
@@ -53,3 +54,37 @@ def join(content: Content) -> Markup:
 
 def _text(value: str | float) -> str:
     return f"{value:.2f}".rstrip("0").rstrip(".") if isinstance(value, float) else str(value)
+
+
+def document(title: str, content: Content) -> Markup:
+    """Make an HTML document with this content."""
+    return tag(
+        "html",
+        tag(
+            "head",
+            tag("meta", charset="utf-8"),
+            tag("meta", name="viewport", content="width=device-width, initial-scale=1"),
+            tag("title", title),
+            tag("style", Markup(Path(__file__).with_name("style.css").read_text())),
+        ),
+        tag("body", tag("main", content)),
+        lang="en",
+    )
+
+
+def section(title: str, *content: Content) -> Markup:
+    """Make a section of the page."""
+    return tag("section", tag("h2", title), content)
+
+
+def table(heads: tuple[str, ...], rows: list[list[Content]], numbers: tuple[int, ...] = ()) -> Markup:
+    """Make a table. ``numbers`` are the indexes of columns with numbers."""
+
+    def cell(name: str, place: int, content: Content) -> Markup:
+        return tag(name, content, cls="number" if place in numbers else None)
+
+    return tag(
+        "table",
+        tag("tr", [cell("th", place, head) for place, head in enumerate(heads)]),
+        [tag("tr", [cell("td", place, content) for place, content in enumerate(row)]) for row in rows],
+    )

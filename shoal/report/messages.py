@@ -11,14 +11,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from shoal.report.markup import Content, Markup, svg, tag
 from shoal.scenario.result import Message, Result
 
 LANES_MAX = 12
 LANE_CHARACTERS = 12
 """The distance of two containers in a text."""
-LANE, ROW, LEFT, TOP, RIGHT = 120.0, 20.0, 80.0, 30.0, 460.0
-"""The same in a drawing, and its other measures, in pixels."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,42 +81,3 @@ def _lanes(names: list[str], event: Row) -> str:
     elif event.source:
         line[places[event.source]] = "*"
     return "".join(line)
-
-
-def drawing(result: Result) -> Markup:
-    """Draw the diagram as SVG."""
-    return drawing_of(*rows(result))
-
-
-def drawing_of(names: list[str], events: list[Row]) -> Markup:
-    """The same for any lanes and rows."""
-    places = {name: LEFT + LANE * (number + 0.5) for number, name in enumerate(names)}
-    width, height = LEFT + LANE * len(names) + RIGHT, TOP + ROW * (len(events) + 1)
-    lanes = [
-        [
-            tag("text", name, x=x, y=TOP - 12, text_anchor="middle"),
-            tag("line", x1=x, x2=x, y1=TOP - 6, y2=height - 6, cls="grid"),
-        ]
-        for name, x in places.items()
-    ]
-    drawn = [_event(event, TOP + ROW * number, places) for number, event in enumerate(events, start=1)]
-    return svg(width, height, "Messages before the failure", lanes, drawn)
-
-
-def _event(event: Row, y: float, places: dict[str, float]) -> Markup:
-    parts: list[Content] = [tag("text", f"{event.at:.4f} s", x=0, y=y + 4, cls="soft small")]
-    color = "var(--good)" if event.arrived else "var(--bad)"
-    if event.target:
-        begin, end = places[event.source], places[event.target]
-        way = 1 if end > begin else -1
-        tip = end - 2 * way if event.arrived else end - 14 * way
-        parts.append(tag("line", x1=begin, x2=tip, y1=y, y2=y, stroke=color, stroke_width="1.6"))
-        shape = f"M{tip - 6 * way:g},{y - 4:g} L{tip:g},{y:g} L{tip - 6 * way:g},{y + 4:g}"
-        if not event.arrived:
-            shape = f"M{tip - 4:g},{y - 4:g} l8,8 m0,-8 l-8,8"
-        parts.append(tag("path", d=shape, stroke=color, fill="none", stroke_width="1.6"))
-    elif event.source:
-        parts.append(tag("circle", cx=places[event.source], cy=y, r=4, cls="act"))
-    beside = max(places.values(), default=LEFT) + LANE / 2
-    parts.append(tag("text", event.text, x=beside, y=y + 4, cls="small"))
-    return tag("g", *parts)

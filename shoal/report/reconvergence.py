@@ -12,8 +12,7 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from shoal.report.markup import Content, Markup, svg, tag
-from shoal.report.page import document, section, table
+from shoal.report.markup import Content, Markup, document, section, svg, table, tag
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Recovered, Result
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import math
 import zlib
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -35,6 +37,7 @@ ROUNDING_S = 1e-5
 
 
 AtEnd: TypeAlias = Callable[[SimStage], Awaitable[None]]
+Watch: TypeAlias = Callable[[World, SimStage], Coroutine[None, None, None]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +48,7 @@ class _Way:
     trace: bool
     until: float
     at_end: AtEnd | None
+    watch: Watch | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +77,11 @@ def play(
         raise NotHere(reason)
     way = _Way(emit, trace, until + ROUNDING_S, at_end)
     return loop.run(_play(drawn(scenario, seed), seed, way))
+
+
+def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
+    """Play a scenario that a simulation can play. ``watch`` runs beside it, and is cancelled at its end."""
+    return loop.run(_play(drawn(scenario, seed), seed, _Way(ignore, False, math.inf, None, watch))).result
 
 
 def with_messages(scenario: Scenario, result: Result) -> Result:
@@ -127,7 +136,12 @@ async def _play(scenario: Scenario, seed: int, way: _Way) -> Played:
     director = Director(scenario, stage, checkers(scenario.invariants), emit=log_and_emit, late=late)
     async with world:
         await world.clock.sleep(FORM_S)
+        watching = asyncio.create_task(way.watch(world, stage)) if way.watch else None
         result = await director.play(seed, way.until)
+        if watching is not None:
+            watching.cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await watching
         start = world.clock.now() - stage.now()
         if messages is not None:
             result = _with_messages(result, messages.until(way.until, start), stage.printed())

@@ -57,7 +57,7 @@ async def serve(driver: Driver, agent: Agent, log: LogTelemetry, path: Path) -> 
     clock = VirtualClock(driver.simulation.world.loop)
     faults = ChaosService(RecordedFaults(driver, agent), clock, agent.telemetry, agent.container_records.all)
     inspection = InspectionService(
-        agent.status, checker_state, agent.faults, clock, lambda: 0, agent.captures
+        agent.status, checker_state, agent.faults, clock, lambda: 0, agent.captures, agent.overview.read
     )
     server = grpc.aio.server(options=OPTIONS, maximum_concurrent_rpcs=CALLS_MAX)
     add_ChaosServiceServicer_to_server(faults, server)

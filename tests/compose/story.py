@@ -22,7 +22,7 @@ def comes_up(project: Project) -> str:
     project.compose("up", "--detach", "--wait", "--scale", f"node={NODES}")
     seconds = time.monotonic() - begun
     rows = [json.loads(line) for line in project.compose("ps", "--format", "json").splitlines()]
-    project.expect(len(rows) == 4 + NODES, "three etcd members, a broker and all nodes run", rows)
+    project.expect(len(rows) == 5 + NODES, "three etcd members, a broker, the page and all nodes run", rows)
     project.expect(all(row["Health"] == "healthy" for row in rows), "all of them are healthy", rows)
     said = project.compose("logs", "node")
     project.expect(all(f"node.ready node=node-{n + 1}" in said for n in range(NODES)), "nodes log", said)

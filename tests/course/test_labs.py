@@ -72,7 +72,14 @@ def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -
         assert "4 of 5 points" in said
         replay = said.partition("Look: ")[2].splitlines()[0]
         said = type_in(f"cd lab-09-ids; {replay}; shoal lab run echo; shoal lab hint 3; cat replay.html")
-        for words in ("starts again", "generate_ok id=", "n1| I begin", "Count the starts", "<svg"):
+        for words in (
+            "starts again",
+            "generate_ok id=",
+            "n1| I begin",
+            "Count the starts",
+            '"packet"',
+            "is dead",
+        ):
             assert words in said
 
 

@@ -7,6 +7,20 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class OverviewRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class OverviewResponse(_message.Message):
+    __slots__ = ("overview", "faults", "now")
+    OVERVIEW_FIELD_NUMBER: _ClassVar[int]
+    FAULTS_FIELD_NUMBER: _ClassVar[int]
+    NOW_FIELD_NUMBER: _ClassVar[int]
+    overview: bytes
+    faults: _containers.RepeatedCompositeFieldContainer[_chaos_pb2.Fault]
+    now: float
+    def __init__(self, overview: _Optional[bytes] = ..., faults: _Optional[_Iterable[_Union[_chaos_pb2.Fault, _Mapping]]] = ..., now: _Optional[float] = ...) -> None: ...
+
 class StatusRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...

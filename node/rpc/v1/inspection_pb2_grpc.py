@@ -60,6 +60,11 @@ class InspectionServiceStub:
                 request_serializer=node_dot_rpc_dot_v1_dot_inspection__pb2.CheckerStateRequest.SerializeToString,
                 response_deserializer=node_dot_rpc_dot_v1_dot_inspection__pb2.CheckerStateResponse.FromString,
                 _registered_method=True)
+        self.Overview = channel.unary_unary(
+                '/node.rpc.v1.InspectionService/Overview',
+                request_serializer=node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewRequest.SerializeToString,
+                response_deserializer=node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewResponse.FromString,
+                _registered_method=True)
 
 
 class InspectionServiceServicer:
@@ -103,6 +108,13 @@ class InspectionServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Overview(self, request, context):
+        """Overview returns all that the live page shows of the node.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_InspectionServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -130,6 +142,11 @@ def add_InspectionServiceServicer_to_server(servicer, server):
                     servicer.CheckerState,
                     request_deserializer=node_dot_rpc_dot_v1_dot_inspection__pb2.CheckerStateRequest.FromString,
                     response_serializer=node_dot_rpc_dot_v1_dot_inspection__pb2.CheckerStateResponse.SerializeToString,
+            ),
+            'Overview': grpc.unary_unary_rpc_method_handler(
+                    servicer.Overview,
+                    request_deserializer=node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewRequest.FromString,
+                    response_serializer=node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -268,6 +285,33 @@ class InspectionService:
             '/node.rpc.v1.InspectionService/CheckerState',
             node_dot_rpc_dot_v1_dot_inspection__pb2.CheckerStateRequest.SerializeToString,
             node_dot_rpc_dot_v1_dot_inspection__pb2.CheckerStateResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Overview(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/node.rpc.v1.InspectionService/Overview',
+            node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewRequest.SerializeToString,
+            node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewResponse.FromString,
             options,
             channel_credentials,
             insecure,

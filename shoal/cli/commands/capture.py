@@ -13,13 +13,13 @@ from rich.filesize import decimal
 
 from shoal.capture.live import Capture, Limits, Progress
 from shoal.capture.sink import Sink
-from shoal.cli.fault_text import describe
 from shoal.cli.node_calls import check_running
 from shoal.cli.output import name_option, next_step, say_what_watching_costs
 from shoal.cli.parameter_types import BYTES, NODE, TIME
 from shoal.cli.terminal import live_line
 from shoal.launch.cluster import ClusterError, NodeEntry, existing
 from shoal.node.model.capture import CaptureFilter
+from shoal.scenario.fault_text import describe
 
 ALL = "all"
 

@@ -9,7 +9,6 @@ import click
 
 from shoal.cli.commands import chaos_node, chaos_wire
 from shoal.cli.fault_injection import inject, running_nodes, scope_of, scope_options
-from shoal.cli.fault_text import describe
 from shoal.cli.node_calls import call_nodes
 from shoal.cli.output import CommandGroup, json_option, name_option, next_step, print_json, print_table
 from shoal.cli.parameter_types import NODE, TIME
@@ -18,6 +17,7 @@ from shoal.launch.lifecycle import send_command
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Partition, Plane
 from shoal.scenario.containers import Seconds
+from shoal.scenario.fault_text import describe
 from shoal.scenario.faults import EVERYWHERE
 from shoal.scenario.model import PartitionStep
 from shoal.suggestions import suggested

@@ -220,11 +220,9 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
     """
     import msgspec
 
-    from shoal.course.pages import page
-    from shoal.course.replay import MessageLog
+    from shoal.course.replay import MessageLog, replay_page
     from shoal.maelstrom.play import Watch
-    from shoal.report.markup import tag
-    from shoal.report.messages import drawing_of, text_of
+    from shoal.report.messages import text_of
 
     log = MessageLog()
     with errors_told("playing"):
@@ -240,13 +238,15 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
             or "The judge finds no wrong answer in this run."
         )
         lanes, rows = log.rows(result, until, LINES_DRAWN)
-        drawn = page(result.title, tag("p", verdict, cls="about"), tag("section", drawing_of(lanes, rows)))
+        drawn = replay_page(
+            log, result, [*text_of(lanes, rows)], suggested(f"lab replay {run} --seed {result.seed}")
+        )
         Path("replay.html").write_text(drawn, "utf-8")
     if as_json:
         print_json(msgspec.to_builtins({"mistakes": result.mistakes, "events": rows}))
         return
     click.echo("\n".join([*text_of(*log.rows(result, until, LINES_SHOWN)), "", verdict]))
-    next_step("xdg-open replay.html", "it shows more messages; --until chooses earlier ones")
+    next_step("xdg-open replay.html", "it plays the run; --until shows earlier messages here")
 
 
 @command.command()

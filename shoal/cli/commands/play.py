@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from functools import partial
 from pathlib import Path
 
 import click
@@ -63,7 +64,9 @@ def command(
         if not as_json:
             where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} nodes"
             click.echo(f"{scenario.title}: on {where}", err=True)
-        result = play(scenario, name or "", emit=emit, progress=starting.show)
+        result = play(
+            scenario, name or "", emit=emit, progress=starting.show, beside=partial(reports.record, scenario)
+        )
     except (ScenarioError, NotHere) as error:
         print_error(str(error))
         return 2

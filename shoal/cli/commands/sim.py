@@ -52,6 +52,12 @@ SEEDS_MAX = 10_000_000
     is_flag=True,
     help="Stop at the first failure, and look around. breakpoint() in your programs opens a debugger.",
 )
+@click.option(
+    "--without",
+    multiple=True,
+    metavar="STEP@SECONDS",
+    help="Fork the run: from this time on, do without the fault of this step. Steps count from 1.",
+)
 @python_option
 @machines_options
 @report_options
@@ -76,6 +82,7 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
     from shoal.scenario.chaos import drawn
+    from shoal.scenario.fork import forked
     from shoal.scenario.load import ScenarioError, load
     from shoal.scenario.stage import NotHere
     from shoal.sim.machines import machines_at
@@ -83,10 +90,12 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
 
     trace: Path | None = options["trace"]
     _check_options(count, options)
-    again = _command(file, options["python"])
+    again = command_for(file, options["python"])
     try:
         scenario = load(file, simulated=True)
         scenario = structs.replace(scenario, settings={**scenario.settings, **options["python"]})
+        if options["without"]:
+            scenario = forked(drawn(scenario, seed), options["without"])
         if options["debug"]:
             return 0 if debug(scenario, seed) else 1
         if count is None:
@@ -106,7 +115,7 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
             scenario, result.seed, None, silent=True
         )  # of many seeds, those that passed keep no events
     scenario = drawn(scenario, result.seed)
-    again += f" --seed {result.seed}"
+    again = " --without ".join([f"{again} --seed {result.seed}", *options["without"]])
     if not result.passed or reports.html is not None:
         result = structs.replace(result, versions=_versions(scenario))
     if not result.passed and result.versions:
@@ -114,7 +123,7 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     if count is None or not result.passed or as_json:  # of many seeds that passed, none needs a report
         print_result(scenario, result, again, as_json=as_json)
     if options["shrink"] and not result.passed:
-        scenario, result = _shrink(scenario, result, file, options["python"])
+        scenario, result, again = _shrink(scenario, result, file, options["python"])
     reports.write(scenario, result, again)
     return 0 if result.passed else 1
 
@@ -126,11 +135,13 @@ def _check_options(count: int | None, options: dict[str, Any]) -> None:
         raise click.UsageError("--debug plays a single seed: use it without --seeds")
     if count is not None and options["trace"] is not None:
         raise click.UsageError("--trace shows a single run: use it without --seeds")
+    if count is not None and options["without"]:
+        raise click.UsageError("--without forks a single run: use it without --seeds")
     if count is None and options["on"]:
         raise click.UsageError("--on spreads many seeds: add --seeds")
 
 
-def _command(file: Path, python: dict[str, str]) -> str:
+def command_for(file: Path, python: dict[str, str]) -> str:
     """Return the command that plays this file with this Python."""
     interpreter = f" --python {shlex.quote(python['python'])}" if python else ""
     return suggested(f"sim {shlex.quote(str(file))}{interpreter}")
@@ -187,8 +198,8 @@ def _reconvergence(
 
 def _shrink(
     scenario: Scenario, result: Result, file: Path, python: dict[str, str]
-) -> tuple[Scenario, Result]:
-    """Write the smallest scenario that fails beside the file. Return it with its result."""
+) -> tuple[Scenario, Result, str]:
+    """Write the smallest scenario that fails beside the file. Return it, its result and its command."""
     from msgspec.structs import replace
 
     from shoal.report.messages import text
@@ -209,5 +220,6 @@ def _shrink(
         smaller = with_messages(shrunk.scenario, smaller)
         for line in text(smaller):
             click.echo(line)
-    click.echo(f"Play it: {_command(into, python)} --seed {result.seed}")
-    return shrunk.scenario, smaller
+    again = f"{command_for(into, python)} --seed {result.seed}"
+    click.echo(f"Play it: {again}")
+    return shrunk.scenario, smaller, again

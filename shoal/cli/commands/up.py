@@ -14,6 +14,7 @@ from shoal.launch.layout import ClusterOptions
 from shoal.launch.lifecycle import start, stop
 from shoal.launch.processes import alive
 from shoal.suggestions import pointing_docker, suggested
+from shoal.web.address import serve_later
 
 
 @click.command()
@@ -114,6 +115,9 @@ def command(
         click.echo(
             f'Its time stands still between commands: "{suggested("wait 5s", name)}" moves it.', err=True
         )
+        click.echo(f"To see it in your browser: {suggested('web', name)}", err=True)
+    else:
+        click.echo(f"See it in your browser: {serve_later(cluster)}", err=True)
     first = "docker node ls" if requested.swarm else "docker swarm init"
     next_step(f"{pointing_docker('node-1', name)} && {first}")
     if not detach:

@@ -1,0 +1,81 @@
+"""Reads what the live page shows of a node. It reads only records and counters, so no packet gets slower."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass
+
+from shoal.node.containers.instances import Instances
+from shoal.node.drivers.machine import LAN_INTERFACE
+from shoal.node.model.container import ContainerRecord
+from shoal.node.model.network import NetworkRecord
+from shoal.node.model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
+from shoal.node.observe.status import StatusReader
+from shoal.node.stack.sandbox import Sandbox
+from shoal.node.state.ledger import Ledger
+from shoal.node.swarm.address_book import LAN
+
+SERVICE_LABEL = "com.docker.swarm.service.name"
+
+
+@dataclass(frozen=True, slots=True)
+class OverviewReader:
+    """See the module."""
+
+    status: StatusReader
+    own: Ledger
+    instances: Instances
+    host: Sandbox
+
+    def read(self) -> Overview:
+        """Return the overview of this moment."""
+        swarm, membership = self.status.swarm, self.status.membership
+        sent = Counter({LAN: self.host.stack.interfaces[LAN_INTERFACE].sent.packets})
+        containers = [self._container(one, sent) for one in reversed(self.status.container_records.all())]
+        networks = [*self.own.view.networks.values(), *swarm.view.networks.values()]
+        modes = {one.spec.name: one.spec.mode for one in swarm.view.services.by_id.values()}
+        host = HostOverview(
+            role=membership.record.role if swarm.is_present else "",
+            address=self.status.config.lan_address.partition("/")[0],
+            has_store=swarm.connected or not swarm.is_present,
+            is_behind=swarm.is_present and membership.newest_announced > swarm.view.revision,
+            silent_peers=tuple(
+                name for name, one in membership.health.items() if one.failures and name in swarm.view.members
+            ),
+            containers=tuple(one for one in containers if not one.service or one.status != "exited"),
+            networks={one.name: _network(one) for one in networks if _is_shown(one, sent)},
+            services={
+                name: mode.replicated.replicas if mode.replicated else None for name, mode in modes.items()
+            },
+        )
+        drops = tuple((one.segment, one.name, one.count) for one in self.status.drops())
+        return Overview(host=host, sent=dict(sent), drops=drops)
+
+    def _container(self, container: ContainerRecord, sent: Counter[str]) -> ContainerOverview:
+        instance, addresses = self.instances.by_id.get(container.id), {}
+        if instance is not None and (running := instance.running_sandbox) is not None:
+            for one in running.chosen_attachments:
+                if one.endpoint.address and (
+                    interface := running.sandbox.stack.interfaces.get(one.endpoint.interface)
+                ):
+                    addresses[one.network.name] = one.endpoint.address.partition("/")[0]
+                    sent[one.network.name] += interface.sent.packets
+        is_ill = instance and instance.running and instance.health and instance.health.status == "unhealthy"
+        return ContainerOverview(
+            name=container.name,
+            image=container.spec.image.partition("@")[0],
+            status="unhealthy" if is_ill else container.state.status,
+            is_simulated=container.runtime == "simulated",
+            service=container.spec.labels.get(SERVICE_LABEL, "") if container.spec.task else "",
+            addresses=addresses,
+        )
+
+
+def _is_shown(network: NetworkRecord, used: Counter[str]) -> bool:
+    """The networks that Docker makes by itself are shown only while a container is in them."""
+    return network.name in used or not (network.predefined or network.ingress or network.is_gateway_bridge)
+
+
+def _network(network: NetworkRecord) -> NetworkOverview:
+    subnets = ", ".join(one.subnet for one in network.subnets)
+    return NetworkOverview(driver=network.driver, subnet=subnets, vni=network.vnis[0] if network.vnis else 0)

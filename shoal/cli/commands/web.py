@@ -1,0 +1,74 @@
+"""shoal web"""
+
+from __future__ import annotations
+
+import contextlib
+from pathlib import Path
+from typing import Any
+
+import click
+
+from shoal.cli.output import json_option, name_option, print_error, print_json, python_option
+
+
+@click.command()
+@click.argument("file", required=False, type=click.Path(path_type=Path))
+@click.option("--read-only", is_flag=True, help="Permit no faults and no terminals, as for a beamer.")
+@click.option(
+    "--port", type=click.IntRange(0, 65535), default=0, help="Use this port.  [default: a free one]"
+)
+@click.option(
+    "--in-container",
+    is_flag=True,
+    help="Listen on all addresses, so that Docker can publish the port at 127.0.0.1.",
+)
+@click.option("--seed", type=click.IntRange(min=0), help="With FILE: the seed of the run.  [default: 0]")
+@python_option
+@name_option
+@json_option
+def command(file: Path | None, seed: int | None, python: dict[str, str], name: str, **options: Any) -> int:
+    """Show a cluster in the browser, or a simulated run of the scenario in FILE.
+
+    \b
+    shoal web                             print an address, and serve it
+    shoal web --read-only --name other    only to look at
+    shoal web examples/partition.yaml     a simulated run, which you can fork
+
+    Whoever has the address can use the docker command as you, unless the page is read-only.
+    """
+    import asyncio
+
+    from msgspec.structs import replace
+
+    from shoal.cli.commands.sim import command_for
+    from shoal.node.config import ConfigError
+    from shoal.node.errors import NodeError
+    from shoal.scenario.chaos import drawn
+    from shoal.scenario.load import ScenarioError, load
+    from shoal.web.address import open_port
+    from shoal.web.server import Server
+    from shoal.web.sources import ClusterSource, RunSource, Source
+
+    if file is None:
+        if seed is not None or python:
+            raise click.UsageError("--seed and --python are for a scenario: name its file")
+        source: Source = ClusterSource(name)
+    else:
+        try:
+            scenario = drawn(load(file, simulated=True), seed or 0)
+            click.echo(f"{scenario.title}: playing it ...", err=True)
+            scenario = replace(scenario, settings=scenario.settings | python)
+            source = RunSource(scenario, seed or 0, f"{command_for(file, python)} --seed {seed or 0}")
+        except (ScenarioError, ConfigError, NodeError) as error:
+            print_error(str(error))
+            return 2
+    address = "0.0.0.0" if options["in_container"] else "127.0.0.1"  # noqa: S104 - it was asked for
+    listening, token, url = open_port(options["port"], address)
+    if options["as_json"]:
+        print_json({"address": url})
+    else:
+        click.echo(url)
+    click.echo("Open this address in your browser. Ctrl-C ends the page.", err=True)
+    with contextlib.suppress(KeyboardInterrupt):
+        asyncio.run(Server(source, token, is_read_only=options["read_only"]).serve(listening))
+    return 0

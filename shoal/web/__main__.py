@@ -1,0 +1,20 @@
+"""python -m shoal.web CLUSTER: serves the page of `shoal up` on the socket at the standard input."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import sys
+
+from shoal.launch.cluster import ClusterError
+from shoal.web.address import TOKEN_VARIABLE
+from shoal.web.server import Server
+from shoal.web.sources import ClusterSource
+
+if __name__ == "__main__":
+    try:
+        server = Server(ClusterSource(sys.argv[1]), os.environ.pop(TOKEN_VARIABLE), is_read_only=False)
+        asyncio.run(server.serve(socket.socket(fileno=0)))
+    except ClusterError as error:
+        sys.exit(str(error))

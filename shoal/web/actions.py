@@ -1,0 +1,64 @@
+"""Runs what a button of the page stands for: the very `shoal` command that the page shows."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import os
+import re
+import subprocess
+import sys
+
+from shoal.launch.cluster import Cluster, ClusterError
+from shoal.launch.processes import MARKER
+
+RUNNING_MAX = 32
+_NAME, _FOR = r"\w[\w.-]{0,62}", r"--for [0-9]{1,3}s"
+PERMITTED = re.compile(
+    rf"chaos partition {_NAME}( {_NAME})? {_FOR}"
+    rf"|chaos (delay [0-9]{{1,4}}ms|loss [0-9]{{1,3}}%) --on {_NAME}( --peer {_NAME})? {_FOR}"
+    rf"|(kill|pause) {_NAME} {_FOR}"
+    rf"|(chaos heal|resume|restart) {_NAME}"
+    r"|wait [0-9]{1,2}s",
+    re.ASCII,
+)
+"""Each fault has an end."""
+
+
+class Actions:
+    """A command goes on when the page or its server has gone, so a killed host comes back in any case."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._running: list[subprocess.Popen[str]] = []
+
+    async def run(self, command: str) -> str:
+        """Return what the command says. Raises ClusterError."""
+        if not PERMITTED.fullmatch(command):
+            raise ClusterError("the page cannot run this command: type it in a terminal")
+        self._running = [process for process in self._running if process.poll() is None]
+        if len(self._running) >= RUNNING_MAX:
+            raise ClusterError(f"{RUNNING_MAX} commands still run: wait for their end")
+        return await asyncio.to_thread(_said, self._start(command))
+
+    def _start(self, command: str) -> subprocess.Popen[str]:
+        process = subprocess.Popen(  # noqa: S603 - no shell, and the words are checked
+            [sys.executable, "-P", "-m", "shoal", *command.split(), "--name", self._cluster.name],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            env={**os.environ, MARKER: str(self._cluster.directory)},  # `shoal down` ends it
+            start_new_session=True,
+        )
+        self._running.append(process)
+        return process
+
+
+def _said(process: subprocess.Popen[str]) -> str:
+    """Read up to the advice for the next step. `kill --for` and `pause --for` go on after it."""
+    assert process.stdout is not None
+    with process.stdout as output:
+        return " ".join(
+            map(str.strip, itertools.takewhile(lambda line: not line.startswith("Next:"), output))
+        )

@@ -1,0 +1,45 @@
+"""What runs in a terminal of the page: python docker_prompt.py NODE CONTAINER
+
+Without a container, it asks for docker commands and runs them. It is no shell: there are no other programs.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+
+
+def main(node: str, container: str) -> None:
+    """Serve the terminal at the standard input."""
+    os.login_tty(0)
+    if (docker := shutil.which("docker")) is None:
+        sys.exit("The docker command is not installed where this page is served.")
+    if container:
+        os.execv(docker, ["docker", "exec", "-it", "--", container, "sh"])  # noqa: S606 - no shell of this machine
+    with contextlib.suppress(ImportError):
+        import readline  # noqa: F401 - with it, the arrows bring back earlier commands
+    while True:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        try:
+            words = shlex.split(input(f"{node}$ "), comments=True)
+        except (KeyboardInterrupt, ValueError) as error:
+            print(error)
+            continue
+        except EOFError:
+            return
+        if words == ["exit"]:
+            return
+        if words[:1] == ["docker"]:
+            signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is for the command
+            subprocess.run([docker, *words[1:]], check=False)  # noqa: S603 - no shell
+        elif words:
+            print("Only docker commands run here, such as: docker ps", flush=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,93 @@
+"""Makes the page: one file of HTML with its style and script. A report has its journal inside, too."""
+
+from __future__ import annotations
+
+import base64
+import functools
+import hashlib
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from shoal.capture.packets import MEANINGS
+from shoal.report.markup import Markup, tag
+from shoal.web.journal import Journal
+from shoal.web.walks import pcapng_head
+
+FOLDER = Path(__file__).with_name("page")
+MODULES = (
+    "vendor/lit-html",
+    "journal",
+    "swarm",
+    "parts",
+    "drawing",
+    "sparks",
+    "timeline",
+    "details",
+    "run",
+    "terminal",
+    "main",
+)
+"""Each imports only from those before it."""
+
+
+@functools.cache
+def _script() -> str:
+    """Join the modules, for a page in one file cannot import. Each keeps a scope of its own."""
+    parts = []
+    for name in MODULES:
+        text = (FOLDER / f"{name}.js").read_text("utf-8")
+        exported = {one: one for one in re.findall(r"^export (?:async )?\w+ (\w+)", text, re.MULTILINE)}
+        if listed := re.search(r"export\{(.*?)\};", text):  # a library has one list, at its end
+            text, exported = text[: listed.start()], dict(one.split(" as ") for one in listed[1].split(","))
+        text = re.sub(r"^import .*\n|^export ", "", text, flags=re.MULTILINE)
+        outside, inside = ", ".join(exported.values()), ", ".join(exported)
+        parts.append(f"const [{outside}] = (() => {{\n{text}\nreturn [{inside}];\n}})();")
+    return "\n".join(parts)
+
+
+def policy(*, is_served: bool) -> str:
+    """The Content-Security-Policy. Only the page's own script runs; a server adds that of the terminal."""
+    digest = base64.b64encode(hashlib.sha256(_script().encode()).digest()).decode()
+    served = " 'self'; connect-src 'self'; frame-ancestors 'none'" if is_served else ""
+    return (
+        "default-src 'none'; base-uri 'none'; form-action 'none'; img-src data:; style-src 'unsafe-inline'; "
+        f"script-src 'sha256-{digest}'{served}"
+    )
+
+
+def whole(about: Mapping[str, Any], journal: Journal) -> bytes:
+    """Return all that a page needs to begin, as JSON."""
+    meanings = {
+        **MEANINGS,
+        "not_arrived": "it was not seen to arrive: its receiver may be away, or it is very late",
+    }
+    told = {"origin": None, **about, "meanings": meanings, "pcapng": pcapng_head()}
+    return msgspec.json.encode(
+        {"about": told, "begin": journal.begin, "now": journal.now, "records": journal.records},
+        enc_hook=float,
+    )
+
+
+def page(inside: bytes = b"") -> str:
+    """Return the HTML. ``inside`` is what `whole` returns; without it, the page asks its server."""
+    style = "".join((FOLDER / name).read_text("utf-8") for name in ("vendor/xterm.css", "page.css"))
+    head = [
+        tag("meta", charset="utf-8"),
+        tag("meta", http_equiv="Content-Security-Policy", content=policy(is_served=False))
+        if inside
+        else None,
+        tag("meta", name="viewport", content="width=device-width, initial-scale=1"),
+        Markup('<link rel="icon" href="data:,">'),
+        tag("title", "Shoal"),
+        tag("style", Markup(style)),
+    ]
+    body = [
+        tag("noscript", "This page needs JavaScript."),
+        tag("script", Markup(inside.decode().replace("<", "\\u003c")), type="application/json", id="journal"),
+        tag("script", Markup(_script()), type="module"),
+    ]
+    return "<!doctype html>\n" + tag("html", tag("head", head), tag("body", body), lang="en")

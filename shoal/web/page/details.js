@@ -1,0 +1,108 @@
+// Shows what the user has selected, with all that can be done to it; and the lists of faults, drops and events.
+import { html, nothing } from "./vendor/lit-html.js";
+import { containerRow, kindOf, stateOf, troubleOf } from "./drawing.js";
+import { action, choice, command } from "./parts.js";
+import { LOST_S, counted, faultText, groupedBy } from "./swarm.js";
+
+const LINES = 6;
+const LASTS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
+
+function terminalButton(page, host, container, then) {
+  if (!page.canAct || page.about.is_remote) return nothing;
+  return html`<div class="action"><button @click=${() => page.openTerminal(host, container)}>Terminal</button>
+    ${command(page, `eval "$(${page.shoal(`env ${host}`)})"${then}`)}</div>`;
+}
+
+function chaos(page, { name, state }, hosts) {
+  const peer = page.selection.peer ?? "", lasts = `--for ${page.lasts}s`;
+  const scope = `--on ${name} ${peer && `--peer ${peer} `}${lasts}`;
+  const peers = [["", "all other hosts"], ...hosts.filter((one) => one.name !== name).map((one) => [one.name, one.name])];
+  return html`<p>${choice(`Between ${name} and`, peers, peer, (chosen) => page.change({ selection: { host: name, peer: chosen } }))}
+      ${choice("Duration", LASTS, page.lasts, (chosen) => page.change({ lasts: chosen }))}</p>
+    ${action(page, "Cut", `chaos partition ${name} ${peer && `${peer} `}${lasts}`)}
+    ${action(page, "Delay", `chaos delay 200ms ${scope}`)}
+    ${action(page, "Lose", `chaos loss 30% ${scope}`)}
+    ${page.about.is_remote || peer ? nothing : [
+      state === "frozen" ? action(page, "Resume", `resume ${name}`) : action(page, "Freeze", `pause ${name} ${lasts}`),
+      action(page, "Kill", `kill ${name} ${lasts}`),
+      action(page, "Restart", `restart ${name}`),
+      terminalButton(page, name, "", ""),
+    ]}`;
+}
+
+function ofHost(page, host, hosts) {
+  return [`Host ${host.name}`, html`<p>${stateOf(host)} ${host.role} ${host.address} ${troubleOf(host)}</p>
+    ${page.canAct ? chaos(page, host, hosts) : page.about.can_act && !page.about.run ? html`<p class="soft">This is the past. Press Live to break something.</p>` : nothing}
+    ${page.selection.peer ? nothing : html`<ul>${host.containers.map((one) => containerRow(page, host, one))}</ul>`}`];
+}
+
+function ofContainer(page, host, container) {
+  const quoted = /^[\w.-]+$/.test(container.name) ? container.name : `'${container.name.replaceAll("'", "'\\''")}'`;
+  return [`Container ${container.name}`, html`<p>A ${kindOf(container)} on ${host.name}, of the image ${container.image}. It is ${container.status}.</p>
+    <ul>${Object.entries(container.addresses).map(([network, address]) => html`<li>${address} in ${network}</li>`)}</ul>
+    ${terminalButton(page, host.name, container.name, ` && docker exec -it ${quoted} sh`)}`];
+}
+
+function save(page, packets) {
+  const bytes = [page.about.pcapng, ...packets.map((one) => one.value.block)].map((text) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0)));
+  const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(new Blob(bytes)), download: "shoal.pcapng" });
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
+function ofNetwork(page, network) {
+  const { journal, span, moment } = page, isIts = (one) => one.value.network === network.name;
+  const saved = journal.between("packet", span[0] - 1e-6, span[1]).filter((one) => isIts(one) && one.value.block);
+  const leftOut = journal.between("left_out", ...span).reduce((sum, one) => sum + one.value, 0);
+  const last = journal.between("packet", -Infinity, moment).filter(isIts).slice(-LINES).reverse();
+  return [`Network ${network.name}`, html`<p>${[network.driver, network.subnet, network.vni && `VNI ${network.vni}`].filter(Boolean).join(", ")}</p>
+    ${page.about.run ? nothing : command(page, page.shoal(`capture all --network '${network.name.replaceAll("'", "'\\''")}' -w all.pcapng`))}
+    <p><button @click=${() => page.change({ span: [moment, span[1] > moment ? span[1] : Infinity] })}>Span from here</button>
+      <button @click=${() => page.change({ span: [span[0] < moment ? span[0] : -Infinity, moment] })}>Span to here</button>
+      <button ?disabled=${!saved.length} @click=${() => save(page, saved)}>Save as pcapng</button>
+      ${counted(saved.length, "packet")}${leftOut ? `; at least ${leftOut} more were too many to keep` : ""}</p>
+    <ul aria-label="The last packets" @focusin=${() => (page.mode = "paused")}>${last.map((packet) => html`<li><button class="row" @click=${() => page.showPacket(packet)}>
+      <span class="name">${packet.value.lost && "✕ "}${packet.value.text}</span></button></li>`)}</ul>`];
+}
+
+function ofPacket(page, { at, value }) {
+  const part = (title, lines) => (lines.length ? html`<h3>${title}</h3><ol>${lines.map((line) => html`<li><code>${line}</code></li>`)}</ol>` : nothing);
+  return [`Packet at ${page.clock(at)}`, html`${value.lost ? html`<p class="bad">✕ ${value.lost}: ${page.about.meanings[value.lost]}</p>` : nothing}
+    ${part("Outer headers, between the hosts", value.outer)} ${part("Inner headers", value.inner)} ${part("Its walk", value.walk)}
+    <button @click=${() => page.select({ network: value.network })}>Back to ${value.network}</button>`];
+}
+
+function help(page) {
+  return ["What you can do", html`<ul class="help">
+    ${page.canAct ? html`<li>Drag from one host to another, to cut, delay or lose.</li><li>Select a host to freeze or kill it, or for a terminal.</li>` : nothing}
+    <li>Select a network to watch its packets, and a packet to see its headers.</li>
+    <li>Drag the time line back to see how it was.</li>
+    <li>Keys: Tab and Enter reach all. <kbd>←</kbd> <kbd>→</kbd> move between hosts. <kbd>p</kbd> plays or pauses,
+      <kbd>,</kbd> <kbd>.</kbd> go from event to event, <kbd>Esc</kbd> leads back from here.</li></ul>
+    ${page.about.origin === 0 && page.canAct ? html`<p>The time of a simulated cluster stands still.</p>${action(page, "Wait", "wait 5s")}` : nothing}`];
+}
+
+export function details(page, { hosts, networks }) {
+  const wanted = page.selection, host = hosts.find((one) => one.name === wanted.host);
+  const container = host?.containers.find((one) => one.name === wanted.container), network = networks.find((one) => one.name === wanted.network);
+  const [title, content] =
+    wanted.packet ? ofPacket(page, wanted.packet)
+    : network ? ofNetwork(page, network)
+    : container ? ofContainer(page, host, container)
+    : wanted.container || wanted.network ? [wanted.container ?? wanted.network, html`<p>It does not exist at this moment.</p>`]
+    : host ? ofHost(page, host, hosts)
+    : help(page);
+  return html`<section class="box details" aria-label="Details"><h2 id="details" tabindex="-1">${title}</h2>${content}</section>`;
+}
+
+export function lists(page, { faults, drops, change }) {
+  const list = (title, items, none) => html`<h2>${title}</h2>${items.length ? html`<ul aria-label=${title}>${items.map((one) => html`<li>${one}</li>`)}</ul>` : html`<p class="soft">${none}</p>`}`;
+  const fault = ([id, parts]) => html`${faultText(parts)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}`;
+  const drop = (one) => html`${counted(one.count, "packet")} on ${one.node}: <b>${one.reason}</b>, ${page.about.meanings[one.reason]}`;
+  const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${value}`;
+  return html`<section class="box" aria-label="Faults, drops and events">
+    ${list("Broken on purpose", [...groupedBy(faults, (one) => one.id)].map(fault), change ?? "No fault of the network.")}
+    ${list(`Lost in the last ${LOST_S} s`, drops.slice(0, LINES).map(drop), "No host has dropped a packet.")}
+    ${list("Events", page.journal.between("event", -Infinity, page.moment).slice(-LINES).reverse().map(event), "None yet.")}
+  </section>`;
+}

@@ -1,0 +1,89 @@
+// Draws the swarm: a column for each host, and below them a lane for each network. And the same as a table.
+import { html, nothing } from "./vendor/lit-html.js";
+import { table } from "./parts.js";
+import { counted, listed } from "./swarm.js";
+
+const CARDS_MAX = 8; // with more hosts, containers are dots
+const STATES = { alive: "✓ alive", silent: "? silent", frozen: "❄ frozen", dead: "✕ dead" };
+
+export function stateOf(host) {
+  return host.state === "alive" && host.isCutOff ? "✂ cut off" : STATES[host.state];
+}
+
+export function kindOf(container) {
+  return `${container.is_simulated ? "simulated" : "real"} ${container.service ? `task of ${container.service}` : "container"}`;
+}
+
+export function troubleOf(host) {
+  if (host.state !== "alive") return "This is what it had last.";
+  if (host.unreached.length) return `✂ no way to ${listed(host.unreached)}`;
+  if (!host.has_store) return "✂ no way to the store";
+  if (host.faults.length) return `⚠ ${host.faults[0].text}`;
+  if (host.silent_peers.length) return `? no answer from ${listed(host.silent_peers)}`;
+  return host.is_behind ? "⚠ its view is behind" : "";
+}
+
+function shapeOf({ status, service, is_simulated: isSimulated }) {
+  return status !== "running" ? "✕" : service ? (isSimulated ? "◇" : "◆") : isSimulated ? "○" : "●";
+}
+
+export function containerRow(page, host, container) {
+  const name = container.service ? container.name.replace(/\.[a-z0-9]{25}$/, "") : container.name;
+  const beside = container.status === "running" ? Object.values(container.addresses).at(-1) : container.status;
+  return html`<li><button class="row" title=${kindOf(container)} @click=${() => page.select({ host: host.name, container: container.name })}>
+    <span role="img" aria-label=${kindOf(container)}>${shapeOf(container)}</span> <span class="name">${name}</span> <span class="soft">${beside}</span></button></li>`;
+}
+
+function card(page, host, isSmall) {
+  const isChosen = [page.selection.host, page.selection.peer].includes(host.name);
+  const move = ({ key, target }) => {
+    const own = target.closest(".host");
+    ({ ArrowLeft: own.previousElementSibling, ArrowRight: own.nextElementSibling })[key]?.querySelector(".head")?.focus();
+  };
+  return html`<div class="host ${host.state} ${host.isCutOff ? "cut" : ""} ${isChosen ? "chosen" : ""}" data-host=${host.name} role="group" aria-label=${host.name}>
+    <button class="head" @click=${() => page.select({ host: host.name })} @keydown=${move}><b>${host.name}</b> <span class="state">${stateOf(host)}</span></button>
+    ${isSmall
+      ? html`<p class="dots" role="img" aria-label=${counted(host.containers.length, "container")}>${host.containers.map(shapeOf).join("")}</p>`
+      : html`<p class="soft">${host.role} ${host.address}</p>
+          <ul>${host.containers.map((one) => containerRow(page, host, one))}</ul>
+          <p class="trouble">${troubleOf(host)}</p>`}
+  </div>`;
+}
+
+function lane(page, network, hosts) {
+  const thickness = 4 + Math.min(14, 4 * Math.log10(1 + network.rate));
+  const cell = (host) => {
+    const count = host.containers.filter((one) => Object.hasOwn(one.addresses, network.name)).length;
+    if (!network.spansHosts && !Object.hasOwn(host.networks, network.name)) return html`<div class="cell none"></div>`;
+    const isCut = network.cutAt.has(host.name), isAway = host.state !== "alive";
+    const mark = isCut ? "✂ cut" : isAway ? "" : network.impairedAt.has(host.name) ? "⚠" : network.name === "lan" ? "eth0" : count || "";
+    return html`<div class="cell ${isCut ? "cut" : isAway ? "away" : ""}">${mark ? html`<span class="plug">${mark}</span>` : nothing}</div>`;
+  };
+  return html`<div class="lane color-${page.lanes.indexOf(network.name) % 6} ${network.spansHosts ? "" : "local"}" data-network=${network.name} style="--thickness: ${thickness}px">
+    <button class="label" aria-pressed=${page.watched === network.name} @click=${() => page.watch(network.name)}>
+      <b class="name">${network.name}</b> <span class="soft">${network.rate ? `${network.rate.toLocaleString("en")} packets/s` : network.driver}</span></button>
+    ${hosts.map(cell)}</div>`;
+}
+
+export function drawing(page, { hosts, networks, services }) {
+  const isSmall = hosts.length > CARDS_MAX;
+  return html`<section class="drawing" aria-label="The swarm">
+    <div class="scrolls"><div class="board ${isSmall ? "small" : ""}" style="--hosts: ${hosts.length}">
+      <div class="hosts"><p class="legend soft">● container<br>◆ task<br>○ ◇ simulated<br>✕ does not run</p>${hosts.map((host) => card(page, host, isSmall))}</div>
+      ${page.lanes.flatMap((name) => networks.filter((one) => one.name === name)).map((network) => lane(page, network, hosts))}
+      <canvas aria-hidden="true"></canvas>
+    </div></div>
+    ${services.length ? html`<p>Services: ${services.map((one) => html`<span class="chip">◆ ${one.name} ${one.running}${one.wanted === null ? "" : ` of ${one.wanted}`}</span> `)}</p>` : nothing}
+  </section>`;
+}
+
+export function asTable(page, { hosts, networks }) {
+  const tables = () => [
+    table(["Host", "State", "Trouble"], hosts.map((host) => [host.name, stateOf(host), troubleOf(host)])),
+    table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((one) => [one.name, one.driver, one.rate, listed([...one.cutAt])])),
+    hosts.some((host) => host.containers.length) ? table(["Container", "Host", "Kind", "Status", "Addresses"], hosts.flatMap((host) => host.containers.map((one) =>
+      [one.name, host.name, kindOf(one), one.status, Object.entries(one.addresses).map((pair) => pair.join(" ")).join(", ")]))) : nothing,
+  ];
+  return html`<details class="box" @toggle=${(event) => page.change({ hasTable: event.target.open })}>
+    <summary>The swarm as a table</summary>${page.hasTable ? tables() : nothing}</details>`;
+}

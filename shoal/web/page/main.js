@@ -1,0 +1,220 @@
+// The player: it takes the journal from the server or from this file, and shows one moment of it.
+import { html, nothing, render } from "./vendor/lit-html.js";
+import { details, lists } from "./details.js";
+import { asTable, drawing } from "./drawing.js";
+import { Journal } from "./journal.js";
+import { forks, report } from "./run.js";
+import { FLIGHT_S, Sparks } from "./sparks.js";
+import { counted, headline, swarmAt } from "./swarm.js";
+import { connectTerminal, socketTo } from "./terminal.js";
+import { timeline } from "./timeline.js";
+
+const RENDER_MS = 150; // the drawing changes at most so often; the canvas with each frame
+const LATE_S = 0.7; // live packets are drawn so much later, when all nodes have told of them
+const FIRST_S = 0.3; // a run opens here, when each host has been asked since the start
+const LANES_MAX = 500;
+const SIGNS = { good: "✓", warning: "⚠", bad: "✕" };
+
+class Page {
+  about = null;
+  mode = "live"; // or "playing", or "paused"
+  moment = 0;
+  speed = 1;
+  selection = {}; // {host, peer}, {host, container}, {network} or {packet}
+  watched = "";
+  span = [-Infinity, Infinity];
+  lasts = 20;
+  lanes = []; // the names of networks, in the order in which they came: so none changes its place
+  said = "";
+  sparks = new Sparks();
+
+  get begin() {
+    return Math.max(this.journal.begin, this.about.origin ?? 0);
+  }
+
+  get canAct() {
+    return this.about.can_act && !this.about.run && this.mode === "live" && !this.isLost;
+  }
+
+  clock(at) {
+    return this.about.origin === null ? new Date(1000 * at).toTimeString().slice(0, 8) : `${(at - this.about.origin).toFixed(2)} s`;
+  }
+
+  shoal(words) {
+    return this.about.command.replace("{}", () => words);
+  }
+
+  // -- the journal
+
+  take(message) {
+    if ("said" in message) return this.change({ said: message.said });
+    const isFirst = !this.about;
+    if (message.about) Object.assign(this, { about: message.about, journal: new Journal() });
+    this.journal.take(message);
+    if (message.about?.run) {
+      const { steps, failures } = this.about.run.result, origin = this.about.origin;
+      const told = [...steps.map((one) => [one.began, one.what]), ...failures.map((one) => [one.at, `FAILED: ${one.text}`])];
+      this.journal.take({ ...message, records: told.map(([at, text]) => [origin + at, "event", "", text]) });
+      Object.assign(this, { mode: "paused", report: report(this), moment: isFirst ? origin + (failures[0]?.at ?? FIRST_S) : this.moment });
+    }
+    this.isStale = true;
+    if (isFirst) this.change({});
+  }
+
+  connect() {
+    this.socket = socketTo("journal");
+    this.socket.onopen = document.onvisibilitychange = () => this.tell();
+    this.socket.onmessage = ({ data }) => this.take(JSON.parse(new TextDecoder().decode(data)));
+    this.socket.onclose = () => (this.about ? this.change({ isLost: true }) : document.body.append("The server does not answer."));
+  }
+
+  /** Tells the server what this page needs, and perhaps a command. */
+  tell(command = "") {
+    if (this.socket?.readyState !== WebSocket.OPEN) return;
+    this.socket.send(JSON.stringify({ is_visible: !document.hidden, watched: this.watched, command }));
+    if (command) this.change({ said: "One moment ..." });
+  }
+
+  // -- what the user does
+
+  select(selection) {
+    if (document.activeElement.closest(".board")) this.cameFrom = document.activeElement;
+    this.change({ selection });
+    document.getElementById("details").focus({ preventScroll: true });
+    document.querySelector(".details").scrollIntoView({ block: "nearest" });
+  }
+
+  watch(network) {
+    this.watched = this.watched === network ? "" : network;
+    this.tell();
+    this.select(this.watched ? { network } : {});
+  }
+
+  showPacket(packet, moment = packet.at + FLIGHT_S / 2) {
+    this.goTo(moment);
+    this.select({ packet });
+  }
+
+  goTo(moment) {
+    this.change({ moment, mode: "paused" });
+  }
+
+  goLive() {
+    this.change({ mode: "live", speed: 1 });
+  }
+
+  playOrPause() {
+    if (this.about.run && this.moment >= this.journal.now) this.moment = this.begin;
+    this.change({ mode: this.mode === "paused" ? "playing" : "paused" });
+  }
+
+  toEvent(way) {
+    const event = way > 0 ? this.journal.between("event", this.moment, Infinity)[0] : this.journal.between("event", -Infinity, this.moment - 1e-5).at(-1);
+    this.goTo(event?.at ?? way * Infinity);
+  }
+
+  async openTerminal(node, container) {
+    (await this.terminal?.connected)?.();
+    this.change({ terminal: node ? { title: container ? `Terminal in ${container}` : `Docker on ${node}` } : null });
+    if (node) this.terminal.connected = connectTerminal(document.getElementById("terminal"), node, container);
+    else document.getElementById("details").focus();
+  }
+
+  // -- showing
+
+  change(changes) {
+    Object.assign(this, changes, { isStale: false, renderedAt: performance.now() });
+    this.moment = this.mode === "live" ? this.journal.now : Math.min(this.journal.now, Math.max(this.begin, this.moment));
+    const swarm = swarmAt(this.journal, this.moment);
+    this.lanes = [...new Set([...(this.lanes.length < LANES_MAX ? this.lanes : []), ...swarm.networks.map((one) => one.name)])];
+    document.title = `${this.about.title} - Shoal`;
+    render(view(this, swarm), document.body);
+    this.sparks.measure(document.querySelector(".board"));
+  }
+
+  /** One frame, so many seconds after the one before. */
+  animate(passed) {
+    const { journal } = this;
+    if (this.mode === "playing") {
+      Object.assign(this, { moment: this.moment + passed * this.speed, isStale: true });
+      if (this.moment >= journal.now && (this.about.run || this.speed >= 1)) this.mode = this.about.run ? "paused" : "live";
+    }
+    if (this.isStale && performance.now() - this.renderedAt > RENDER_MS) this.change({});
+    // Live, the sparks have a clock of their own, because the journal's goes in steps.
+    const smooth = this.sparksAt + passed, late = journal.now - LATE_S, isVirtual = this.about.origin !== null;
+    this.sparksAt = this.mode !== "live" ? this.moment : Math.abs(smooth - late) < 0.3 || (isVirtual && journal.now === this.seenNow) ? smooth : late;
+    this.seenNow = journal.now;
+    this.sparks.draw(journal, this.sparksAt, (one) => (this.watched ? one.value.network === this.watched : this.about.run));
+  }
+}
+
+function sentenceOf(page, swarm) {
+  const failed = page.about.run?.result.failures.findLast((one) => page.about.origin + one.at <= page.moment + 1e-3);
+  if (page.isLost && page.mode === "live") return ["bad", "The cluster or its page has stopped. This is the last that was seen."];
+  return failed ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text}`] : headline(swarm);
+}
+
+function view(page, swarm) {
+  const { about, terminal } = page, [level, sentence] = sentenceOf(page, swarm), hasFailed = about.run?.result.failures.length;
+  const containers = swarm.hosts.reduce((sum, host) => sum + host.containers.length, 0);
+  return html`<header><h1>${about.title}</h1>
+      <span class="soft">${counted(swarm.hosts.length, "host")}, ${counted(containers, "container")}${about.can_act || about.run ? "" : ", read-only"}</span>
+      ${about.run ? html`<a class="chip ${hasFailed ? "bad" : "good"}" href="#result">${about.is_fork ? "Fork: " : ""}${hasFailed ? "FAILED" : "PASSED"}</a>`
+        : html`<b class="chip">${page.isLost ? "stopped" : page.mode === "live" ? "● live" : `the past: ${page.clock(page.moment)}`}</b>`}</header>
+    <main>
+      <p class="headline ${level}" role="status" aria-label="The worst thing" title=${sentence}><span aria-hidden="true">${SIGNS[level]}</span> ${sentence}</p>
+      ${drawing(page, swarm)}
+      ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. While you do, traffic leaves the kernel's fast way, and large transfers are slower.
+        <button @click=${() => page.watch(page.watched)}>Stop watching</button></p>` : nothing}
+      ${timeline(page)}
+      <div class="columns">${details(page, swarm)} ${lists(page, swarm)}</div>
+      ${terminal ? html`<section class="box" aria-label="Terminal"><div class="controls"><h2>${terminal.title}</h2><span class="soft">Shift+Tab leaves it.</span>
+        <button @click=${() => page.openTerminal()}>Close the terminal</button></div><div id="terminal"></div></section>` : nothing}
+      ${asTable(page, swarm)} ${about.run ? [forks(page), page.report] : nothing}
+      <p class="said ${page.said && "shown"}" role="status" aria-label="Answer">${page.said}</p>
+    </main>`;
+}
+
+function listen(page) {
+  const hostAt = (event) => document.elementFromPoint(event.clientX, event.clientY)?.closest(".host")?.dataset.host;
+  const pointOf = ({ clientX, clientY }) => {
+    const { left, top } = page.sparks.canvas.getBoundingClientRect();
+    return { x: clientX - left, y: clientY - top };
+  };
+  let from;
+  onpointerdown = (event) => {
+    const point = pointOf(event), packet = page.sparks.packetAt(point.x, point.y), lane = event.target.closest(".cell")?.parentElement;
+    from = page.canAct && !packet && hostAt(event);
+    if (packet) page.showPacket(packet, page.sparksAt);
+    else if (lane && lane.dataset.network !== page.watched) page.watch(lane.dataset.network);
+    if (page.said) page.change({ said: "" });
+  };
+  onpointermove = (event) => (page.sparks.drag = from ? { host: from, ...pointOf(event) } : null);
+  onpointerup = onpointercancel = (event) => {
+    if (from && hostAt(event) && hostAt(event) !== from) page.select({ host: from, peer: hostAt(event) });
+    from = page.sparks.drag = null;
+  };
+  onkeydown = ({ key, target, ctrlKey, altKey, metaKey }) => {
+    if (ctrlKey || altKey || metaKey || target.closest("select, #terminal")) return;
+    if (key === "p") page.playOrPause();
+    if (key === "," || key === ".") page.toEvent(key === "." ? 1 : -1);
+    if (key === "Escape") {
+      page.change({ selection: {}, said: "" });
+      page.cameFrom?.focus();
+    }
+  };
+  onresize = matchMedia("(prefers-color-scheme: dark)").onchange = () => (page.isStale = true);
+}
+
+const page = (window.shoal = new Page()); // for the browser's console
+const inside = document.getElementById("journal").textContent;
+if (inside) page.take(JSON.parse(inside));
+else page.connect();
+let before = null;
+requestAnimationFrame(function frame(now) {
+  requestAnimationFrame(frame);
+  if (!page.about) return;
+  if (before === null) listen(page);
+  page.animate(Math.min(0.25, (now - (before ?? now)) / 1000));
+  before = now;
+});

@@ -1,0 +1,24 @@
+// Small parts that several views use. `page` is the Page of main.js. lit-html shows every value as text.
+import { html, nothing } from "./vendor/lit-html.js";
+
+/** Shows a command that can be copied. */
+export function command(page, text) {
+  const copy = () => navigator.clipboard.writeText(text).then(() => "Copied.", () => "The browser does not permit to copy.").then((said) => page.change({ said }));
+  return html`<span class="command"><code>${text}</code> <button class="quiet" aria-label="Copy ${text}" @click=${copy}>Copy</button></span>`;
+}
+
+/** Shows a button, and the `shoal` command that it runs. */
+export function action(page, label, words) {
+  if (!page.canAct) return nothing;
+  return html`<div class="action"><button @click=${() => page.tell(words)}>${label}</button>${command(page, page.shoal(words))}</div>`;
+}
+
+export function choice(label, options, chosen, choose) {
+  return html`<label>${label} <select @change=${(event) => choose(options[event.target.selectedIndex][0])}>
+    ${options.map(([value, text]) => html`<option .selected=${value === chosen}>${text}</option>`)}</select></label>`;
+}
+
+export function table(heads, rows) {
+  return html`<table><thead><tr>${heads.map((head) => html`<th scope="col">${head}</th>`)}</tr></thead>
+    <tbody>${rows.map(([first, ...rest]) => html`<tr><th scope="row">${first}</th>${rest.map((cell) => html`<td>${cell}</td>`)}</tr>`)}</tbody></table>`;
+}

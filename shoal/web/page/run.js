@@ -1,0 +1,36 @@
+// Shows what only a run has: its verdict, its failures with what led there, its steps, and its forks.
+import { html, nothing } from "./vendor/lit-html.js";
+import { command, table } from "./parts.js";
+
+const STORY_BEFORE = 15, FORKS_SHOWN = 4;
+
+function lines(title, story, isOpen = false) {
+  const line = (one) => (typeof one === "string" ? one : `${one.at.toFixed(3).padStart(10)} s  ${one.who.padEnd(9)} ${one.what}`);
+  return story.length ? html`<details ?open=${isOpen}><summary>${title}</summary><pre tabindex="0">${story.map(line).join("\n")}</pre></details>` : nothing;
+}
+
+/** It does not change with the moment, so it is made once. */
+export function report(page) {
+  const { origin, run } = page.about, { failures, steps, story, versions } = run.result;
+  const jump = (at) => html`<button @click=${() => { page.goTo(origin + at); scrollTo(0, 0); }}>${at.toFixed(2)} s</button>`;
+  const failure = (one) => html`<h3 class="bad">✕ ${one.text}</h3><p>Go to ${jump(one.at)}</p>
+    ${lines("What happened before", story.filter((line) => line.at <= one.at + 1e-6).slice(-STORY_BEFORE), true)}
+    ${lines("The last changes of the store, and failed calls", one.exchanges)} ${lines("The last packets", one.packets)}
+    ${lines("The last lines that containers printed", one.printed, true)}`;
+  const step = (one) => [jump(one.began), html`${one.what}${one.said ? lines("output", [one.said]) : nothing}`, one.problem ? html`<span class="bad">✕ ${one.problem}</span>` : "✓"];
+  return html`<section class="box" aria-label="Result"><h2 id="result">Result</h2><p class="about">${run.about}</p>
+    <pre tabindex="0">${run.summary.join("\n")}</pre><p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
+    ${failures.map(failure)} ${lines("Messages before the failure", run.messages, true)}
+    ${steps.length ? table(["At", "Step", "Result"], steps.map(step)) : nothing} ${lines(`The last ${story.length} events`, story)}</section>`;
+}
+
+export function forks(page) {
+  const { origin, run, can_act: canAct } = page.about, at = Math.max(0, page.moment - origin).toFixed(2);
+  if (!run.forks.length && !page.about.is_fork) return nothing;
+  const open = run.forks.filter((one) => at < one.until).slice(0, FORKS_SHOWN);
+  const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${() => page.tell(`${step}@${at}`)}>From here, without: ${what}</button>` : `From here, without: ${what}`}
+    ${command(page, `${run.again} --without ${step}@${at} --report fork.html`)}</li>`;
+  return html`<section class="box forks" aria-label="Fork"><h2>Fork</h2>
+    ${open.length ? html`<ul>${open.map(fork)}</ul>` : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}
+    ${page.about.is_fork && canAct ? html`<button @click=${() => page.tell("original")}>Back to the original run</button>` : nothing}</section>`;
+}

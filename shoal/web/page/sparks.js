@@ -1,0 +1,90 @@
+// Draws what moves, on a canvas above the drawing: packets, drops, and the line that a user drags between hosts.
+import { isLoss } from "./swarm.js";
+
+export const FLIGHT_S = 0.6; // a real packet is too fast to see
+const BURST_S = 1.2, NEAR_PIXELS = 14, SPARKS_MAX = 400;
+const isStill = matchMedia("(prefers-reduced-motion: reduce)");
+
+export class Sparks {
+  drawn = []; // {x, y, packet}
+  drag = null; // {host, x, y}
+  #columns = new Map();
+  #rows = new Map();
+
+  /** Finds where hosts and lanes are. Call it after each change of the drawing. */
+  measure(board) {
+    this.canvas = board.querySelector("canvas");
+    const scale = Math.min(devicePixelRatio, 16000 / board.offsetWidth);
+    const width = Math.round(board.offsetWidth * scale), height = Math.round(board.offsetHeight * scale);
+    if (this.canvas.width !== width || this.canvas.height !== height) Object.assign(this.canvas, { width, height });
+    const all = (selector) => [...board.querySelectorAll(selector)], style = getComputedStyle(board);
+    this.#columns = new Map(all(".host").map((one) => [one.dataset.host, one.offsetLeft + one.offsetWidth / 2]));
+    this.#rows = new Map(all(".lane").map((one) => [one.dataset.network, one.offsetTop + one.offsetHeight / 2]));
+    this.top = board.querySelector(".hosts").offsetHeight;
+    [this.ink, this.bad, this.paper] = ["--ink", "--bad", "--card"].map((name) => style.getPropertyValue(name));
+    this.pen = this.canvas.getContext("2d");
+    this.pen.setTransform(scale, 0, 0, scale, 0, 0);
+    Object.assign(this.pen, { font: "bold 14px system-ui, sans-serif", lineJoin: "round", textAlign: "center" });
+  }
+
+  /** Draws one frame. */
+  draw(journal, moment, shows) {
+    if (this.isDirty) this.pen.clearRect(0, 0, 1e6, 1e6);
+    this.drawn = [];
+    const bursts = new Map(); // one for each host, or their names would cover each other
+    if (!isStill.matches) {
+      for (const { at, value } of journal.between("drops", moment - BURST_S, moment)) {
+        if (isLoss(value) && !bursts.has(value.node)) bursts.set(value.node, [value.network, value.reason, moment - at]);
+      }
+      for (const packet of journal.between("packet", moment - FLIGHT_S - BURST_S, moment).filter(shows)) {
+        const age = moment - packet.at, { target, network, lost } = packet.value;
+        if (age <= FLIGHT_S && this.drawn.length < SPARKS_MAX) this.#spark(packet, age / FLIGHT_S);
+        else if (age > FLIGHT_S && lost && isLoss({ reason: lost })) bursts.set(target, [network, lost, age - FLIGHT_S]);
+      }
+    }
+    for (const [host, burst] of bursts) this.#burst(host, ...burst);
+    if (this.drag) this.#line();
+    this.isDirty = this.drawn.length || bursts.size || this.drag;
+  }
+
+  /** Returns the packet that is drawn nearest to a point of the board, if one is near. */
+  packetAt(x, y) {
+    const distance = (one) => Math.hypot(one.x - x, one.y - y);
+    return this.drawn.filter((one) => distance(one) < NEAR_PIXELS).sort((a, b) => distance(a) - distance(b))[0]?.packet;
+  }
+
+  // Down from its host, along its lane, and up to the other host. A lost one stays in the lane.
+  #spark(packet, part) {
+    const { source, target, network, lost } = packet.value, pen = this.pen;
+    const from = this.#columns.get(source) - 8, to = this.#columns.get(target) + 8, depth = this.#rows.get(network) - this.top;
+    const across = Math.abs(to - from), way = part * (depth + across + (lost ? 0 : depth));
+    const x = from + Math.sign(to - from) * Math.min(across, Math.max(0, way - depth));
+    const y = this.top + Math.min(depth, way) - Math.max(0, way - depth - across);
+    if (Number.isNaN(x + y)) return; // its host or network has gone
+    pen.fillStyle = this.paper;
+    pen.fillRect(x - 6, y - 5, 12, 10);
+    pen.fillStyle = this.ink;
+    pen.fillRect(x - 4.5, y - 3.5, 9, 7);
+    this.drawn.push({ x, y, packet });
+  }
+
+  #burst(host, network, reason, age) {
+    const x = this.#columns.get(host), y = this.#rows.get(network) ?? this.top + 8, pen = this.pen;
+    Object.assign(pen, { strokeStyle: this.bad, fillStyle: this.bad, lineWidth: 3 });
+    pen.beginPath();
+    pen.arc(x, y, 8 + (14 * age) / BURST_S, 0, 2 * Math.PI);
+    pen.stroke();
+    Object.assign(pen, { strokeStyle: this.paper, lineWidth: 6 });
+    const above = this.#rows.has(network) ? y - 17 : y + 8;
+    pen.strokeText(reason, x, above);
+    pen.fillText(reason, x, above);
+  }
+
+  #line() {
+    Object.assign(this.pen, { strokeStyle: this.bad, lineWidth: 4 });
+    this.pen.beginPath();
+    this.pen.moveTo(this.#columns.get(this.drag.host), this.top / 2);
+    this.pen.lineTo(this.drag.x, this.drag.y);
+    this.pen.stroke();
+  }
+}

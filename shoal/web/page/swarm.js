@@ -1,0 +1,127 @@
+// Says what the records of one moment mean: who reaches whom, and what the worst thing is. It needs no browser.
+
+export const LOST_S = 10; // drops count for so long
+// A healthy swarm has these, too: an announcement that nobody needs, a closed port, a late answer.
+const ROUTINE = new Set(["no_such_neighbor", "no_listener", "not_for_me", "unknown_protocol"]);
+const ABSENT = { dead: "dead", frozen: "frozen", silent: "not answering" };
+const inOrder = new Intl.Collator("en", { numeric: true }).compare;
+
+export function listed(names) {
+  if (names.length > 4) return `${names.slice(0, 3).join(", ")} and ${names.length - 3} more`;
+  return names.length > 1 ? `${names.slice(0, -1).join(", ")} and ${names.at(-1)}` : names.join("");
+}
+
+export function counted(count, noun) {
+  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+export function isLoss(drop) {
+  return !ROUTINE.has(drop.reason);
+}
+
+/** Returns the whole swarm at a moment. */
+export function swarmAt(journal, moment) {
+  const faults = [...journal.at("fault", moment).values()];
+  const hosts = [...journal.at("host", moment)].map(([name, host]) => ({ ...host, name })).sort((a, b) => inOrder(a.name, b.name));
+  const cuts = cutsOf(hosts, faults.filter((one) => !one.networks.length && one.planes.includes("data")));
+  for (const host of hosts) {
+    host.faults = faults.filter((one) => one.node === host.name);
+    host.unreached = [...cuts.get(host.name)].sort(inOrder);
+    const others = hosts.filter((one) => one !== host);
+    host.isCutOff = others.length > 1 && others.every((one) => cuts.get(host.name).has(one.name) && cuts.get(one.name).has(host.name));
+  }
+  const drops = new Map();
+  for (const { value } of journal.between("drops", moment - LOST_S, moment).filter((one) => isLoss(one.value))) {
+    const key = `${value.node} ${value.reason} ${value.network}`;
+    drops.set(key, { ...value, count: value.count + (drops.get(key)?.count ?? 0) });
+  }
+  return {
+    hosts,
+    faults,
+    drops: [...drops.values()].sort((a, b) => b.count - a.count),
+    networks: networksOf(hosts, faults, journal.at("traffic", moment)),
+    services: servicesOf(hosts.filter((one) => one.state === "alive")),
+    change: journal.at("change", moment).get("network"),
+    isUnseen: journal.at("unseen", moment).size > 0,
+  };
+}
+
+/** Returns for each host those that get none of its packets. */
+function cutsOf(hosts, faults) {
+  const cuts = new Map(hosts.map((host) => [host.name, new Set()]));
+  for (const fault of faults.filter((one) => one.cuts)) {
+    for (const peer of fault.peers.length ? fault.peers : cuts.keys()) {
+      if (peer === fault.node || !cuts.has(peer)) continue;
+      if (fault.direction !== "incoming") cuts.get(fault.node).add(peer);
+      if (fault.direction !== "outgoing") cuts.get(peer).add(fault.node);
+    }
+  }
+  return cuts;
+}
+
+function networksOf(hosts, faults, traffic) {
+  const known = new Map([["lan", { driver: "joins the hosts" }], ...hosts.flatMap((host) => Object.entries(host.networks))]);
+  return [...known].map(([name, network]) => {
+    const plane = network.driver === "overlay" ? "data" : name === "lan" || network.driver === "macvlan" ? "cable" : "";
+    const names = plane === "cable" ? ["lan"] : [name, String(network.vni)];
+    const its = faults.filter((one) => one.planes.includes(plane) && (!one.networks.length || one.networks.some((n) => names.includes(n))));
+    const cuts = cutsOf(hosts, its);
+    // A cut is drawn at the smaller side, whose hosts have lost the most.
+    const cutAt = [...cuts].filter(([, lost]) => lost.size && [...lost].some((peer) => cuts.get(peer).size <= lost.size));
+    return {
+      ...network,
+      name,
+      spansHosts: plane !== "",
+      rate: traffic.get(name) ?? 0,
+      cutAt: new Set(cutAt.map(([host]) => host)),
+      impairedAt: new Set(its.filter((one) => !one.cuts).map((one) => one.node)),
+    };
+  });
+}
+
+function servicesOf(living) {
+  const best = living.find((host) => host.role && host.has_store && !host.is_behind) ?? living[0];
+  const tasks = living.flatMap((host) => host.containers).filter((one) => one.service && one.status === "running");
+  return Object.entries(best?.services ?? {}).map(([name, wanted]) => ({ name, wanted, running: tasks.filter((one) => one.service === name).length }));
+}
+
+/** Says in a few words what one fault does, from its parts on all hosts. */
+export function faultText(parts) {
+  const first = parts.reduce((a, b) => (b.peers.length > a.peers.length ? b : a));
+  return `${listed(parts.filter((one) => one.text === first.text).map((one) => one.node).sort(inOrder))}: ${first.text}`;
+}
+
+export function groupedBy(items, keyOf) {
+  const groups = new Map();
+  for (const item of items) groups.set(keyOf(item), [...(groups.get(keyOf(item)) ?? []), item]);
+  return groups;
+}
+
+/** Returns the worst thing: "bad", "warning" or "good", and one sentence. */
+export function headline({ hosts, faults, drops, services, change, isUnseen }) {
+  const are = (some, what) => `${listed(some.map((one) => one.name))} ${some.length > 1 ? "are" : "is"} ${what}.`;
+  let found;
+  if (isUnseen) return ["warning", "Nothing was recorded at this time, because no page was looked at."];
+  if (!hosts.length) return ["warning", "No host has answered yet."];
+  for (const [state, words] of Object.entries(ABSENT)) {
+    if ((found = hosts.filter((one) => one.state === state)).length) return ["bad", are(found, words)];
+  }
+  if ((found = hosts.filter((one) => one.isCutOff)).length) return ["bad", are(found, "cut off from all other hosts")];
+  if ((found = hosts.find((one) => one.unreached.length))) {
+    const side = hosts.filter((one) => one.unreached.join() === found.unreached.join()).map((one) => one.name);
+    return ["bad", `The network is cut: nothing gets from ${listed(side)} to ${listed(found.unreached)}.`];
+  }
+  if ((found = hosts.filter((one) => !one.has_store)).length) return ["bad", are(found, "cut off from the swarm's store")];
+  if ((found = hosts.flatMap((one) => one.containers).filter((one) => ["unhealthy", "restarting"].includes(one.status))).length) {
+    return ["bad", are(found.filter((one) => one.status === found[0].status), found[0].status)];
+  }
+  if ((found = services.find((one) => one.running < one.wanted))) {
+    return ["warning", `The service ${found.name} has ${found.running} of ${counted(found.wanted, "task")}.`];
+  }
+  if (change) return ["warning", change];
+  if (faults.length) return ["warning", `Broken on purpose on ${faultText(faults.filter((one) => one.id === faults[0].id))}.`];
+  if ((found = hosts.find((one) => one.silent_peers.length))) return ["warning", `${found.name} gets no answer from ${listed(found.silent_peers)}.`];
+  if ((found = hosts.filter((one) => one.is_behind)).length) return ["warning", are(found, "behind the swarm's store")];
+  if (drops.length) return ["warning", `${drops[0].node} has dropped packets in the last ${LOST_S} s: ${drops[0].reason}.`];
+  return ["good", "All is well."];
+}

@@ -1,0 +1,33 @@
+// A terminal to a container, or to the docker command of a host. ../terminals.py is its other end.
+
+const ROWS = 16, FONT_PIXELS = 16, CHARACTER_PIXELS = 9.8;
+
+export function socketTo(path) {
+  return Object.assign(new WebSocket(new URL(path, location.href).href.replace(/^http/, "ws")), { binaryType: "arraybuffer" });
+}
+
+/** Opens it in an element, and returns a function that closes it. */
+export async function connectTerminal(element, node, container) {
+  const { Terminal } = await import("./xterm.mjs");
+  const terminal = new Terminal({ rows: ROWS, fontSize: FONT_PIXELS, screenReaderMode: true, minimumContrastRatio: 4.5 });
+  const socket = socketTo(`terminal?${new URLSearchParams({ node, container })}`);
+  const send = (data) => socket.readyState === WebSocket.OPEN && socket.send(data);
+  const fitting = new ResizeObserver(() => {
+    terminal.resize(Math.max(20, Math.floor(element.clientWidth / CHARACTER_PIXELS) - 2), ROWS);
+    send(JSON.stringify([terminal.rows, terminal.cols]));
+  });
+  socket.onopen = () => fitting.observe(element);
+  socket.onmessage = ({ data }) => terminal.write(new Uint8Array(data));
+  socket.onclose = () => terminal.write("\r\nThe terminal has ended.");
+  terminal.onData((keys) => send(new TextEncoder().encode(keys)));
+  terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === "Tab" && shiftKey)); // the way out by keyboard
+  terminal.open(element);
+  element.scrollIntoView({ block: "nearest" });
+  terminal.focus();
+  return () => {
+    socket.onclose = socket.onmessage = null;
+    socket.close();
+    fitting.disconnect();
+    terminal.dispose();
+  };
+}

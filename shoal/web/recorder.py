@@ -1,0 +1,127 @@
+"""Turns what nodes answer, again and again, into the records of a journal. Both worlds use it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from typing import Any, Literal
+
+from msgspec import structs
+
+from shoal.node.chaos.kinds import Flows, Partition
+from shoal.node.chaos.table import ActiveFault
+from shoal.node.datapath.drops import Drop
+from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
+from shoal.scenario.fault_text import describe
+from shoal.web.journal import Journal
+
+State = Literal["alive", "silent", "frozen", "dead"]
+RATE_S = 2.0
+"""Packets are counted for so long. Nodes read the kernel's counters only now and then."""
+BEHIND_S = 1.0
+"""Each node is behind for a moment after each change. That is not shown."""
+_NEWS = {"alive": "answers again", "silent": "does not answer", "frozen": "is frozen", "dead": "is dead"}
+_STATUSES = {"running": "runs", "exited": "has ended"}
+
+
+class Recorder:
+    """Records what differs from the answer before."""
+
+    def __init__(self, journal: Journal) -> None:
+        self.journal = journal
+        self._last: dict[str, Overview] = {}
+        self._sent: Counter[str] = Counter()
+        self._counted_since: float | None = None
+        self._up_to_date_at: dict[str, float] = {}
+
+    def advance(self, now: float) -> None:
+        """Let time pass."""
+        self.journal.advance(now)
+        if self._counted_since is None:
+            self._counted_since = now
+        elif (passed_s := now - self._counted_since) >= RATE_S:
+            for network in {**self.journal.all("traffic"), **self._sent}:
+                self.journal.set("traffic", network, float(f"{self._sent[network] / passed_s:.2g}") or None)
+            self._sent, self._counted_since = Counter(), now
+
+    def answered(self, node: str, overview: Overview, faults: Sequence[ActiveFault]) -> None:
+        """Take the answer of a node."""
+        now = self.journal.now
+        if not overview.host.is_behind or node not in self._up_to_date_at:
+            self._up_to_date_at[node] = now
+        is_behind = now - self._up_to_date_at[node] > BEHIND_S
+        self._host(node, {**structs.asdict(overview.host), "state": "alive", "is_behind": is_behind})
+        self._faults(
+            node,
+            {f"{one.fault.id}/{node}": _fault(node, one, now) for one in faults if not one.fault.is_hidden},
+        )
+        before, self._last[node] = self._last.get(node, overview), overview
+        self._sent += Counter(overview.sent) - Counter(before.sent)
+        for (segment, reason), count in (_drops(overview) - _drops(before)).items():
+            if reason != Drop.NO_RECEIVER:  # a broadcast that nobody else could hear
+                network = segment.partition("/")[0]
+                self.journal.add(
+                    "drops", {"node": node, "network": network, "reason": reason, "count": count}
+                )
+
+    def absent(self, node: str, state: State) -> None:
+        """A node has not answered. The page shows what it had last."""
+        self._host(
+            node, {**(self.journal.get("host", node) or structs.asdict(HostOverview())), "state": state}
+        )
+        known = self.journal.all("fault").items()
+        self._faults(
+            node, {key: one for key, one in known if state != "dead" and one["ends"] > self.journal.now}
+        )
+
+    def _host(self, node: str, host: dict[str, Any]) -> None:
+        before = self.journal.get("host", node)
+        self.journal.set("host", node, host)
+        self.journal.set(
+            "absent", node, None if host["state"] == "alive" else f"{node} {_NEWS[host['state']]}"
+        )
+        if before is None or before == host:
+            return
+        if before["state"] != host["state"]:
+            self.journal.add("event", f"{node} {_NEWS[host['state']]}")
+        if before["has_store"] != host["has_store"]:
+            self.journal.add(
+                "event", f"{node} {'reaches the store again' if host['has_store'] else 'has lost the store'}"
+            )
+        old, new = _statuses(before["containers"]), _statuses(host["containers"])
+        for name in {**old, **new}:
+            if (status := new.get(name, "gone")) not in (old.get(name), "created"):
+                self.journal.add("event", f"{name} {_STATUSES.get(status, f'is {status}')} on {node}")
+
+    def _faults(self, node: str, faults: dict[str, Any]) -> None:
+        known = self.journal.all("fault")
+        for key, fault in {**faults, **known}.items():
+            if fault["node"] == node and (key in known) != (key in faults):
+                self.journal.set("fault", key, faults.get(key))
+                if not any(one["id"] == fault["id"] and one["node"] != node for one in known.values()):
+                    self.journal.add(
+                        "event", f"A fault {'begins' if key in faults else 'ends'} on {node}: {fault['text']}"
+                    )
+
+
+def _statuses(containers: Sequence[ContainerOverview]) -> dict[str, str]:
+    return {one.name: one.status for one in containers}
+
+
+def _drops(overview: Overview) -> Counter[tuple[str, str]]:
+    return Counter({(segment, reason): count for segment, reason, count in overview.drops})
+
+
+def _fault(node: str, seen: ActiveFault, now: float) -> dict[str, Any]:
+    kind, scope = seen.fault.kind, seen.fault.scope
+    return {
+        "id": seen.fault.id,
+        "node": node,
+        "text": describe(seen),
+        "cuts": isinstance(kind, Partition) and kind.flows is Flows.ALL and not kind.period_s,
+        "peers": scope.peers,
+        "direction": scope.direction,
+        "planes": scope.planes,
+        "networks": scope.networks,
+        "ends": round(now + seen.remaining_s, 3),
+    }

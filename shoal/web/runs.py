@@ -1,0 +1,164 @@
+"""Records the journal of a scenario, simulated or live, and says what the page shows beside it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.node.agent import Agent
+from shoal.node.model.capture import CaptureFilter
+from shoal.node.observe.captures import Capture
+from shoal.node.swarm.address_book import LAN
+from shoal.report import messages
+from shoal.report.summary import summary
+from shoal.scenario.descriptions import describe
+from shoal.scenario.fork import forks_of
+from shoal.scenario.model import ExpectStep, Scenario
+from shoal.scenario.recovery import last_end
+from shoal.scenario.result import Result
+from shoal.scenario.stage import Stage
+from shoal.sim.play import play_watched
+from shoal.sim.world import World
+from shoal.web.journal import Journal
+from shoal.web.recorder import Recorder
+from shoal.web.walks import Walks
+
+TICK_S = 0.05
+ANSWERS_MAX = 20_000
+"""Of all nodes in a simulated run. A longer or larger run is looked at less often."""
+NETWORKS_MAX = 6
+"""The packets of so many are recorded."""
+STORY_MAX, FAILURES_MAX, BARS_MAX = 2_000, 10, 400
+
+
+@dataclass(slots=True)
+class Recording:
+    """The journal of a run, and its time at which the scenario begins."""
+
+    journal: Journal = field(default_factory=Journal)
+    origin: float = 0.0
+
+
+def _networks(journal: Journal) -> list[str]:
+    hosts = journal.all("host").values()
+    return [*dict.fromkeys([LAN, *(name for host in hosts for name in host["networks"])])][:NETWORKS_MAX]
+
+
+def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]:
+    """Play a scenario, and look on. That changes nothing: the seed gives the same run as without it."""
+    recording = Recording()
+    lasts_s = max(scenario.lasts, last_end(scenario.timeline), *(step.at for step in scenario.timeline))
+    tick_s = max(TICK_S, (lasts_s + scenario.recovery) * scenario.nodes / ANSWERS_MAX)
+
+    async def watch(world: World, stage: Stage) -> None:
+        onlooker = _Onlooker(world, recording.journal)
+        try:
+            while True:
+                onlooker.look()
+                await world.clock.sleep(tick_s)
+        finally:
+            onlooker.look(is_last=True)
+            recording.origin = world.clock.now() - stage.now()
+
+    return recording, play_watched(scenario, seed, watch)
+
+
+class _Onlooker:
+    """Reads the agents of a simulated world as the gatherer asks live ones."""
+
+    def __init__(self, world: World, journal: Journal) -> None:
+        self._world, self._journal, self._recorder = world, journal, Recorder(journal)
+        self._captures: dict[tuple[str, str], tuple[Agent, Capture]] = {}
+        self._walks: dict[str, Walks] = {}
+
+    def look(self, *, is_last: bool = False) -> None:
+        world, now = self._world, self._world.clock.now()
+        self._recorder.advance(now)
+        for (node, network), (_, capture) in self._captures.items():
+            capture.look_around()
+            while capture.is_behind:
+                self._walks[network].take(node, capture.take(), 0.0, now)
+        for network in _networks(self._journal):
+            self._walks.setdefault(network, Walks(self._journal, network))
+        for walks in self._walks.values():
+            walks.flush(math.inf if is_last else now)
+        for node, host in world.hosts.items():
+            if (agent := host.agent) is None or not agent.answers or world.is_frozen(node):
+                self._recorder.absent(node, "frozen" if world.is_frozen(node) else "dead")
+                continue
+            self._recorder.answered(node, agent.overview.read(), agent.faults.list(now))
+            for network in self._walks:
+                if (node, network) not in self._captures or self._captures[node, network][0] is not agent:
+                    self._captures[node, network] = (
+                        agent,
+                        Capture(agent.captures, CaptureFilter(network=network), None),
+                    )
+
+
+@contextlib.asynccontextmanager
+async def recorded_live(
+    recording: Recording, scenario: Scenario, name: str, stage: Stage
+) -> AsyncIterator[None]:
+    """Record a live cluster during the context. Packets are left alone where their speed is measured."""
+    from shoal.web.gatherer import Gatherer  # gRPC is slow to import
+
+    measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
+    gatherer = Gatherer(name, recording.journal, lambda: () if measures else _networks(recording.journal))
+    gathering = asyncio.create_task(gatherer.run())
+    try:
+        yield
+    finally:
+        recording.origin = gatherer.now - stage.now()
+        gathering.cancel()
+        await asyncio.wait([gathering])
+        recording.journal.set("unseen", "all", None)
+    if not gathering.cancelled():
+        gathering.result()
+
+
+def about_run(recording: Recording, scenario: Scenario, result: Result, again: str) -> dict[str, Any]:
+    """Return what the page shows of a run beside its journal. ``again`` is the command that repeats it."""
+    forks = forks_of(scenario) if result.world == "simulated" else {}
+    shorter = replace(result, story=result.story[-STORY_MAX:], failures=result.failures[:FAILURES_MAX])
+    return {
+        "title": scenario.title,
+        "origin": recording.origin,
+        "run": {
+            "about": scenario.about.strip(),
+            "again": again,
+            "summary": [*summary(scenario, result)],
+            "result": replace(shorter, samples=(), answers=(), messages=(), printed=()),
+            "messages": [*messages.text(result)],
+            "lanes": _lanes(scenario, result),
+            "forks": [
+                {"step": number + 1, "what": describe(scenario.timeline[number]), "until": until}
+                for number, until in forks.items()
+            ],
+        },
+    }
+
+
+def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool, str]]]:
+    """For each request or watched command, each new answer: its time, whether it is good, and its text."""
+    names = [f"{one.kind} {one.source} → {one.to}" for one in scenario.traffic]
+    told = [
+        (one.at, names[one.traffic], one.ok, "answered" if one.ok else one.said) for one in result.samples
+    ]
+    told += [(one.at, one.subject, one.ok, one.said) for one in result.answers]
+    lanes: dict[str, list[tuple[float, bool, str]]] = {}
+    for at, name, ok, said in sorted(told, key=lambda one: one[0]):
+        lane = lanes.setdefault(name, [])
+        if not lane or lane[-1][1:] != (ok, said):
+            lane.append((at, ok, said))
+    for lane in lanes.values():
+        if len(lane) > BARS_MAX:
+            lane[BARS_MAX:] = [
+                (lane[BARS_MAX][0], False, f"{len(lane) - BARS_MAX} more changes are not shown")
+            ]
+    return lanes

@@ -1,0 +1,205 @@
+"""Serves the page to those who know its address, and to no other page in their browser.
+
+    /?token=TOKEN      sets the cookie, and leads to
+    /PLACE/            the page; beside it journal and terminal (WebSockets), and xterm.mjs
+
+A browser sends a cookie to every port of 127.0.0.1, also to one that a container publishes. So the cookie is
+only for PLACE, a path that nobody can guess.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hmac
+import secrets
+import socket
+from dataclasses import dataclass, field
+from typing import Annotated
+
+import msgspec
+from aiohttp import WSMsgType, web
+
+from shoal.launch.cluster import ClusterError
+from shoal.node.edge.strangers import SILENT
+from shoal.node.errors import NodeError
+from shoal.web import document
+from shoal.web.journal import Record
+from shoal.web.sources import Source
+from shoal.web.terminals import serve_terminal
+
+SOCKETS_MAX = 64
+WATCHED_MAX = 4
+WAITING_MAX = 5_000
+"""Records for one page. A slower page gets the whole journal anew."""
+MESSAGE_BYTES_MAX = 65_536
+SEND_S = 0.1
+HEARTBEAT_S = 30.0
+READ_ONLY = "this page is read-only"
+
+
+class Wish(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What a page says."""
+
+    is_visible: bool = False
+    watched: Annotated[str, msgspec.Meta(max_length=256)] = ""
+    command: str = ""
+
+
+@dataclass(eq=False, slots=True)
+class _Page:
+    socket: web.WebSocketResponse
+    wish: Wish = field(default_factory=Wish)
+    waiting: list[Record] | None = None
+    """None: it needs the whole journal."""
+
+
+class Server:
+    """See the module."""
+
+    def __init__(self, source: Source, token: str, *, is_read_only: bool) -> None:
+        self._source, self._token, self._is_read_only = source, token, is_read_only
+        self._place = f"/{secrets.token_urlsafe(16)}/"
+        self._pages: list[_Page] = []
+        self._sockets = 0
+        self._changed = asyncio.Event()
+        source.journal.listeners.append(self._hear)
+
+    async def serve(self, listening: socket.socket) -> None:
+        """Serve until cancelled. Nodes are asked only while a page is visible. Raises ClusterError."""
+        runner = web.ServerRunner(
+            web.Server(self._answer, access_log=None, logger=SILENT), shutdown_timeout=0.1
+        )
+        await runner.setup()
+        await web.SockSite(runner, listening).start()
+        following: asyncio.Task[None] | None = None
+        try:
+            while following is None or not following.done():
+                self._changed.clear()
+                wishes = [page.wish for page in self._pages if page.wish.is_visible]
+                self._source.watched = [*dict.fromkeys(one.watched for one in wishes if one.watched)][
+                    :WATCHED_MAX
+                ]
+                if wishes and following is None:
+                    following = asyncio.create_task(self._source.follow())
+                    following.add_done_callback(lambda _: self._changed.set())
+                elif following is not None and not wishes:
+                    following.cancel()
+                    await asyncio.wait([following])
+                    following = None
+                await self._changed.wait()
+            following.result()
+        finally:
+            await runner.cleanup()
+
+    def _refusal(self, request: web.BaseRequest) -> str:
+        host, origin = request.headers.get("Host", ""), request.headers.get("Origin")
+        if host.partition(":")[0] not in ("127.0.0.1", "localhost"):
+            return "Call this page by the address that Shoal has printed."
+        if origin != f"http://{host}" and (origin is not None or "Upgrade" in request.headers):
+            return "Other web pages are not answered."
+        shown = request.query.get("token", "") if request.path == "/" else request.cookies.get("shoal", "")
+        if request.method != "GET" or not (shown.isascii() and hmac.compare_digest(shown, self._token)):
+            return (
+                "Open the whole address that Shoal has printed, with its token. `shoal web` prints a new one."
+            )
+        return ""
+
+    async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        headers = {
+            "Content-Security-Policy": document.policy(is_served=True),
+            "X-Content-Type-Options": "nosniff",
+            "Referrer-Policy": "no-referrer",
+            "Cache-Control": "no-store",
+        }
+        if reason := self._refusal(request):
+            return web.Response(status=403, text=reason, headers=headers)
+        match request.path.removeprefix(self._place):
+            case "/":
+                response = web.Response(status=303, headers={**headers, "Location": self._place})
+                response.set_cookie("shoal", self._token, path=self._place, httponly=True, samesite="Strict")
+                return response
+            case "":
+                return web.Response(text=document.page(), content_type="text/html", headers=headers)
+            case "xterm.mjs":
+                return web.FileResponse(
+                    document.FOLDER / "vendor/xterm.mjs",
+                    headers={**headers, "Content-Type": "text/javascript"},
+                )
+            case "journal" | "terminal" if self._sockets >= SOCKETS_MAX:
+                return web.Response(
+                    status=503, text=f"{SOCKETS_MAX} pages and terminals are open.", headers=headers
+                )
+            case "journal" | "terminal" as kind:
+                return await self._talk(request, kind)
+        return web.Response(status=404, text="There is no such page.", headers=headers)
+
+    async def _talk(self, request: web.BaseRequest, kind: str) -> web.WebSocketResponse:
+        opened = web.WebSocketResponse(max_msg_size=MESSAGE_BYTES_MAX, heartbeat=HEARTBEAT_S, compress=False)
+        await opened.prepare(request)
+        self._sockets += 1
+        try:
+            if kind == "journal":
+                await self._play(_Page(opened))
+            elif self._is_read_only:
+                raise ClusterError(READ_ONLY)
+            else:
+                host = self._source.host(request.query.get("node", ""))
+                await serve_terminal(opened, host, request.query.get("container", ""))
+        except ClusterError as error:
+            await opened.send_bytes(str(error).encode())
+        except (ConnectionError, msgspec.DecodeError):
+            pass  # the page has gone, or is none of ours
+        except Exception as error:  # noqa: BLE001 - aiohttp's own log is off
+            asyncio.get_running_loop().call_exception_handler(
+                {"message": "a page met a bug", "exception": error}
+            )
+        finally:
+            self._sockets -= 1
+        return opened
+
+    async def _play(self, page: _Page) -> None:
+        self._pages.append(page)
+        sending = asyncio.create_task(self._send(page))
+        try:
+            async for message in page.socket:
+                if message.type is WSMsgType.TEXT:
+                    page.wish = msgspec.json.decode(message.data, type=Wish)
+                    self._changed.set()
+                    if page.wish.command:
+                        await page.socket.send_bytes(
+                            msgspec.json.encode({"said": await self._do(page.wish.command)})
+                        )
+        finally:
+            sending.cancel()
+            self._pages.remove(page)
+            self._changed.set()
+
+    async def _do(self, command: str) -> str:
+        try:
+            return READ_ONLY if self._is_read_only else await self._source.do(command)
+        except (ClusterError, NodeError) as error:
+            return str(error)
+
+    def _hear(self, record: Record | None) -> None:
+        for page in self._pages:
+            if record is None or page.waiting is None or len(page.waiting) >= WAITING_MAX:
+                page.waiting = None
+            else:
+                page.waiting.append(record)
+
+    async def _send(self, page: _Page) -> None:
+        told_until = None
+        with contextlib.suppress(ConnectionError):
+            while True:
+                journal = self._source.journal
+                if page.wish.is_visible and (page.waiting != [] or journal.now != told_until):
+                    records, page.waiting, told_until = page.waiting, [], journal.now
+                    await page.socket.send_bytes(
+                        document.whole({**self._source.about, "can_act": not self._is_read_only}, journal)
+                        if records is None
+                        else msgspec.json.encode(
+                            {"begin": journal.begin, "now": journal.now, "records": records}
+                        )
+                    )
+                await asyncio.sleep(SEND_S)

@@ -1,0 +1,102 @@
+"""What a server can show: a cluster, or a simulated run that can be forked."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Any, Protocol
+
+from shoal.launch.cluster import ClusterError
+from shoal.node.config import NodeConfig
+from shoal.suggestions import suggested
+from shoal.web.actions import Actions
+from shoal.web.gatherer import Gatherer
+from shoal.web.journal import KEPT_S, Journal
+
+if TYPE_CHECKING:
+    from shoal.scenario.model import Scenario
+
+
+class Source(Protocol):
+    """Its methods raise ClusterError and NodeError."""
+
+    journal: Journal
+    about: dict[str, Any]
+    watched: Collection[str]
+    """The networks whose packets some page wants."""
+
+    async def follow(self) -> None:
+        """Keep the journal up to date, until cancelled."""
+
+    async def do(self, command: str) -> str:
+        """Do what a button stands for. Return a sentence."""
+
+    def host(self, node: str) -> NodeConfig:
+        """Find the host for a terminal."""
+
+
+class ClusterSource:
+    """A cluster that runs, live or simulated. See Source."""
+
+    def __init__(self, name: str) -> None:
+        self.journal = Journal(KEPT_S)
+        self.watched: Collection[str] = ()
+        self._gatherer = Gatherer(name, self.journal, lambda: self.watched)
+        cluster = self._gatherer.cluster
+        self._actions = Actions(cluster)
+        self.about: dict[str, Any] = {
+            "title": f"Cluster {name}",
+            "origin": 0.0 if cluster.is_simulated else None,
+            "command": suggested("{}", name),
+            "is_remote": cluster.is_remote,
+        }
+
+    async def follow(self) -> None:
+        """See Source."""
+        await self._gatherer.run()
+
+    async def do(self, command: str) -> str:
+        """See Source."""
+        return await self._actions.run(command)
+
+    def host(self, node: str) -> NodeConfig:
+        """See Source."""
+        return self._gatherer.cluster.local_node(node).config
+
+
+class RunSource:
+    """A simulated run. Its commands are forks, "STEP@SECONDS", and "original". See Source."""
+
+    def __init__(self, scenario: Scenario, seed: int, again: str) -> None:
+        self.watched: Collection[str] = ()
+        self._scenario, self._seed, self._again = scenario, seed, again
+        self._thread = ThreadPoolExecutor(1)  # a simulation needs an event loop of its own
+        self._forks: list[str] = []
+        self.journal, self.about = self._thread.submit(self._play, []).result()
+
+    def _play(self, forks: list[str]) -> tuple[Journal, dict[str, Any]]:
+        from shoal.scenario.fork import forked
+        from shoal.web.runs import about_run, record_simulation
+
+        scenario = forked(self._scenario, forks)
+        recording, result = record_simulation(scenario, self._seed)
+        again = " --without ".join([self._again, *forks])
+        return recording.journal, {**about_run(recording, scenario, result, again), "is_fork": bool(forks)}
+
+    async def follow(self) -> None:
+        """See Source."""
+        await asyncio.Event().wait()
+
+    async def do(self, command: str) -> str:
+        """See Source."""
+        forks = [] if command == "original" else [*self._forks, command]
+        played = await asyncio.wrap_future(self._thread.submit(self._play, forks))
+        old, self._forks, (self.journal, self.about) = self.journal, forks, played
+        self.journal.listeners = old.listeners
+        old.clear()
+        return "This is the fork. Press Play to see how it goes on." if forks else "This is the original run."
+
+    def host(self, node: str) -> NodeConfig:
+        """See Source."""
+        raise ClusterError("a run that is over has no terminals")

@@ -1,0 +1,118 @@
+"""Joins what several nodes have captured of one frame into one record: its headers and its walk.
+
+A bridge or tunnel does not change a frame. So equal bytes at about the same time are the same frame.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from shoal.capture import pcapng
+from shoal.capture.packets import outer_headers
+from shoal.node.model.capture import CapturePoint, Caught
+from shoal.node.model.times import NANOSECONDS
+from shoal.node.wire import show
+from shoal.web.journal import Journal
+
+PACKETS_PER_S_MAX = 400
+HOPS_MAX = 24
+KEPT_BYTES = 256
+SETTLE_S, TRAVEL_S = 0.25, 3.0
+"""How long news of a frame is waited for: if it has come to an end somewhere, and if it has not."""
+_VERBS = {
+    "transmit": "sent by",
+    "answer": "answered by the host, for",
+    "encapsulate": "put into",
+    "receive": "taken from",
+    "deliver": "delivered to",
+    "drop": "dropped at",
+}
+
+
+class _Hop(NamedTuple):
+    at: float
+    node: str
+    point: CapturePoint
+
+
+@dataclass(slots=True)
+class _Walk:
+    heard_at: float
+    hops: list[_Hop] = field(default_factory=list)
+
+    def at(self, *stages: str) -> list[_Hop]:
+        return [hop for hop in self.hops if hop.point.stage in stages]
+
+
+class Walks:
+    """Records the packets of one network."""
+
+    def __init__(self, journal: Journal, network: str) -> None:
+        self._journal, self._network = journal, network
+        self._open: dict[bytes, _Walk] = {}
+        self._budget, self._budget_at = float(PACKETS_PER_S_MAX), 0.0
+        self._left_out = 0
+
+    def take(self, node: str, caught: Caught, offset_s: float, now: float) -> None:
+        """Take what a node has captured. ``offset_s`` turns its times into those of the journal."""
+        self._budget = min(PACKETS_PER_S_MAX, self._budget + (now - self._budget_at) * PACKETS_PER_S_MAX)
+        self._budget_at = now
+        for at, point, _, frame in caught.rows():
+            is_sent = point.stage in ("transmit", "answer")
+            if is_sent and frame in self._open and self._open[frame].at("transmit", "answer"):
+                self._finish(frame)  # the same bytes again, as when ARP asks twice
+            if frame not in self._open:
+                if self._budget < 1:
+                    self._left_out += is_sent
+                    continue
+                self._budget -= 1
+                self._open[frame] = _Walk(now)
+            if len(self._open[frame].hops) < HOPS_MAX or is_sent:
+                self._open[frame].hops.append(_Hop(at + offset_s, node, point))
+
+    def flush(self, now: float) -> None:
+        """Record the frames of which no more is expected."""
+        for frame, walk in list(self._open.items()):
+            if now - walk.heard_at >= (SETTLE_S if walk.at("deliver", "drop") else TRAVEL_S):
+                self._finish(frame)
+        if self._left_out:
+            self._journal.add("left_out", self._left_out)
+            self._left_out = 0
+
+    def _finish(self, frame: bytes) -> None:
+        walk = self._open.pop(frame)
+        if sent := walk.at("transmit", "answer"):  # else its beginning was left out
+            walk.hops.sort(key=lambda hop: (hop.node != sent[0].node, hop.at))
+            self._journal.add("packet", self._packet(frame, walk), walk.hops[0].at)
+
+    def _packet(self, frame: bytes, walk: _Walk) -> dict[str, Any]:
+        first, drops, delivered = walk.hops[0], walk.at("drop"), walk.at("deliver")
+        is_lost = bool(drops) and not (frame[0] & 1 and delivered)  # a broadcast needs only one receiver
+        last = (drops if is_lost else delivered or walk.hops)[-1]
+        data, outer_layers = frame, []
+        if outer := next((hop.point.outer for hop in walk.hops if hop.point.outer), None):
+            data = outer_headers(outer, frame, len(frame)) + frame
+            outer_layers = [*show.layers(data)[1:], f"VXLAN VNI {outer.vni}"]
+        addresses, *inner = show.layers(frame)
+        lost = last.point.verdict if is_lost else "" if delivered else "not_arrived"
+        at_ns, comments = round(first.at * NANOSECONDS), [f"dropped: {lost}"] if lost else []
+        return {
+            "network": self._network,
+            "source": first.node,
+            "target": last.node,
+            "lost": lost,
+            "text": " ".join(inner),
+            "outer": outer_layers,
+            "inner": [f"Ethernet {addresses}", *inner],
+            "walk": [
+                f"{(at - first.at) * 1000:.2f} ms, {node}: {_VERBS[point.stage]} {point.interface}"
+                for at, node, point in walk.hops
+            ],
+            "block": pcapng.packet(0, at_ns, data[:KEPT_BYTES], len(data), comments=comments),
+        }
+
+
+def pcapng_head() -> bytes:
+    """What stands before the blocks of packets in a file."""
+    return pcapng.section("shoal web") + pcapng.interface("watched", "each watched frame, once")
