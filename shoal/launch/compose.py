@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from shoal.launch.stage import LiveStage
-from shoal.scenario.commands import PlacedContainer, last_line
+from shoal.scenario.commands import last_line
 from shoal.scenario.project import NAME, Project
 from shoal.scenario.stage import NotHere
 from shoal.scenario.user import User, complaint, ok
@@ -47,6 +47,15 @@ def read_model(file: Path) -> Mapping[str, Any]:
     return model
 
 
+def _dockerfile(build: Mapping[str, Any]) -> str:
+    """The text of a Dockerfile; "" if it is not on this machine."""
+    file = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))
+    try:
+        return build.get("dockerfile_inline") or file.read_text(errors="replace")
+    except OSError:
+        return ""
+
+
 class _Failed(Exception):
     """The project does not come up. The text says why."""
 
@@ -71,11 +80,13 @@ class RunningProject:
     async def up(self, user: User) -> str:
         """Build and start all services, and wait until they are healthy. Return what went wrong, or ""."""
         project = self._project
+        dockerfiles = {
+            name: _dockerfile(one["build"]) for name, one in project.services.items() if "build" in one
+        }
         try:
             for node in dict.fromkeys(map(project.node_of, project.services)):
-                if any("build" in service for service in project.services.values()):
-                    # On each host, for one service can use the image of another. The others find the cache.
-                    await self._do(node, "build", *(["--quiet"] if self._used else []))
+                for name in project.builds_on(node, dockerfiles):
+                    await self._do(node, "build", name)
                 self._used.append(node)
             for name, service in project.services.items():
                 for other, how in service.get("depends_on", {}).items():
@@ -110,7 +121,7 @@ class RunningProject:
             )
             if not ok(renamed):
                 raise _Failed(f"the container of {service} cannot get the name {name}: {complaint(renamed)}")
-            user.containers[name] = PlacedContainer(node, container)
+            user.containers[name] = self._project.placed(service, container)
 
     async def _wait(self, user: User, service: str, *, ends: bool) -> None:
         deadline = self._stage.now() + READY_S

@@ -37,6 +37,8 @@ class PlacedContainer:
     networks: list[str] = field(default_factory=list)
     expected: bool = True
     """It should run now: nobody has stopped it, and it starts again with its node."""
+    service: str = ""
+    """Its service, if it belongs to a Compose project."""
 
 
 class Commands:

@@ -7,12 +7,14 @@ networks. One more container, `client`, is in all networks: it has ping and wget
 from __future__ import annotations
 
 import graphlib
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from msgspec.structs import replace
 
+from shoal.scenario.commands import PlacedContainer
 from shoal.scenario.container_body import FOREVER
 from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork
 from shoal.scenario.model import RestartStep, Scenario
@@ -21,6 +23,8 @@ from shoal.scenario.validation import Problem, node_names, problems
 NAME = "play"
 """Not the project's own name: its volumes are removed at the end."""
 CLIENT = "client"
+_BASE = re.compile(r"""(?:\bFROM\s+(?:--\S+\s+)*|\bfrom=|\bARG\s+\w+=)"?([^\s,"]+)""", re.IGNORECASE)
+"""A word of a Dockerfile that can be the name of an image."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +52,12 @@ class Project:
         container = ScenarioContainer(on=self.node_of(service), restart=one.get("restart", "no"))
         return {f"{service}-{number + 1}" if number else service: container for number in range(count)}
 
+    def placed(self, service: str, container: ScenarioContainer) -> PlacedContainer:
+        """A container that has started. Without a policy that restarts it, it may end by itself."""
+        networks = [f"{NAME}_{key}" for key in self.services[service].get("networks", ())]
+        stays = container.restart in ("always", "unless-stopped")
+        return PlacedContainer(container.on, container, networks, expected=stays, service=service)
+
     def completed(self, scenario: Scenario) -> Scenario:
         """Add the networks and the client to a scenario."""
         hosts = {
@@ -70,29 +80,59 @@ class Project:
             scenario, networks=networks | scenario.networks, containers=containers | scenario.containers
         )
 
+    def builds_on(self, node: str, dockerfiles: Mapping[str, str]) -> list[str]:
+        """The services whose images a host needs, each after those that its Dockerfile names."""
+        makers = {
+            tag.removesuffix(":latest"): name
+            for name, service in self.services.items()
+            if "build" in service
+            for tag in (self._image_of(name), *service["build"].get("tags", ()))
+        }
+
+        def needed(image: str, seen: tuple[str, ...]) -> Iterator[str]:
+            if (maker := makers.get(image.removesuffix(":latest"))) and maker not in seen:
+                arguments = self.services[maker]["build"].get("args", {}).values()
+                for base in (*_BASE.findall(dockerfiles.get(maker, "")), *filter(None, arguments)):
+                    yield from needed(base, (*seen, maker))
+                yield maker
+
+        images = (self._image_of(name) for name in self.services if self.node_of(name) == node)
+        return list(dict.fromkeys(maker for image in images for maker in needed(image, ())))
+
+    def _image_of(self, service: str) -> str:
+        """A built image keeps the name that it has in the project, for other services can use it."""
+        return str(self.services[service].get("image") or f"{self.model['name']}-{service}")
+
+    def _links(self) -> Iterator[tuple[str, str, str]]:
+        """Yield the network, the alias and the service for each link with a name of its own."""
+        every = self.services
+        for service in every.values():
+            for target, _, alias in (link.partition(":") for link in service.get("links", ())):
+                for key in every.get(target, {}).get("networks", ()):
+                    if alias not in ("", target) and key in service.get("networks", ()):
+                        yield key, alias, target
+
+    def _service(self, name: str) -> dict[str, Any]:
+        own = self.services[name]
+        service = _without(own, "depends_on", "container_name", "profiles", "links")
+        if "build" in own:
+            service |= {"image": self._image_of(name), "build": _without(own["build"], "cache_from")}
+        if "deploy" in own:  # Compose prints an empty placement, and then warns of it
+            service["deploy"] = {key: value for key, value in own["deploy"].items() if value != {}}
+        for key, options in own.get("networks", {}).items():
+            more = [alias for network, alias, target in self._links() if (network, target) == (key, name)]
+            more += [own["container_name"]] if "container_name" in own else []
+            if more:
+                aliases = list(dict.fromkeys([*(options or {}).get("aliases", ()), *more]))
+                service["networks"] = {**service["networks"], key: {**(options or {}), "aliases": aliases}}
+        return service
+
     def file(self) -> dict[str, Any]:
         """The Compose file for each host. The scenario makes the networks, and waits for dependencies."""
-        services = {}
-        for name, service in self.services.items():
-            services[name] = {
-                key: value
-                for key, value in service.items()
-                if key not in ("depends_on", "container_name", "profiles")
-            }
-            if "deploy" in service:  # Compose prints an empty placement, and then warns of it
-                services[name]["deploy"] = {
-                    key: value for key, value in service["deploy"].items() if value != {}
-                }
-            for key, options in service.get("networks", {}).items() if "container_name" in service else ():
-                aliases = [*(options or {}).get("aliases", ()), service["container_name"]]
-                services[name]["networks"] = {
-                    **services[name]["networks"],
-                    key: {**(options or {}), "aliases": aliases},
-                }
         return {
             **self.model,
             "name": NAME,
-            "services": services,
+            "services": {name: self._service(name) for name in self.services},
             "networks": {
                 key: {"name": f"{NAME}_{key}", "external": True} for key in self.model.get("networks", ())
             },
@@ -115,6 +155,7 @@ class Project:
         for key, network in self.model.get("networks", {}).items():
             if network.get("enable_ipv6"):
                 yield ("compose",), f"the network {key} has enable_ipv6, and IPv6 is not offered"
+        yield from self._ties()
         homes: dict[str, str] = {}
         for name, service in self.services.items():
             if name in scenario.containers:
@@ -136,6 +177,30 @@ class Project:
         ):
             yield ("chaos",), "lose-files is not offered for the services of a project"
         yield from problems(replace(whole, compose="", place={}, containers=own | whole.containers))
+
+    def _ties(self) -> Iterator[Problem]:
+        """Yield the problems of services that name each other."""
+        for name, service in self.services.items():
+            for key, other in _partners(service):
+                if other in self.services and self.node_of(other) != self.node_of(name):
+                    yield ("place",), f"{name} names {other} in {key}: put them on one host"
+        meant = {(key, name): name for name, one in self.services.items() for key in one.get("networks", ())}
+        for key, alias, target in self._links():
+            if (other := meant.setdefault((key, alias), target)) != target:
+                yield ("compose",), f'"{alias}" means both {other} and {target}: give the link another name'
+
+
+def _partners(service: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield each key with which a service uses a part of another one, and that other service."""
+    for key in ("network_mode", "pid", "ipc"):
+        if service.get(key, "").startswith("service:"):
+            yield key, service[key].removeprefix("service:")
+    for source in service.get("volumes_from", ()):
+        yield "volumes_from", source.partition(":")[0]
+
+
+def _without(mapping: Mapping[str, Any], *keys: str) -> dict[str, Any]:
+    return {key: value for key, value in mapping.items() if key not in keys}
 
 
 def _network(network: Mapping[str, Any], hosts: list[str]) -> ScenarioNetwork:

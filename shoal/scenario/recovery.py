@@ -111,7 +111,7 @@ class Recovery:
             node = snapshot.nodes.get(placed.node)
             if placed.expected and not placed.spec.command and node is not None:
                 standing = any(e.name == name for e in node.endpoints)
-                if not standing and placed.networks[0] not in ("host", "none"):
+                if not standing and set(placed.networks) - {"host", "none"}:
                     return f"{name} should run on {placed.node}, but it does not"
         mine = self._user.containers
         wanted = [pair for pair in pairs(snapshot) if pair[0] in mine and pair[1] in mine]

@@ -114,3 +114,21 @@ def test_compose_watch_brings_changes_into_the_container(sh: Terminal, tmp_path:
         until docker compose exec a cat /src/new; do kill -0 $!; date >src/new; sleep 1; done""",
         tmp_path,
     )
+
+
+def played(sh: Terminal, folder: Path, services: str, more: str = "", shoal: str = "fails shoal") -> str:
+    (folder / "compose.yaml").write_text(f"name: shop\nservices: {services}")
+    (folder / "s.yaml").write_text(f"title: t\nnodes: 2\ncompose: compose.yaml\n{more}")
+    return sh(f"{shoal} play s.yaml --name default", folder)
+
+
+def test_services_use_the_images_names_and_networks_of_others(sh: Terminal, tmp_path: Path) -> None:
+    (tmp_path / "Dockerfile").write_text('FROM alpine:built-in\nCMD ["sleep", "99"]')
+    services = """
+      db: {build: .}
+      side: {image: shop-db, restart: always, network_mode: "service:db", volumes_from: [db]}
+      web: {image: shop-db, links: ["db:database"]}
+    """
+    step = "{at: 0s, do: exec, container: web, command: [ping, -c1, database], within: 10s}"
+    said = played(sh, tmp_path, services, f"place: {{web: node-2}}\ntimeline: [{step}]", "shoal")
+    assert "PASSED" in said
