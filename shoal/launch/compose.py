@@ -6,9 +6,10 @@ import asyncio
 import functools
 import json
 import os
+import re
 import shutil
 import subprocess
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,13 @@ from shoal.scenario.user import User, complaint, ok
 
 READY_S = 600.0
 """How long a service may take to become healthy, or to do its one job."""
+RESTARTS_MAX, RESTARTING_S = 5, 20.0
+"""A service is given up after both. Many programs end again and again until their database is ready."""
+STEADY_S = 2.0
+"""How long a container must run after a restart, to count as running."""
+OUTPUT_LINES = 30
+"""How many lines of a failed command are shown."""
+ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 POLL_S = 0.2
 COMPLETED = "service_completed_successfully"
 
@@ -56,15 +64,28 @@ def _dockerfile(build: Mapping[str, Any]) -> str:
         return ""
 
 
+def _status(state: Mapping[str, Any]) -> str:
+    return str(state.get("Health", state)["Status"] if state["Status"] == "running" else state["Status"])
+
+
+def _hopeless(state: Mapping[str, Any], restarts: int, waited_s: float) -> str:
+    """Say why it is useless to wait longer for a container; "" if it is not."""
+    status = _status(state)
+    code = f" with exit code {state['ExitCode']}" if state["ExitCode"] else ""
+    if status == "restarting" and restarts >= RESTARTS_MAX and waited_s > RESTARTING_S:
+        return f"it has ended {restarts} times{code}"
+    return f"it is {status}{code}" if status in ("exited", "unhealthy") or waited_s > READY_S else ""
+
+
 class _Failed(Exception):
     """The project does not come up. The text says why."""
 
 
 class RunningProject:
-    """Starts a project, and removes it with its volumes. Its images stay."""
+    """Starts a project, and removes it with its volumes. Its images stay. ``tell`` gets the progress."""
 
-    def __init__(self, project: Project, stage: LiveStage) -> None:
-        self._project, self._stage = project, stage
+    def __init__(self, project: Project, stage: LiveStage, tell: Callable[[str], None]) -> None:
+        self._project, self._stage, self._tell = project, stage, tell
         self._file = json.dumps(project.file())  # it can hold passwords, so it goes through a pipe
         self._command = (*_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain")
         self._used: list[str] = []
@@ -86,6 +107,7 @@ class RunningProject:
         try:
             for node in dict.fromkeys(map(project.node_of, project.services)):
                 for name in project.builds_on(node, dockerfiles):
+                    self._tell(f"Building {name} on {node}")
                     await self._do(node, "build", name)
                 self._used.append(node)
             for name, service in project.services.items():
@@ -101,19 +123,30 @@ class RunningProject:
 
     async def _do(self, node: str, *arguments: str) -> None:
         process = await asyncio.create_subprocess_exec(
-            *self._command, *arguments, stdin=subprocess.PIPE, stdout=2, env=self._environment(node)
+            *self._command,
+            *arguments,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env=self._environment(node),
         )
         try:
-            await process.communicate(self._file.encode())
+            output, _ = await process.communicate(self._file.encode())
         finally:
             if process.returncode is None:
                 process.terminate()
                 await process.wait()
         if process.returncode:
-            raise _Failed(f"docker compose {' '.join(arguments)} has failed on {node}: see its output above")
+            text = ESCAPE.sub("", output.decode(errors="replace"))
+            for line in [line for line in text.splitlines() if line.strip()][-OUTPUT_LINES:]:
+                self._tell(f"  {line}")
+            raise _Failed(
+                f"docker compose {arguments[0]} {arguments[-1]} has failed on {node}: {last_line(text)}"
+            )
 
     async def _start(self, user: User, service: str) -> None:
         node = self._project.node_of(service)
+        self._tell(f"Starting {service} on {node}")
         await self._do(node, "up", "--detach", "--no-deps", "--quiet-pull", service)
         for number, (name, container) in enumerate(self._project.containers_of(service).items(), start=1):
             renamed = await self._stage.request(
@@ -124,23 +157,28 @@ class RunningProject:
             user.containers[name] = self._project.placed(service, container)
 
     async def _wait(self, user: User, service: str, *, ends: bool) -> None:
-        deadline = self._stage.now() + READY_S
         for name in self._project.containers_of(service):
+            begun = changed = self._stage.now()
+            started, told = "", False
             while True:
                 if not ok(answer := await user.ask(name, "GET", "/json")):
                     raise _Failed(complaint(answer))
-                state = json.loads(answer.text)["State"]
-                status = (
-                    state.get("Health", state)["Status"] if state["Status"] == "running" else state["Status"]
-                )
+                shown, now = json.loads(answer.text), self._stage.now()
+                state, restarts = shown["State"], shown["RestartCount"]
+                if state["StartedAt"] != started:
+                    started, changed = state["StartedAt"], now
+                status = _status(state)
                 if status == "exited" and not state["ExitCode"]:
                     user.containers[name].expected = False
                     break
-                if status in ("running", "healthy") and not ends:
+                steady = not restarts or now - changed >= STEADY_S
+                if not ends and (status == "healthy" or (status == "running" and steady)):
                     break
-                if status in ("exited", "unhealthy") or self._stage.now() > deadline:
-                    code = f" with exit code {state['ExitCode']}" if state["ExitCode"] else ""
-                    raise _Failed(f"the service {name} does not come up: it is {status}{code}")
+                if reason := _hopeless(state, restarts, now - begun):
+                    raise _Failed(f"the service {name} does not come up: {reason}")
+                if not told:
+                    self._tell(f"Waiting for {name}{' to end' if ends else ''}: it is {status}")
+                    told = True
                 await asyncio.sleep(POLL_S)
 
     async def down(self) -> list[str]:

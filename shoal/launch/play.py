@@ -30,19 +30,21 @@ def play(
     *,
     emit: Emit = ignore,
     progress: lifecycle.Progress = lambda _: None,
+    tell: Callable[[str], None] = lambda _: None,
     beside: Beside = lambda _name, _stage: nullcontext(),
 ) -> Result:
     """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
 
-    ``progress`` is called while the cluster starts. In any case, the cluster is as before at the end. Raises
-    NotHere before the start if the cluster cannot play this scenario, and ClusterError.
+    ``progress`` is called while the cluster starts, and ``tell`` while a Compose project does. In any case,
+    the cluster is as before at the end. Raises NotHere before the start if the cluster cannot play this
+    scenario, and ClusterError.
     """
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
         raise NotHere(f"this scenario cannot be played here: {reason}")
     if name:
-        return _run(scenario, name, emit, beside)
+        return _run(scenario, name, emit, tell, beside)
     with own_cluster(scenario, progress) as started:
-        return _run(scenario, started, emit, beside)
+        return _run(scenario, started, emit, tell, beside)
 
 
 @contextmanager
@@ -65,14 +67,16 @@ def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[st
         lifecycle.stop(name)
 
 
-def _run(scenario: Scenario, name: str, emit: Emit, beside: Beside) -> Result:
+def _run(scenario: Scenario, name: str, emit: Emit, tell: Callable[[str], None], beside: Beside) -> Result:
     try:
-        return asyncio.run(_play(scenario, name, emit, beside))
+        return asyncio.run(_play(scenario, name, emit, tell, beside))
     except asyncio.CancelledError:  # by SIGTERM or SIGHUP
         raise KeyboardInterrupt from None
 
 
-async def _play(scenario: Scenario, name: str, emit: Emit, beside: Beside) -> Result:
+async def _play(
+    scenario: Scenario, name: str, emit: Emit, tell: Callable[[str], None], beside: Beside
+) -> Result:
     playing = asyncio.current_task()
     assert playing is not None
     for number in (signal.SIGTERM, signal.SIGHUP):
@@ -84,7 +88,7 @@ async def _play(scenario: Scenario, name: str, emit: Emit, beside: Beside) -> Re
         start = None
         if scenario.compose:
             project = Project(read_model(Path(scenario.compose)), scenario.place)
-            running = RunningProject(project, stage)
+            running = RunningProject(project, stage, tell)
             stage.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
         return await Director(scenario, stage, checkers(scenario.invariants), emit=emit).play(project=start)

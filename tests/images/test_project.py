@@ -132,3 +132,18 @@ def test_services_use_the_images_names_and_networks_of_others(sh: Terminal, tmp_
     step = "{at: 0s, do: exec, container: web, command: [ping, -c1, database], within: 10s}"
     said = played(sh, tmp_path, services, f"place: {{web: node-2}}\ntimeline: [{step}]", "shoal")
     assert "PASSED" in said
+    assert "Building db on node-1\nBuilding db on node-2\nStarting db on node-1\n" in said
+
+
+def test_a_build_that_fails_shows_its_output(sh: Terminal, tmp_path: Path) -> None:
+    (tmp_path / "Dockerfile").write_text("FROM base\nRUN echo lacks $((6 * 7)) >&2; false")
+    said = played(sh, tmp_path, "{web: {build: .}}")
+    assert "lacks 42" in said
+    assert "docker compose build web has failed on node-1" in said
+    assert "\x1b" not in said
+
+
+def test_a_service_that_always_ends_is_given_up(sh: Terminal, tmp_path: Path) -> None:
+    db = "image: base, restart: always, command: [sh, -c, 'echo NO PASSWORD; exit 3']"
+    said = played(sh, tmp_path, f"{{db: {{{db}, healthcheck: {{test: 'true'}}}}}}")
+    assert re.search(r"Waiting for db.*has ended \d+ times with exit code 3.*NO PASSWORD", said, re.DOTALL)

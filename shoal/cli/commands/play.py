@@ -58,6 +58,10 @@ def command(
         if not as_json:
             click.echo(moment(at, what))
 
+    def tell(what: str) -> None:
+        starting.clear()
+        click.echo(what, err=True)
+
     try:
         scenario = drawn(load(file, read_model=read_model), seed)
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
@@ -65,7 +69,12 @@ def command(
             where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} nodes"
             click.echo(f"{scenario.title}: on {where}", err=True)
         result = play(
-            scenario, name or "", emit=emit, progress=starting.show, beside=partial(reports.record, scenario)
+            scenario,
+            name or "",
+            emit=emit,
+            progress=starting.show,
+            tell=tell,
+            beside=partial(reports.record, scenario),
         )
     except (ScenarioError, NotHere) as error:
         print_error(str(error))
