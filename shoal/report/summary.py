@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
 from shoal.report import messages
 from shoal.scenario.descriptions import span
 from shoal.scenario.model import Scenario
-from shoal.scenario.result import Line, Result, Sample
+from shoal.scenario.result import Line, Result, Sample, ServiceResult
 
 STORY_LINES = 15
 """Events to show before a failure."""
@@ -15,6 +16,7 @@ PRINTED_SHOWN = 5
 """Lines of each container to show before a failure."""
 ANSWERS_SHOWN = 10
 """How many answers of one watched command are shown."""
+OUTAGES_SHOWN = 3
 EXCHANGES_SHOWN = 10
 """Store operations and calls to show before a broken invariant."""
 
@@ -30,11 +32,9 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
         samples = [sample for sample in result.samples if sample.traffic == number]
         if not samples:
             continue
-        answered = sum(sample.ok for sample in samples)
-        silence = longest_silence(samples)
         what = f"{traffic.kind} {traffic.source} -> {traffic.to} every {span(traffic.every)}"
-        longest = f"; longest time without an answer: {silence:.1f} s" if silence else ""
-        yield f"{what}: {answered} of {len(samples)} answered{longest}"
+        yield f"{what}: {traffic_text(samples)}"
+    yield from map(service_text, result.services)
     yield from _answers(result)
     for recovered in result.recoveries:
         if recovered.after_s is None:
@@ -46,6 +46,33 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
         yield f"checked {result.moments} times: {held}"
     verdict = "PASSED" if result.passed else "FAILED"
     yield f"{verdict}: {result.title} ({_played(result)}, {result.lasted_s:.1f} s)"
+
+
+def traffic_text(samples: list[Sample]) -> str:
+    """Count requests by their outcome. An HTTP error is an answer, but no success."""
+    good, longest = f"{sum(one.ok for one in samples)} of {len(samples)}", longest_silence(samples)
+    failed = Counter(one.status for one in samples if not one.ok)
+    if not any(failed):
+        text, lacking = f"{good} answered", "an answer"
+    else:
+        counts = (
+            f"{n} got HTTP {status}" if status else f"{n} got no answer" for status, n in failed.items()
+        )
+        text, lacking = f"{good} succeeded, {', '.join(counts)}", "success"
+    return text + (f"; longest time without {lacking}: {longest:.1f} s" if longest else "")
+
+
+def service_text(service: ServiceResult) -> str:
+    """Say where a container of a project ran, when it was down, and how it ended."""
+    times = [
+        f"down since {one.began:.1f} s ({one.why})"
+        if one.ended is None
+        else f"down for {one.ended - one.began:.1f} s, from {one.began:.1f} to {one.ended:.1f} s ({one.why})"
+        for one in service.outages
+    ]
+    if len(times) > OUTAGES_SHOWN:
+        times[OUTAGES_SHOWN:] = [f"{len(times)} times in all"]
+    return f"{service.name} on {service.node}: {'; '.join(times) or 'no outage'}; at the end: {service.state}"
 
 
 def _answers(result: Result) -> Iterator[str]:

@@ -23,6 +23,7 @@ from shoal.scenario.descriptions import describe
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.judgement import failures as judged
 from shoal.scenario.printed import printed_lines, with_printed
+from shoal.scenario.project_history import ProjectHistory
 from shoal.scenario.recovery import LASTING, Recovery, end_of, last_end
 from shoal.scenario.result import Broken, Failure, Line, Recovered, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
@@ -74,6 +75,7 @@ class Director:
         self._recoveries: list[Recovered] = []
         self._measuring: list[asyncio.Task[None]] = []
         self._watching = Watching(stage, self._user, self._say)
+        self._project = ProjectHistory(stage, self._user, self._say)
         self._failures: list[Failure] = []
         self._outputs: list[Line] = []
         """What failed commands printed."""
@@ -114,6 +116,7 @@ class Director:
             steps=tuple(self._steps[number] for number in sorted(self._steps)),
             samples=tuple(self._traffic.samples),
             answers=(*self._watching.answers, *self._services.answers),
+            services=tuple(self._project.services.values()),
             recoveries=tuple(self._recoveries),
             broken=tuple(self._checkers.broken),
             failures=tuple(with_printed(failure, printed) for failure in self._failures),
@@ -137,6 +140,7 @@ class Director:
         self._say("the scenario begins")
         first = await stage.snapshot()
         self._services.look(first)
+        await self._project.begin(self._tasks)
         expectations = Expectations(stage, self._user, self._living, dropped(first))
         if self._checkers.checkers:
             # With a judge, users' programs are under test: the swarm itself is only checked regularly.
@@ -247,13 +251,16 @@ class Director:
     async def _end(self) -> None:
         """End all faults. The swarm must recover in time."""
         await self._actions.end_all()
-        self._say("all faults have ended")
+        self._say("the timeline is over, and no fault is left")
         recovery_times = await self._recovery.wait(self._stage.now() + self._scenario.recovery)
         await _all(self._measuring)
+        missing = await self._project.end()
+        for name, text in missing.items():
+            self._fail("recovery", name, text)
         if recovery_times.everything is None:
             late = f"the swarm has not recovered {self._scenario.recovery:g} s after the last fault"
             self._fail("recovery", "end", f"{late}: {recovery_times.reason}")
-        else:
+        elif not missing:
             self._say("the swarm has recovered")
         self._checkers.snapshot(await self._stage.snapshot())
 

@@ -40,6 +40,28 @@ class Sample(Frozen, frozen=True, kw_only=True):
     took_s: float
     ok: bool
     said: str = ""
+    status: int = 0
+    """The HTTP status, if the answer was an error."""
+
+
+class Outage(Frozen, frozen=True, kw_only=True):
+    """A time in which a container did not run, or was not healthy."""
+
+    began: float
+    ended: float | None = None
+    """None if it did not come back."""
+    why: str
+    """Its state at the beginning of this time."""
+
+
+class ServiceResult(Frozen, frozen=True, kw_only=True):
+    """What happened to one container of a Compose project."""
+
+    name: str
+    node: str
+    state: str
+    """Its last state, such as "healthy", "exited (137)" or "without its host"."""
+    outages: tuple[Outage, ...] = ()
 
 
 class Answer(Frozen, frozen=True, kw_only=True):
@@ -130,6 +152,8 @@ class Result(Frozen, frozen=True, kw_only=True):
     samples: tuple[Sample, ...] = ()
     answers: tuple[Answer, ...] = ()
     """Of watched commands and services, each in the order of time."""
+    services: tuple[ServiceResult, ...] = ()
+    """Of a Compose project."""
     recoveries: tuple[Recovered, ...] = ()
     broken: tuple[Broken, ...] = ()
     failures: tuple[Failure, ...] = ()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 from shoal.node.tasks import TaskScope
@@ -21,6 +22,12 @@ ANSWER_S = 5.0
 ANSWERS_MAX = 10_000
 ANSWER_LENGTH_MAX = 100
 """How many characters of an answer are kept."""
+
+
+def http_status(said: str) -> int:
+    """Return the status of the answer that wget complains of; 0 if there was no answer."""
+    found = re.search(r"server returned error: HTTP/\S+ (\d{3})", said)
+    return int(found[1]) if found else 0
 
 
 class Traffic:
@@ -57,15 +64,19 @@ class Traffic:
         good = outcome.code == 0
         said = "" if good else last_line(outcome.text)[:SAID_MAX]
         took_s = round(self._stage.now() - at, 9)
-        self.samples.append(Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said))
+        self.samples.append(
+            Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said, status=http_status(said))
+        )
         if not good:
             self._lost[number] = lost = self._lost.get(number, 0) + 1
             if spec.may_lose is not None and lost == spec.may_lose + 1:
+                errors = any(one.status for one in self.samples if one.traffic == number)
+                how = "failed" if errors else "got no answer"
                 self._report(
                     f"{spec.kind} {spec.source} -> {spec.to}",
-                    f"{lost} requests got no answer, and only {spec.may_lose} may: {said}"
+                    f"{lost} requests {how}, and only {spec.may_lose} may: {said}"
                     if spec.may_lose
-                    else f"a request got no answer: {said}",
+                    else f"a request {how}: {said}",
                 )
 
     async def _outcome(self, spec: ScenarioTraffic) -> Outcome:

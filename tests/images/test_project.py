@@ -51,7 +51,8 @@ def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_p
 
 def test_a_scenario_plays_against_the_project(laptop: Terminal) -> None:
     said = laptop(f"shoal play {PROJECT}/lost-host.yaml --name default --report report.html")
-    assert "client -> proxy" in said
+    assert re.search("client -> proxy.* got HTTP 503", said)
+    assert "db on node-2: down for" in said
     assert "503" in (laptop.folder / "report.html").read_text()
     assert "play" not in laptop(
         "for n in 1 2 3; do on node-$n ps -a; on node-$n volume ls; done; docker network ls"
@@ -147,3 +148,16 @@ def test_a_service_that_always_ends_is_given_up(sh: Terminal, tmp_path: Path) ->
     db = "image: base, restart: always, command: [sh, -c, 'echo NO PASSWORD; exit 3']"
     said = played(sh, tmp_path, f"{{db: {{{db}, healthcheck: {{test: 'true'}}}}}}")
     assert re.search(r"Waiting for db.*has ended \d+ times with exit code 3.*NO PASSWORD", said, re.DOTALL)
+
+
+def test_a_service_without_restart_does_not_come_back(sh: Terminal, tmp_path: Path) -> None:
+    services = """
+      db: {image: "alpine:built-in", command: [sleep, "99"]}
+      web: {image: "alpine:built-in", command: [sleep, "99"], restart: always}
+    """
+    more = "place: {db: node-2, web: node-2}\ntimeline: [{at: 0s, do: kill, node: node-2, for: 1s}]"
+    said = played(sh, tmp_path, services, more)
+    assert "db did not come back with node-2, because it has no `restart:` policy" in said
+    assert "web on node-2: running" in said
+    assert "the timeline is over" in said
+    assert "has recovered" not in said

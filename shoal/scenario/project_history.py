@@ -1,0 +1,106 @@
+"""Records when the containers of a Compose project go down, and when they come back."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.node.tasks import TaskScope
+from shoal.scenario.result import Outage, ServiceResult
+from shoal.scenario.stage import Outcome, Stage
+from shoal.scenario.user import User, ok
+
+LOOK_S = 0.25
+ANSWER_S = 3.0
+"""A host that needs longer counts as lost."""
+NO_HOST = "without its host"
+DONE = "exited (0)"
+UP = ("running", "healthy")
+
+
+def state_of(listed: Mapping[str, Any]) -> str:
+    """Describe a container of `docker ps` in a word or two."""
+    state, detail = str(listed["State"]), re.search(r"\((?:health: )?(.+?)\)", listed["Status"])
+    if detail and state == "exited":
+        return f"exited ({detail[1]})"
+    return detail[1] if detail and state == "running" else state
+
+
+def changed(service: ServiceResult, state: str, at: float) -> ServiceResult:
+    """Return a service in a new state. A job that was done before the start is never down."""
+    outages = service.outages
+    if outages and outages[-1].ended is None:
+        if state in UP:
+            outages = (*outages[:-1], replace(outages[-1], ended=at))
+    elif state not in UP and (service.state in UP or (not service.state and state != DONE)):
+        outages = (*outages, Outage(began=at, why=state))
+    return replace(service, state=state, outages=outages)
+
+
+def left_behind(service: ServiceResult, restart: str) -> str:
+    """Say that a service went down with its host, and that only the host is back; "" if it is not so."""
+    lost = any(outage.ended is None and outage.why == NO_HOST for outage in service.outages)
+    if lost and restart == "no" and service.state.startswith("exited"):
+        return f"{service.name} did not come back with {service.node}, because it has no `restart:` policy"
+    return ""
+
+
+class ProjectHistory:
+    """Asks the hosts of a project regularly. ``say`` gets each change as a line of the story."""
+
+    def __init__(self, stage: Stage, user: User, say: Callable[[str], None]) -> None:
+        self.services: dict[str, ServiceResult] = {}
+        self._stage, self._user, self._say = stage, user, say
+        self._following: dict[str, asyncio.Task[None]] = {}
+
+    async def begin(self, tasks: TaskScope) -> None:
+        """Look once, and go on in the background."""
+        for name, placed in self._user.containers.items():
+            if placed.service:
+                self.services[name] = ServiceResult(name=name, node=placed.node, state="")
+        for node in sorted({one.node for one in self.services.values()}):
+            await self._look(node)
+            self._following[node] = tasks.start(self._follow(node), f"services on {node}")
+
+    async def end(self) -> dict[str, str]:
+        """Look a last time. Return a sentence for each container that did not come back with its host."""
+        for node, task in self._following.items():
+            task.cancel()
+            await self._look(node)
+        return {
+            name: text
+            for name, placed in self._user.containers.items()
+            if placed.service and (text := left_behind(self.services[name], placed.spec.restart))
+        }
+
+    async def _follow(self, node: str) -> None:
+        while True:
+            await self._stage.sleep_until(self._stage.now() + LOOK_S)
+            await self._look(node)
+
+    async def _look(self, node: str) -> None:
+        asked = self._stage.now()
+        asking = asyncio.ensure_future(self._stage.request(node, "GET", "/containers/json?all=1"))
+        try:
+            # A frozen host gets no second request, for each one holds a thread.
+            await asyncio.wait([asking], timeout=ANSWER_S)
+            if not asking.done():
+                self._record(node, Outcome(-1, ""), asked)
+            self._record(node, await asking, self._stage.now())
+        finally:
+            asking.cancel()
+
+    def _record(self, node: str, answer: Outcome, at: float) -> None:
+        listed = json.loads(answer.text) if ok(answer) else ()
+        states = {name: state_of(one) for one in listed for name in one["Names"]}
+        for name, service in self.services.items():
+            state = states.get(f"/{name}", "removed" if ok(answer) else NO_HOST)
+            if service.node == node and state != service.state:
+                self.services[name] = changed(service, state, at)
+                if service.state:
+                    self._say(f"{name} on {node}: {state}")

@@ -1,0 +1,40 @@
+"""What a result says about the services of a project, and about their answers."""
+
+from __future__ import annotations
+
+from shoal.report.summary import service_text, traffic_text
+from shoal.scenario.project_history import DONE, NO_HOST, changed, left_behind, state_of
+from shoal.scenario.result import Sample, ServiceResult
+from shoal.scenario.traffic import http_status
+
+
+def after(*states: str) -> ServiceResult:
+    service = ServiceResult(name="db", node="node-2", state="")
+    for at, state in enumerate(states):
+        service = changed(service, state, at)
+    return service
+
+
+def test_a_service_is_down_until_it_is_healthy() -> None:
+    starting = state_of({"State": "running", "Status": "Up 1 second (health: starting)"})
+    assert service_text(after("healthy", NO_HOST, starting, "healthy")) == (
+        "db on node-2: down for 2.0 s, from 1.0 to 3.0 s (without its host); at the end: healthy"
+    )
+
+
+def test_only_what_went_down_with_its_host_is_left_behind() -> None:
+    assert "did not come back" in left_behind(after("running", NO_HOST, "exited (255)"), "no")
+    assert not left_behind(after("running", NO_HOST), "no")
+    assert not left_behind(after(DONE, NO_HOST, DONE), "no")
+    assert not left_behind(after("running", "exited (137)", NO_HOST, "exited (137)"), "no")
+
+
+def test_an_http_error_is_an_answer() -> None:
+    said = ("wget: server returned error: HTTP/1.1 503 Service Unavailable", "no answer within 3 s", "")
+    samples = [
+        Sample(traffic=0, at=at, took_s=0, ok=not one, status=http_status(one)) for at, one in enumerate(said)
+    ]
+    assert traffic_text(samples) == (
+        "1 of 3 succeeded, 1 got HTTP 503, 1 got no answer; longest time without success: 2.0 s"
+    )
+    assert traffic_text(samples[1:]) == "1 of 2 answered; longest time without an answer: 1.0 s"
