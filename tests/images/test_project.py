@@ -38,6 +38,7 @@ def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_p
     text = (PROJECT.parents[1] / "docs/project.md").read_text().partition("## By hand, on three hosts")[2]
     try:
         laptop("unset DOCKER_HOST\n" + re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[0], project)
+        assert not (project / "compose.override.yaml").exists()
         wait_until(lambda: "guests" in page(laptop))
         laptop("curl -sf -d name=Grace localhost:8080; shoal chaos partition node-1,node-2 node-3 --for 5m")
         assert json.loads(page(laptop)) == {"guests": ["Grace"], "visits": None}
@@ -46,7 +47,8 @@ def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_p
         laptop("shoal restart node-2")
         wait_until(lambda: bool(re.search(r'"Grace"\],"visits":\d', page(laptop))))
     finally:
-        laptop("for n in 1 2 3; do on node-$n compose down -v -t 0; done", project)
+        files = "-f compose.yaml -f shoal-overlay.yaml"
+        laptop(f"for n in 1 2 3; do on node-$n compose {files} down -v -t 0; done", project)
 
 
 def test_a_scenario_plays_against_the_project(laptop: Terminal) -> None:
