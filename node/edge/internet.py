@@ -18,26 +18,48 @@ _KINDS = {
     "udp": (socket.SOCK_DGRAM, 0),
     "icmp": (socket.SOCK_DGRAM, socket.IPPROTO_ICMP),  # see ping_group_range in icmp(7)
 }
+OWN_ADDRESS = "containers, builds and registries do not reach this machine's own addresses"
+_CLOUD_CREDENTIALS = ("fd00:ec2::254", "fd20:ce::254")
+_NLMSG_ERROR, _RTM_GETROUTE, _NLM_F_REQUEST, _RTA_DST, _RTN_UNICAST = 2, 26, 1, 1, 1
 
 
 def check_foreign(text: str) -> None:
-    """Raise OSError EACCES unless an IPv4 address is that of one other machine.
+    """Raise OSError EACCES unless an address is that of one other machine.
 
     Link-local ones are refused, too: in a cloud, 169.254.169.254 hands out the machine's credentials.
     """
     address = ipaddress.ip_address(text)
-    if (
-        address.version == 4
-        and 0 < address.packed[0] < 224
-        and not (address.is_loopback or address.is_link_local)
-    ):
-        with socket.socket(type=socket.SOCK_DGRAM) as trial:
-            try:
-                trial.bind((text, 0))  # the kernel knows all own addresses, also those of a moment ago
-            except OSError as error:
-                if error.errno == errno.EADDRNOTAVAIL:
-                    return
-    raise OSError(errno.EACCES, "containers and builds do not reach this machine's own addresses")
+    address = getattr(address, "ipv4_mapped", None) or address
+    if address.version == 4:
+        family, is_special = socket.AF_INET, not 0 < address.packed[0] < 224
+    else:
+        family = socket.AF_INET6
+        is_special = address.is_unspecified or address.is_multicast or str(address) in _CLOUD_CREDENTIALS
+    if is_special or address.is_loopback or address.is_link_local or _is_own(family, str(address)):
+        raise OSError(errno.EACCES, OWN_ADDRESS)
+
+
+def _is_own(family: int, address: str) -> bool:
+    """Ask the kernel. It knows all own addresses, also those of a moment ago."""
+    with socket.socket(family, socket.SOCK_DGRAM) as trial:
+        try:
+            trial.bind((address, 0))
+        except OSError as error:
+            return error.errno != errno.EADDRNOTAVAIL
+    # With ip_nonlocal_bind, Linux binds to any address.
+    return not hasattr(socket, "AF_NETLINK") or _route_type(family, address) != _RTN_UNICAST
+
+
+def _route_type(family: int, address: str) -> int:
+    """Do what `ip route get` does (rtnetlink(7)). Raises OSError if there is no route."""
+    packed = socket.inet_pton(family, address)
+    question = struct.pack("=BB10xHH", family, 8 * len(packed), 4 + len(packed), _RTA_DST) + packed
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:
+        kernel.send(struct.pack("=IHH8x", 16 + len(question), _RTM_GETROUTE, _NLM_F_REQUEST) + question)
+        answer, route_type = struct.unpack_from("=4xH17xB", kernel.recv(READ_BYTES_MAX))
+    if answer == _NLMSG_ERROR:
+        raise OSError(errno.ENETUNREACH, "this machine has no route to it")
+    return int(route_type)
 
 
 class RealInternet:

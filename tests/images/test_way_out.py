@@ -125,3 +125,13 @@ def test_a_pull_replaces_a_built_in_image_and_a_version_is_pulled(laptop: Termin
         "on node-2 run --rm --entrypoint redis-server redis:7 --version"
     )
     assert "manifest for redis:0 not found" in laptop("fails docker run redis:0")
+
+
+def test_a_machine_that_binds_to_any_address_still_knows_its_own(ready: Terminal) -> None:
+    said = ready(f"""
+        switch=/proc/sys/net/ipv4/ip_nonlocal_bind; echo 1 >$switch; ip address add 203.0.113.9/24 dev eth0
+        trap 'echo 0 >$switch; ip address del 203.0.113.9/24 dev eth0' EXIT
+        docker run --rm alpine wget -qO- example.com
+        for own in {LAPTOP} 203.0.113.9; do fails docker run --rm alpine wget -qO- $own:5001; done
+    """)
+    assert HELLO in said
