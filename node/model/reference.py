@@ -42,8 +42,18 @@ class Reference:
         """What a registry is asked for. A digest wins over a tag."""
         return self.digest or self.tag or "latest"
 
+    @property
+    def is_local(self) -> bool:
+        """Whether its registry is on this machine."""
+        return is_loopback(self.registry.partition(":")[0])
+
     def __str__(self) -> str:
         return f"{self.repository}{'@' if self.digest else ':'}{self.version}"
+
+
+def is_loopback(host: str) -> bool:
+    """Whether a name or address means this machine."""
+    return host.lower() == "localhost" or (host.startswith("127.") and host.replace(".", "").isdecimal())
 
 
 def parse_reference(text: str, version: str = "") -> Reference:

@@ -32,6 +32,13 @@ http {
         listen SERVER:80; listen SERVER:443 ssl; ssl_certificate ../cert.pem; ssl_certificate_key ../key.pem;
         location = / { return 200 "hello $remote_addr\\n"; }
         location = /home { return 302 http://laptop.example.org:5000/; }
+        location /v2/plain { return 307 http://example.com/; }
+        location /v2/home { return 307 https://laptop.example.org:5000/; }
+        location /v2/mapped { return 307 https://[::ffff:127.0.0.1]:5000/; }
+        location /v2/six { return 307 https://[::1]:5000/; }
+        location /v2/token {
+            add_header WWW-Authenticate 'Bearer realm="https://169.254.169.254/"' always; return 401;
+        }
         location /simple { root INDEX; autoindex on; }
         location / { root .; dav_methods PUT; client_max_body_size 0; client_body_temp_path .; }
     }

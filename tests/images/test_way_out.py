@@ -135,3 +135,9 @@ def test_a_machine_that_binds_to_any_address_still_knows_its_own(ready: Terminal
         for own in {LAPTOP} 203.0.113.9; do fails docker run --rm alpine wget -qO- $own:5001; done
     """)
     assert HELLO in said
+
+
+def test_no_registry_sends_a_host_to_the_machine(ready: Terminal) -> None:
+    for name in ("home", "mapped", "six", "token"):
+        assert "own addresses" in ready(f"fails docker pull example.com/{name}")
+    assert "from HTTPS to plain HTTP" in ready("fails docker pull example.com/plain")

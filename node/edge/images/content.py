@@ -72,7 +72,7 @@ class DiskContent:
         self, name: Reference, credentials: Credentials, *, pushes: bool = False
     ) -> AsyncIterator[RegistryClient]:
         """See Content. As with Docker, a registry on this machine may do without TLS."""
-        config, is_here = self._config, web.is_loopback(name.registry.partition(":")[0])
+        config, is_here = self._config, name.is_local
         addresses = [DOCKER_HUB_ADDRESS if name.registry == DOCKER_HUB else f"https://{name.registry}"]
         if name.registry == DOCKER_HUB and config.registry_mirror and name.path and not pushes:
             addresses, credentials = [config.registry_mirror], ANONYMOUS
@@ -80,7 +80,7 @@ class DiskContent:
             raise Unavailable(NO_INTERNET)
         elif is_here or name.registry in config.insecure_registries:
             addresses.append(f"http://{name.registry}")
-        async with web.new_session() as session:
+        async with web.new_session(addresses) as session:
             client = RegistryClient(session, name, credentials)
             await client.connect(addresses)
             try:

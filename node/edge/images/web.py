@@ -7,19 +7,26 @@ import os
 import socket
 import ssl
 import urllib.request
-from collections.abc import AsyncGenerator
-from typing import Any
+from collections.abc import AsyncGenerator, Sequence
+from contextvars import ContextVar
 
 import aiohttp
 from yarl import URL
 
-from shoal.node.edge.internet import check_foreign
+from shoal.node.edge.internet import OWN_ADDRESS, check_foreign
 from shoal.node.errors import Failed
+from shoal.node.model.reference import is_loopback
 
 CONNECT_S = 10.0
 STALL_S = 20.0
 """A server that is silent for so long has failed."""
 BROKEN = (aiohttp.ClientError, TimeoutError)
+_may_be_here = ContextVar("may_be_here", default=False)
+"""Whether the request of this task may connect to this machine. Who opens a socket sees no request."""
+
+
+class Refused(aiohttp.ClientError):
+    """A server points to a place where the client does not go."""
 
 
 @functools.cache
@@ -31,10 +38,14 @@ def _authorities() -> ssl.SSLContext:
     return context
 
 
-def new_session(**connector: Any) -> aiohttp.ClientSession:
-    """Make a client. It leaves data as they are: a digest is that of the compressed bytes."""
+def new_session(named: Sequence[str] = ()) -> aiohttp.ClientSession:
+    """Make a client. It leaves data as they are: a digest is that of the compressed bytes.
+
+    No server can send it to this machine. ``named`` are the URLs that the user has chosen, which may be here.
+    """
     return aiohttp.ClientSession(
-        connector=aiohttp.TCPConnector(ssl=_authorities(), **connector),
+        connector=aiohttp.TCPConnector(ssl=_authorities(), socket_factory=_open_socket),
+        middlewares=[functools.partial(_guard, named)],
         timeout=aiohttp.ClientTimeout(connect=CONNECT_S, sock_read=STALL_S),
         headers={"User-Agent": "shoal", "Accept-Encoding": "identity"},
         auto_decompress=False,
@@ -42,9 +53,39 @@ def new_session(**connector: Any) -> aiohttp.ClientSession:
     )
 
 
-def is_loopback(host: str) -> bool:
-    """Whether a name or address means this machine."""
-    return host == "localhost" or (host.startswith("127.") and host.replace(".", "").isdecimal())
+async def _guard(
+    named: Sequence[str], request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """Check one request. Each redirect makes a new one."""
+    url = request.url
+    is_chosen = any(
+        is_loopback(one.host or "") or (one.scheme, one.host) == (url.scheme, url.host)
+        for one in map(URL, named)
+    )
+    if request.proxy and not is_chosen and _spells_this_machine(url.host or ""):
+        raise Refused(OWN_ADDRESS)
+    _may_be_here.set(is_chosen or request.proxy is not None)
+    response = await send(request)
+    target = response.headers.get("Location") or response.headers.get("URI", "")
+    if url.scheme == "https" and response.status // 100 == 3 and URL(target).scheme not in ("", "https"):
+        response.close()
+        raise Refused("it redirects from HTTPS to plain HTTP, which is refused")
+    return response
+
+
+def _open_socket(found: aiohttp.AddrInfoType) -> socket.socket:
+    if not _may_be_here.get():
+        check_foreign(str(found[4][0]))
+    return socket.socket(*found[:3])
+
+
+def _spells_this_machine(host: str) -> bool:
+    """What other names mean, only the proxy knows."""
+    try:
+        check_foreign(str(socket.getaddrinfo(host, 0, flags=socket.AI_NUMERICHOST)[0][4][0]))
+    except OSError as error:
+        return isinstance(error, PermissionError) or is_loopback(host.rstrip("."))
+    return False
 
 
 def proxy_for(url: URL) -> str | None:
@@ -56,6 +97,8 @@ def proxy_for(url: URL) -> str | None:
 
 def reason_of(error: BaseException) -> str:
     """Say in a few words why a connection has failed."""
+    if isinstance(error, Refused):
+        return str(error)
     if isinstance(error, aiohttp.ClientConnectorDNSError):
         return "its name is not found"
     if isinstance(error, aiohttp.ClientConnectorCertificateError):
@@ -77,17 +120,11 @@ def reason_of(error: BaseException) -> str:
 
 async def download(url: str) -> AsyncGenerator[bytes, None]:
     """Fetch a file for a Dockerfile. Like a container, it does not reach this machine. Raises Failed."""
-
-    def open_socket(found: aiohttp.AddrInfoType) -> socket.socket:
-        if proxy is None:
-            check_foreign(str(found[4][0]))
-        return socket.socket(*found[:3])
-
     try:
-        proxy = proxy_for(URL(url))
+        place = URL(url)
         async with (
-            new_session(socket_factory=open_socket, family=socket.AF_INET) as session,
-            session.get(url, proxy=proxy, raise_for_status=True) as response,
+            new_session() as session,
+            session.get(place, proxy=proxy_for(place), raise_for_status=True) as response,
         ):
             async for piece in response.content.iter_any():
                 yield piece
