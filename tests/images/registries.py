@@ -68,6 +68,12 @@ class Asked(BaseHTTPRequestHandler):
             if not self.server.fault(self):
                 self.answer(206 if self.first else 200, self.data)
 
+    def do_PUT(self) -> None:
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.do_GET()
+
+    do_HEAD = do_POST = do_PUT  # noqa: N815 - http.server asks for these names
+
     @property
     def is_layer(self) -> bool:
         return self.path.endswith(self.server.made.manifest["layers"][-1]["digest"])

@@ -201,3 +201,15 @@ def test_a_full_disk_ends_a_pull_or_build_and_leaves_nothing(
         """)
     assert said.count("no space left on device for") == 3
     assert "left: ." in said
+
+
+def test_a_signed_place_for_an_upload_keeps_its_spelling(sh: Terminal) -> None:
+    place = "/up/a%3Ab?s=%2F%7E"
+
+    def strict(asked: Asked) -> bool:
+        is_good = asked.path.startswith(("/v2/", f"{place}&digest=")) and asked.command != "HEAD"
+        return asked.answer(201 if is_good else 404, b"", Location=place)
+
+    with FaultyRegistry(fresh(), strict) as registry:
+        name = f"{registry.address}/signed"
+        sh(f"docker tag base {name}; docker push {name}; docker rmi {name}")

@@ -37,3 +37,10 @@ def redirecting(target: str) -> FaultyRegistry:
 def test_a_proxy_is_not_asked_for_the_machine(host: str) -> None:
     with pytest.raises(Failed, match="own addresses"):
         download("http://example.com/away", redirecting(f"http://{host}/"))
+
+
+def test_a_signed_url_keeps_its_spelling() -> None:
+    signed = "http://example.com/sha256%3Aab?c=a%2Fb&s=%7E%2B"
+    for url in (signed, "http://example.com/away"):
+        assert download(url, redirecting(signed)).decode() == signed
+    assert download("http://example.com/ü b", redirecting("")).endswith(b"/%C3%BC%20b")

@@ -6,12 +6,12 @@ from collections.abc import Callable
 from functools import partial
 
 import msgspec
-from yarl import URL
 
 from shoal.node.edge.images.compression import pieces_of
 from shoal.node.edge.images.manifests import manifest_of
 from shoal.node.edge.images.registry import RegistryClient
 from shoal.node.edge.images.store import LayerStore
+from shoal.node.edge.images.web import exact_url
 from shoal.node.images.content import Tell
 from shoal.node.model.image import ImageRecord, digest_of, short_digest
 
@@ -39,7 +39,7 @@ async def _upload(registry: RegistryClient, digest: str, size: int, body: Callab
         if response.ok:
             return False
     async with registry.request("POST", "blobs/uploads/") as response:
-        place = URL(response.headers.get("Location", "")).update_query(digest=digest)
+        place = exact_url(response.headers.get("Location", "")).extend_query(digest=digest)
     headers = {"Content-Type": "application/octet-stream", "Content-Length": str(size)}
     async with registry.request("PUT", place, headers, body):
         return True

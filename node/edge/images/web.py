@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 import socket
 import ssl
 import urllib.request
@@ -48,6 +49,7 @@ def new_session(named: Sequence[str] = ()) -> aiohttp.ClientSession:
         middlewares=[functools.partial(_guard, named)],
         timeout=aiohttp.ClientTimeout(connect=CONNECT_S, sock_read=STALL_S),
         headers={"User-Agent": "shoal", "Accept-Encoding": "identity"},
+        requote_redirect_url=False,
         auto_decompress=False,
         read_bufsize=1 << 20,
     )
@@ -88,6 +90,11 @@ def _spells_this_machine(host: str) -> bool:
     return False
 
 
+def exact_url(text: str) -> URL:
+    """Read a URL and keep its spelling, which a signature may cover. Raises ValueError."""
+    return URL(text, encoded=re.fullmatch("[!-~]*", text) is not None)
+
+
 def proxy_for(url: URL) -> str | None:
     """The proxy that HTTPS_PROXY, HTTP_PROXY and NO_PROXY name."""
     if is_loopback(url.host or "") or urllib.request.proxy_bypass(url.host or ""):
@@ -121,7 +128,7 @@ def reason_of(error: BaseException) -> str:
 async def download(url: str) -> AsyncGenerator[bytes, None]:
     """Fetch a file for a Dockerfile. Like a container, it does not reach this machine. Raises Failed."""
     try:
-        place = URL(url)
+        place = exact_url(url)
         async with (
             new_session() as session,
             session.get(place, proxy=proxy_for(place), raise_for_status=True) as response,
