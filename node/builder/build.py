@@ -142,7 +142,8 @@ class Build:
             has_command |= instruction.verb == "CMD"
             if instruction.verb == "ENTRYPOINT" and not has_command:
                 image = _configured(image, command=())  # those were arguments for another program
-            step = Step(instruction, image, arguments, self._files, partial(self._source, number))
+            source = partial(self._source_of_trigger if is_trigger else self._source, number)
+            step = Step(instruction, image, arguments, self._files, source)
             with placed(stage.first if is_trigger else instruction):
                 if instruction.verb == "ARG":
                     arguments |= declared(instruction, step.variables, self._options.arguments, self._outer)
@@ -155,6 +156,15 @@ class Build:
         if name and any(name.lower() == stage.name for stage in self._stages[number:]):
             raise Mistake(f"expected the stage {name} above this one", name)
         return (await self._image(number, name, "")).files if name else self._context
+
+    async def _source_of_trigger(self, number: int, name: str) -> Folder | ImageFiles:
+        """The user has not written this instruction, so it gets nothing of the machine."""
+        if name and self._earlier(number, name) is None and parse_reference(name).is_local:
+            raise Mistake(f"an ONBUILD of this image is refused: {name} is in a registry of this machine")
+        source = await self._source(number, name)
+        if isinstance(source, ImageFiles) and source.base:
+            raise Mistake(f"an ONBUILD of this image is refused: {name} has files of this machine")
+        return source
 
     async def _image(self, number: int, name: str, platform: str) -> ImageRecord:
         """Return an earlier stage, or an image, which is pulled if it must be."""

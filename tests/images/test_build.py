@@ -175,3 +175,23 @@ def test_an_interrupted_build_leaves_nothing_but_its_cache(sh: Terminal, tmp_pat
     wait_until(lambda: not sh("on node-2 ps -aq -f label=shoal.build") and not sh.left_overs())
     assert sh("on node-2 images -aq") == before
     assert sh("on node-2 build --build-arg S=0 .", tmp_path).count("Using cache") == 1
+
+
+@pytest.mark.parametrize(
+    "trigger",
+    [
+        "COPY --from=host /usr/bin/env /loot",
+        "COPY --from=0 /usr/bin/env /loot",
+        "RUN --mount=from=host,source=/usr/bin/env,target=/loot true",
+        "COPY --from=localhost:1/private / /",
+    ],
+)
+def test_onbuild_gets_nothing_of_the_machine(build: Build, trigger: str) -> None:
+    build(f"FROM base\nONBUILD {trigger}")
+    assert "ONBUILD of this image is refused" in build("FROM host\nFROM built", docker="fails docker")
+
+
+def test_load_warns_of_an_image_that_sees_the_machine(sh: Terminal, build: Build) -> None:
+    build("FROM host\nENV A=1")
+    assert "can read files of your machine" in sh("docker save built | docker load")
+    assert "Warning" not in sh("docker save base | docker load")

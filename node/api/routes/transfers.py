@@ -18,6 +18,8 @@ from shoal.node.api.routes.files import TAR_TYPE
 from shoal.node.images.content import Tell
 from shoal.node.model.reference import parse_reference
 
+ON_BUILT_IN = "[Warning] This image lies on the built-in image {}, so it can read files of your machine\n"
+
 
 class TransferRoutes:
     """Answers these requests."""
@@ -75,6 +77,8 @@ class TransferRoutes:
         async def work(tell: Tell) -> None:
             try:
                 for image in await self._transfers.load(request.content()):
+                    if base := image.files.base:
+                        await tell({"stream": ON_BUILT_IN.format(base)})
                     for line in [f": {tag}" for tag in image.tags] or [f" ID: {image.id}"]:
                         await tell({"stream": f"Loaded image{line}\n"})
             except errors.InvalidParameter as error:
