@@ -19,7 +19,7 @@ from typing import Any, Protocol
 
 import msgspec
 
-from shoal.node.errors import Unavailable
+from shoal.node.errors import Failed, Unavailable
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.image import ImageFiles, ImageRecord, Layer
 from shoal.node.model.reference import Reference
@@ -28,6 +28,10 @@ Tell = Callable[[dict[str, Any]], Awaitable[None]]
 """Takes a message about progress, as the docker command reads it (moby: pkg/jsonmessage)."""
 Folder = str
 """The path of files that exist as long as their lease."""
+
+
+class RateLimited(Failed):
+    """A registry has had too many requests."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +136,9 @@ class Lease(Protocol):
 
     async def pull(self, name: Reference, platform: str, credentials: Credentials, tell: Tell) -> ImageRecord:
         """Fetch an image. It has one digest, and no tag."""
+
+    def last_pulled(self, name: Reference, platform: str) -> ImageRecord | None:
+        """Return what `pull` has last returned on any host; None if the store does not have all of it."""
 
     async def push(self, image: ImageRecord, name: Reference, credentials: Credentials, tell: Tell) -> str:
         """Send an image to a registry. Return its digest there."""

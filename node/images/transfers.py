@@ -8,7 +8,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.node.errors import InvalidParameter, NotFound, Unavailable
-from shoal.node.images.content import ANONYMOUS, Content, Credentials, Tell
+from shoal.node.images.content import ANONYMOUS, Content, Credentials, RateLimited, Tell
 from shoal.node.images.images import Images
 from shoal.node.model.image import ImageRecord
 from shoal.node.model.reference import Reference, parse_reference
@@ -36,21 +36,28 @@ class Transfers:
             return None
 
     async def pull(self, name: Reference, platform: str, credentials: Credentials, tell: Tell) -> ImageRecord:
-        """Fetch an image. If no registry is in reach, the built-in image of its name stands for it."""
+        """Fetch an image. Without a registry, its last pull stands for it, or else a built-in image."""
         before = self.present(str(name))
         if before is not None and catalogue.has_no_original(name):
             await tell({"status": f"Status: Image is up to date for {name}"})
             return before
+        is_new, news = before is None or before.id in catalogue.records(), "Downloaded newer image"
         try:
             async with self._content.lease() as lease:
-                image = await lease.pull(name, platform, credentials, tell)
+                try:
+                    image = await lease.pull(name, platform, credentials, tell)
+                except (Unavailable, RateLimited) as error:
+                    if not is_new or (earlier := lease.last_pulled(name, platform)) is None:
+                        raise
+                    await tell({"status": f"{name} is not pulled: {error}"})
+                    image, news = earlier, "Using the image of an earlier pull"
                 await self._images.add(image, [str(name), *image.digests], "pull")
         except Unavailable as error:
-            if before is not None and before.id not in catalogue.records():
+            if not is_new:
                 raise
             return await self._stand_in(name, str(error), tell)
         await tell({"status": f"Digest: {image.digests[0].partition('@')[2]}"})
-        news = "Image is up to date" if before and before.id == image.id else "Downloaded newer image"
+        news = "Image is up to date" if before and before.id == image.id else news
         await tell({"status": f"Status: {news} for {name}"})
         return image
 

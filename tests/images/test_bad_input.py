@@ -213,3 +213,16 @@ def test_a_signed_place_for_an_upload_keeps_its_spelling(sh: Terminal) -> None:
     with FaultyRegistry(fresh(), strict) as registry:
         name = f"{registry.address}/signed"
         sh(f"docker tag base {name}; docker push {name}; docker rmi {name}")
+
+
+def test_an_earlier_pull_serves_when_the_registry_does_not(sh: Terminal) -> None:
+    with FaultyRegistry(image([busybox(), archive(entry("earlier"))])) as registry:
+        sh(f"docker pull {(name := f'{registry.address}/earlier')}")
+        run = f"on node-2 run --rm {name} ls /earlier; on node-2 rmi {name}"
+        registry.fault = lambda asked: asked.answer(404, b"")
+        sh(f"fails on node-2 pull {name}")
+        registry.fault = lambda asked: asked.answer(429, b"")
+        assert "an earlier pull" in sh(run)
+    assert "an earlier pull" in sh(run)
+    sh(f"fails on node-2 pull --platform linux/s390x {name}")
+    assert "out of reach" in sh(f"docker rmi {name}; fails docker pull {name}")

@@ -131,6 +131,7 @@ class DiskLease:
 
     def __init__(self, content: DiskContent, work: Workspace) -> None:
         self._content, self._work = content, work
+        self._native = f"linux/{content.architecture}"
         self.build_files = DiskBuildFiles(work, content.runtime.trees.of_files, content.download)
 
     def hold(self, image: ImageRecord) -> None:
@@ -142,7 +143,20 @@ class DiskLease:
         """See Lease."""
         async with self._content.registry(name, credentials) as registry:
             wanted = "" if platform == "linux" else platform
-            return await pull(registry, self._work, wanted, f"linux/{self._content.architecture}", tell)
+            image = await pull(registry, self._work, wanted, self._native, tell)
+        tags = [f"{name.repository}:{name.tag}"] if name.tag else []  # a service names tag and digest
+        for each in {str(name), *tags, *image.digests}:
+            self._work.store.remember_pull(each, wanted or self._native, image)
+        return image
+
+    def last_pulled(self, name: Reference, platform: str) -> ImageRecord | None:
+        """See Lease."""
+        image = self._work.store.recall_pull(
+            str(name), self._native if platform in ("", "linux") else platform
+        )
+        if image is None or not image.description.platform.fits(platform or "linux"):
+            return None
+        return image if all(self._work.find(layer.id) for layer in image.layers) else None
 
     async def push(self, image: ImageRecord, name: Reference, credentials: Credentials, tell: Tell) -> str:
         """See Lease."""

@@ -21,7 +21,7 @@ from yarl import URL
 from shoal.node.edge.images.manifests import ACCEPTED, Descriptor, Manifest, read_manifest
 from shoal.node.edge.images.web import BROKEN, proxy_for, reason_of
 from shoal.node.errors import Failed, NodeError, NotFound, Unauthorized, Unavailable
-from shoal.node.images.content import Credentials
+from shoal.node.images.content import Credentials, RateLimited
 from shoal.node.model.image import digest_of, read_description
 from shoal.node.model.reference import Reference
 from shoal.node.model.visible import visible
@@ -155,7 +155,8 @@ class RegistryClient:
         if response.status == 404 and "/manifests/" in response.url.path:
             return NotFound(f"manifest for {name} not found: {said}")
         wait_s = response.headers.get("Retry-After", "")
-        return Failed(f"{said} (try again in {wait_s[:9]} s)" if wait_s.isdecimal() else said)
+        kind = RateLimited if response.status == 429 else Failed
+        return kind(f"{said} (try again in {wait_s[:9]} s)" if wait_s.isdecimal() else said)
 
     async def manifest(self, version: str) -> tuple[Descriptor, Manifest]:
         """Fetch a manifest by tag or digest."""

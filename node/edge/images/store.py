@@ -5,6 +5,7 @@
     mount-DIGEST/      the files of a RUN --mount=type=cache
     work-NAME/         temporary files of one pull or build
     steps/KEY          the cache of builds: which layer a step has made
+    names/KEY          which image the last pull of a name has brought
     hosts/NAME         a link to the list of the layers that a host keeps; it goes with the host's files
 
 Who uses a folder has a shared lock on it (flock(2)), and who deletes it needs an exclusive one. Nobody waits
@@ -23,9 +24,10 @@ from pathlib import Path
 import msgspec
 
 from shoal.node.images.content import BuiltStep
-from shoal.node.model.image import Layer, digest_of
+from shoal.node.model.image import ImageRecord, Layer, digest_of
 
 STEPS_MAX = 20_000
+NAMES_MAX = 2_000
 KINDS = ("layer", "download", "mount")
 
 
@@ -62,7 +64,7 @@ class LayerStore:
     def prepare(self) -> None:
         """Make the store. Only its user may enter: layers have setuid programs."""
         self.root.mkdir(mode=0o700, parents=True, exist_ok=True)
-        for name in ("steps", "hosts"):
+        for name in ("steps", "names", "hosts"):
             (self.root / name).mkdir(exist_ok=True)
 
     def folder(self, kind: str, digest: str) -> Path:
@@ -133,11 +135,29 @@ class LayerStore:
 
     def remember(self, key: str, step: BuiltStep) -> None:
         """Put a step into the cache. A full cache begins anew."""
-        steps = self.root / "steps"
-        if len(names := os.listdir(steps)) >= STEPS_MAX:
-            for name in names:
-                (steps / name).unlink(missing_ok=True)
-        (steps / key).write_bytes(msgspec.json.encode(step))
+        _put(self.root / "steps" / key, step, STEPS_MAX)
+
+    def recall_pull(self, name: str, platform: str) -> ImageRecord | None:
+        """Find what a name has meant at its last pull. The layers may be gone."""
+        try:
+            return msgspec.json.decode(self._name_file(name, platform).read_bytes(), type=ImageRecord)
+        except (FileNotFoundError, msgspec.DecodeError):
+            return None
+
+    def remember_pull(self, name: str, platform: str, image: ImageRecord) -> None:
+        """Write down what a name means."""
+        self.prepare()
+        _put(self._name_file(name, platform), image, NAMES_MAX)
+
+    def _name_file(self, name: str, platform: str) -> Path:
+        return self.root / "names" / digest_of(f"{name} {platform}".encode())
+
+
+def _put(file: Path, value: msgspec.Struct, files_max: int) -> None:
+    if len(names := os.listdir(file.parent)) >= files_max:
+        for name in names:
+            file.with_name(name).unlink(missing_ok=True)
+    file.write_bytes(msgspec.json.encode(value))
 
 
 def _listed(path: Path) -> set[str]:
