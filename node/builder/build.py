@@ -236,7 +236,8 @@ def _take_dockerfile(files: BuildFiles, context: Folder, path: str) -> str:
 
 def _origins(instruction: Instruction) -> list[str]:
     """The stages and images from which an instruction takes files."""
-    options = mounts_of(instruction, str) if instruction.verb == "RUN" else [dict(instruction.flags)]
+    with placed(instruction):
+        options = mounts_of(instruction, str) if instruction.verb == "RUN" else [dict(instruction.flags)]
     return [one["from"] for one in options if "from" in one]
 
 

@@ -11,10 +11,11 @@ from shoal.node.builder.settings import absolute
 from shoal.node.builder.step import Step, Work, mode_of
 from shoal.node.builder.words import expand
 from shoal.node.errors import NotFound
-from shoal.node.images.content import Selection
+from shoal.node.images.content import Permissions, Selection
 from shoal.node.model.pattern import wildcard
 
 _URL = re.compile(r"https?://[^/?#]*([^?#]*).*")
+_LETTERS = re.compile("[ugoa]*([-+=][rwxXst]*)+")
 _GIT = re.compile(r"git@.*|(git|ssh)://.*|https?://[^#]*\.git(#.*)?")
 
 
@@ -34,11 +35,17 @@ async def copy_work(step: Step) -> Work:
     destination = absolute(written, step.image.config)
     if posixpath.basename(written) in ("", ".", "..") or sum(one.matches for one in selections) != 1:
         destination += "/"
-    owner, mode = step.flag("chown"), mode_of(step.flag("chmod")) if step.flag("chmod") else None
+    owner, mode = step.flag("chown"), _permissions(step.flag("chmod"))
     return Work(
         ([one.digest for one in selections], destination, owner, mode),
         lambda: step.files.copy(step.image.files, selections, destination, owner, mode),
     )
+
+
+def _permissions(text: str) -> Permissions:
+    if all(_LETTERS.fullmatch(clause) for clause in text.split(",")):
+        return text
+    return mode_of(text) if text else None
 
 
 async def _select(step: Step, word: str) -> Selection:

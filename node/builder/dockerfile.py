@@ -26,7 +26,9 @@ VERBS = (
 
 _DIRECTIVE = re.compile(r"#\s*(syntax|escape|check)\s*=\s*(\S+)\s*", re.IGNORECASE)
 _SYNTAX = re.compile(r"(docker\.io/)?docker/dockerfile(-upstream)?([:@].*)?")
-_HEREDOC = re.compile(r"""\d*<<(-?)(["']?)([\w.-]+)\2""")
+_HEREDOC = re.compile(r"""\d*<<(-?)\s*(["']?)([\w.-]+)\2""")
+_ARITHMETIC = re.compile(r"\(\((?:[^()]|\([^()]*\))*+\)\)")
+"""In $(( 1 << 2 )), the shell shifts a number."""
 
 
 class Mistake(InvalidParameter):
@@ -151,7 +153,7 @@ def _next_lines(numbered: Iterator[tuple[int, str]], escape: str) -> tuple[tuple
 
 def _words(text: str, escape: str) -> Iterator[re.Match[str]]:
     mark = re.escape(escape)
-    return re.finditer(rf"""(?:{mark}.|"(?:{mark}.|[^"])*+"?|'[^']*+'?|\S)++""", text)
+    return re.finditer(rf"""(?:\d*<<-?\s+)?(?:{mark}.|"(?:{mark}.|[^"])*+"?|'[^']*+'?|\S)++""", text)
 
 
 def _split(instruction: Instruction) -> Instruction:
@@ -177,7 +179,8 @@ def _split(instruction: Instruction) -> Instruction:
 def _heredocs(instruction: Instruction, numbered: Iterator[tuple[int, str]]) -> Iterator[Heredoc]:
     if instruction.verb not in ("RUN", "COPY", "ADD", "ONBUILD") or instruction.listed is not None:
         return
-    for found in filter(None, map(_HEREDOC.fullmatch, instruction.words)):
+    words = _words(_ARITHMETIC.sub("0", instruction.rest), instruction.escape)
+    for found in filter(None, (_HEREDOC.fullmatch(word[0]) for word in words)):
         strips_tabs, quote, name = found.groups()
         body = []
         for _, line in numbered:

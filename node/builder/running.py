@@ -46,6 +46,10 @@ class CommandFailed(Failed):
         self.code = code
 
 
+class MountNotOffered(Mistake):
+    """A mount needs BuildKit. That does not matter in a stage that is not built."""
+
+
 def mounts_of(instruction: Instruction, value_of: Expand) -> list[dict[str, str]]:
     """Read each --mount. Raises Mistake."""
     mounts = []
@@ -57,12 +61,15 @@ def mounts_of(instruction: Instruction, value_of: Expand) -> list[dict[str, str]
         pairs = (option.partition("=") for option in value_of(text).strip('"').split(","))
         mount = {_SPELLINGS.get(name, name): value if equals else "true" for name, equals, value in pairs}
         if (kind := mount.pop("type", "bind")) not in MOUNT_OPTIONS:
-            raise Mistake(
+            raise MountNotOffered(
                 f"RUN --mount=type={kind} is not offered: expected {', '.join(MOUNT_OPTIONS)}", text
             )
         for name in mount:
             if name not in MOUNT_OPTIONS[kind]:
-                raise Mistake(f"{name} is not offered here: expected {', '.join(MOUNT_OPTIONS[kind])}", text)
+                offered = ", ".join(MOUNT_OPTIONS[kind])
+                raise MountNotOffered(
+                    f"RUN --mount=type={kind},{name} is not offered: expected {offered}", text
+                )
         if not mount.get("target"):
             raise Mistake("expected target=PATH", text)
         mounts.append({**mount, "type": kind})

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
 from shoal.node.builder import settings
 from shoal.node.builder.copying import paths_of
 from shoal.node.builder.dockerfile import Instruction, Mistake
-from shoal.node.builder.running import mounts_of
+from shoal.node.builder.running import MountNotOffered, mounts_of
 from shoal.node.builder.words import expand
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.image import ImageConfig
@@ -100,6 +100,7 @@ def _check(instruction: Instruction) -> None:
     if instruction.verb in ("COPY", "ADD"):
         paths_of(instruction)
     elif instruction.verb == "RUN":
-        mounts_of(instruction, str)
+        with suppress(MountNotOffered):
+            mounts_of(instruction, str)
     elif instruction.verb not in ("ARG", "MAINTAINER") and "$" not in instruction.rest:
         settings.changed(ImageConfig(), instruction, lambda word: expand(word, {}, instruction.escape))

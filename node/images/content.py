@@ -28,6 +28,8 @@ Tell = Callable[[dict[str, Any]], Awaitable[None]]
 """Takes a message about progress, as the docker command reads it (moby: pkg/jsonmessage)."""
 Folder = str
 """The path of files that exist as long as their lease."""
+Permissions = int | str | None
+"""A number, or a change such as "u+x,go-w". None leaves them as they are."""
 
 
 class RateLimited(Failed):
@@ -107,7 +109,7 @@ class BuildFiles(Protocol):
         selections: Sequence[Selection],
         destination: str,
         owner: str,
-        mode: int | None,
+        mode: Permissions,
     ) -> Layer | None:
         """Make the layer that adds files to an image; None if nothing changes."""
 

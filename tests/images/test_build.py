@@ -195,3 +195,21 @@ def test_load_warns_of_an_image_that_sees_the_machine(sh: Terminal, build: Build
     build("FROM host\nENV A=1")
     assert "can read files of your machine" in sh("docker save built | docker load")
     assert "Warning" not in sh("docker save base | docker load")
+
+
+def test_a_space_may_stand_before_the_name_of_a_heredoc(sh: Terminal, build: Build) -> None:
+    build("FROM base\nRUN cat << EOF > /a\nhi\nEOF\nCOPY << 'B' /b\n$b\nB\nRUN echo $(( (1 << 2) << 1 )) >/c")
+    assert sh("docker run --rm built cat /a /b /c") == "hi\n$b\n8"
+
+
+def test_chmod_takes_letters(sh: Terminal, build: Build, tmp_path: Path) -> None:
+    sh("mkdir -p d/e; touch d/f; chmod 644 d/f", tmp_path)
+    build("FROM base\nCOPY --chmod=+x d/f /x\nCOPY --chmod=a=rX,u+w,o-rx d /")
+    assert sh("docker run --rm built stat -c %a /x /e /f").split() == ["755", "750", "640"]
+
+
+@pytest.mark.parametrize("mount", ["type=secret", "type=cache,from"])
+def test_a_mount_is_refused_only_in_a_stage_that_is_built(build: Build, mount: str) -> None:
+    build(dockerfile := f"FROM base AS other\nRUN --mount={mount},target=/a true\nFROM base")
+    said = build(dockerfile, "--target other", "fails docker")
+    assert f"line 2, column 13: RUN --mount={mount} is not offered" in said

@@ -25,7 +25,7 @@ from shoal.node.model.reference import parse_reference
         ("EXPOSE 80 http", "line 2, column 11: expected a port"),
         ("COPY a", "line 2, column 6: expected a source and a destination"),
         ("COPY --parents a b", "line 2, column 6: COPY --parents is not offered"),
-        ("RUN --mount=type=secret,id=a true", "column 13: RUN --mount=type=secret is not offered"),
+        ("RUN --mount=type=cache true", "column 13: expected target=PATH"),
         ("RUN <<END\ntrue", "line 2, column 5: expected a line END"),
         ("HEALTHCHECK --interval=5 CMD true", "column 13: expected a duration"),
         ("SHELL bash", "column 7: expected a list"),

@@ -15,7 +15,7 @@ from shoal.node.edge.images.workspace import DISK_FULL, Workspace, file_in
 from shoal.node.edge.oci.keeper_client import KeeperError
 from shoal.node.edge.oci.root_trees import RootTree
 from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.images.content import BuiltStep, Folder, Selection
+from shoal.node.images.content import BuiltStep, Folder, Permissions, Selection
 from shoal.node.model.image import ImageFiles, Layer, digest_of
 
 SMALL_FILE_BYTES_MAX = 1 << 20
@@ -89,7 +89,7 @@ class DiskBuildFiles:
         selections: Sequence[Selection],
         destination: str,
         owner: str,
-        mode: int | None,
+        mode: Permissions,
     ) -> Layer | None:
         """See BuildFiles."""
         return await self.work.commit(await self._copy(onto, selections, destination, owner, mode))
@@ -100,7 +100,7 @@ class DiskBuildFiles:
         selections: Sequence[Selection],
         destination: str,
         owner: str,
-        mode: int | None,
+        mode: Permissions,
     ) -> Path:
         place = await self._place(onto)
         try:

@@ -11,11 +11,15 @@ import glob
 import hashlib
 import importlib
 import os
+import re
 import tarfile
 from collections.abc import Sequence
 from typing import IO, Any
 
 from shoal.node.edge.keeper import files, layers
+
+_WHOSE = {"u": 0o4700, "g": 0o2070, "o": 0o1007}
+_RIGHTS = {"r": 0o444, "w": 0o222, "x": 0o111, "s": 0o6000, "t": 0o1000}
 
 for _name in ("gzip", "bz2", "lzma"):  # tarfile would import them when that is no longer possible
     with contextlib.suppress(ImportError):
@@ -73,14 +77,14 @@ def _digest(archive: IO[bytes]) -> str:
 
 
 def copy(
-    archives: Sequence[IO[bytes]], destination: str, owner: str, mode: int | None, *, is_file: bool
+    archives: Sequence[IO[bytes]], destination: str, owner: str, mode: int | str | None, *, is_file: bool
 ) -> None:
     """Extract archives into a folder. ``is_file``: they hold one file, and this can be its new name."""
     ids = _ids(owner) if owner else None
     renames = is_file and not destination.endswith("/") and not os.path.isdir(destination)
     destination = os.path.realpath(destination)
     _make_folder(os.path.dirname(destination) if renames else destination, ids)
-    if not archives and mode is not None:
+    if not archives and isinstance(mode, int):
         os.chmod(destination, mode)
     for archive in archives:
         with layers.reader(archive) as tar:
@@ -89,9 +93,21 @@ def copy(
                 if not entry.isdir() and os.path.isdir(path) and not os.path.islink(path):
                     raise OSError(errno.EISDIR, "a file cannot replace the folder", path)
                 entry.uid, entry.gid = ids or (entry.uid, entry.gid)
-                entry.mode = entry.mode if mode is None else mode
+                entry.mode = mode if isinstance(mode, int) else _changed_mode(entry, mode or "")
                 _make_folder(os.path.dirname(path), ids)
                 layers.create(tar, entry, path, destination)
+
+
+def _changed_mode(entry: tarfile.TarInfo, change: str) -> int:
+    """Apply a change such as "u+x,go-w" (chmod(1))."""
+    mode = entry.mode
+    for clause in change.split(","):
+        whose = sum(bits for who, bits in _WHOSE.items() if who in clause or "a" in clause) or 0o7777
+        for sign, written in re.findall(r"([-+=])(\w*)", clause):
+            letters = written.replace("X", "x" if entry.isdir() or mode & 0o111 else "")
+            rights = whose & sum(_RIGHTS[letter] for letter in set(letters))
+            mode = {"+": mode | rights, "-": mode & ~rights, "=": mode & ~whose | rights}[sign]
+    return mode
 
 
 def _make_folder(path: str, ids: tuple[int, int] | None) -> None:
