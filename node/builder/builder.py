@@ -10,10 +10,10 @@ from datetime import UTC, datetime
 from msgspec.structs import replace
 
 from shoal.node.builder.build import PROXIES, Build, BuildOptions
-from shoal.node.builder.running import BUILD_LABEL, Runner
+from shoal.node.builder.running import Runner
 from shoal.node.builder.settings import with_changes
 from shoal.node.containers.containers import Containers
-from shoal.node.containers.defaults import config_of, with_image
+from shoal.node.containers.defaults import BUILD_LABEL, config_of, with_image
 from shoal.node.containers.programs import Programs
 from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound, Unavailable
 from shoal.node.images.content import Content, Tell

@@ -19,6 +19,7 @@ from shoal.node.builder.dockerfile import Instruction, Mistake
 from shoal.node.builder.settings import DEFAULT_SHELL, Expand, absolute, command_of, variables_of
 from shoal.node.builder.step import Step, Work, mode_of
 from shoal.node.containers.containers import Containers
+from shoal.node.containers.defaults import BUILD_LABEL
 from shoal.node.containers.programs import Programs
 from shoal.node.errors import Failed, NotFound
 from shoal.node.images.content import BuildFiles, Content, Lease, Selection, Tell
@@ -27,8 +28,6 @@ from shoal.node.model.ids import short
 from shoal.node.model.image import ImageConfig, ImageRecord, Layer, new_image
 from shoal.node.model.output import STDERR, STDOUT, AttachSpec
 
-BUILD_LABEL = "shoal.build"
-"""Marks the containers of builds."""
 SCRIPT = "/dev/heredoc"
 MOUNT_OPTIONS = {
     "bind": ("target", "source", "from", "rw", "ro"),

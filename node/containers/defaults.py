@@ -5,8 +5,10 @@ Refuses those that contradict each other (moby: runconfig/hostconfig.go, hostcon
 
 from __future__ import annotations
 
+import itertools
 import random
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterator
 
 import msgspec
 
@@ -25,12 +27,16 @@ from shoal.node.runtime.capabilities import chosen
 from shoal.node.runtime.security_options import security_options
 from shoal.node.runtime.signals import number_of
 
+BUILD_LABEL = "shoal.build"
+"""Marks the containers of builds, which a host removes when it starts. So no image can give it."""
 LINKING_MODES = ("bridge", "none")
 """Network modes in which `--link` works on the default bridge, and not by DNS."""
 HOST_AND_LINKS = (
     "conflicting options: host type networking can't be used with links. "
     "This would result in undefined behavior"
 )
+IMAGE_PORTS_MAX = 65_536
+_PORTS = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 
 
 def free_name(records: ContainerRecords, rng: random.Random) -> str:
@@ -154,7 +160,7 @@ def with_image(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
     """Take from the image what the user has not said (moby: daemon/commit.go, merge)."""
     named = {variable.partition("=")[0] for variable in spec.environment}
     inherited = (variable for variable in image.environment if variable.partition("=")[0] not in named)
-    ports = (port if "/" in port else f"{port}/tcp" for port in image.exposed_ports)
+    ports = itertools.islice(_single_ports(image), IMAGE_PORTS_MAX)
     config = dict(spec.config)
     if image.healthcheck is not None:
         given = {key: value for key, value in (config.get("Healthcheck") or {}).items() if value}
@@ -171,10 +177,17 @@ def with_image(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
         exposed_ports=tuple(dict.fromkeys((*spec.exposed_ports, *ports))),
         user=spec.user or image.user,
         working_directory=spec.working_directory or image.working_directory,
-        labels=image.labels | spec.labels,
+        labels={key: value for key, value in image.labels.items() if key != BUILD_LABEL} | spec.labels,
         stop_signal=spec.stop_signal or image.stop_signal,
         config=config,
     )
+
+
+def _single_ports(image: ImageConfig) -> Iterator[str]:
+    """Other builders also write "8000-8010" and "80/TCP". What is no port is left out."""
+    for found in filter(None, (_PORTS.fullmatch(text.lower()) for text in image.exposed_ports)):
+        for number in range(int(found[1]), min(int(found[2] or found[1]), 65_535) + 1):
+            yield f"{number}/{found[3] or 'tcp'}"
 
 
 def config_of(spec: ContainerSpec) -> ImageConfig:

@@ -25,7 +25,6 @@ DOCUMENT_BYTES_MAX = 256 * 1024
 LAYERS_MAX = 127
 
 Digest = Annotated[str, Meta(pattern=rf"^{DIGEST}\Z")]
-Port = Annotated[str, Meta(pattern=r"^[0-9]{1,5}(/(tcp|udp|sctp))?\Z")]
 _ALSO_CALLED = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -61,7 +60,7 @@ class ImageConfig(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True,
     """Holds what a container gets unless its user says something else."""
 
     user: str = ""
-    exposed_ports: dict[Port, dict[str, Any]] = {}
+    exposed_ports: dict[str, dict[str, Any]] = {}
     environment: tuple[str, ...] = msgspec.field(name="Env", default=())
     entrypoint: tuple[str, ...] = ()
     command: tuple[str, ...] = msgspec.field(name="Cmd", default=())

@@ -213,3 +213,9 @@ def test_a_mount_is_refused_only_in_a_stage_that_is_built(build: Build, mount: s
     build(dockerfile := f"FROM base AS other\nRUN --mount={mount},target=/a true\nFROM base")
     said = build(dockerfile, "--target other", "fails docker")
     assert f"line 2, column 13: RUN --mount={mount} is not offered" in said
+
+
+def test_no_image_marks_its_containers_as_those_of_a_build(sh: Terminal, build: Build) -> None:
+    build("FROM base\nLABEL shoal.build=1")
+    sh("docker create --name marked built")
+    assert sh("docker ps -aq -f label=shoal.build; docker rm marked") == "marked"

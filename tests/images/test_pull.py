@@ -117,3 +117,10 @@ def test_without_a_registry_a_sentence_says_what_helps(sh: Terminal) -> None:
     assert all(words in said for words in ("--no-internet", "host, python, alpine", "docker load"))
     assert "127.0.0.1:1 is out of reach: connection refused" in sh("fails docker pull 127.0.0.1:1/app")
     assert "nginx:1.27 is not pulled" in sh("docker pull nginx:1.27")
+
+
+def test_ports_may_be_written_as_other_builders_do(sh: Terminal, registry: str) -> None:
+    config: object = {"ExposedPorts": {"8000-8001/udp": {}, "80/TCP": {}, "http": {}}}
+    name = publish(image([busybox()], config), f"{registry}/ports")
+    said = sh(f"docker inspect $(docker create -q --name ports {name}); docker rm ports >/dev/null")
+    assert [*json.loads(said)[0]["Config"]["ExposedPorts"]] == ["80/tcp", "8000/udp", "8001/udp"]
