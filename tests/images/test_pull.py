@@ -124,3 +124,9 @@ def test_ports_may_be_written_as_other_builders_do(sh: Terminal, registry: str) 
     name = publish(image([busybox()], config), f"{registry}/ports")
     said = sh(f"docker inspect $(docker create -q --name ports {name}); docker rm ports >/dev/null")
     assert [*json.loads(said)[0]["Config"]["ExposedPorts"]] == ["80/tcp", "8000/udp", "8001/udp"]
+
+
+def test_built_in_images_are_not_reclaimable(sh: Terminal) -> None:
+    said = sh("""on node-2 system prune -af; on node-2 create --name user alpine
+        on node-2 system df --format '{{.Type}} {{.Reclaimable}}'; on node-2 rm user""")
+    assert "Images 0B" in said

@@ -68,15 +68,18 @@ def history(image: ImageRecord) -> list[dict[str, Any]]:
 
 
 def disk_usage(images: Sequence[ImageRecord], used: Sequence[str], cache: Sequence[Unused]) -> dict[str, Any]:
-    """Build the part of GET /system/df about images. ``used`` has the image of each container."""
-    sharers = Counter(layer for image in images for layer in set(all_layers(image)))
+    """Build the part of GET /system/df about images. ``used`` has the image of each container.
+
+    No prune frees the files of a built-in image. So they count as shared, and not in the sum.
+    """
+    sharers = Counter(layer for image in images for layer in set(image.layers))
     return {
         "LayersSize": sum(layer.size for layer in sharers),
         "Images": [
             {
                 **listed(image),
                 "Containers": used.count(image.id),
-                "SharedSize": sum(layer.size for layer in all_layers(image) if sharers[layer] > 1),
+                "SharedSize": sum(layer.size for layer in all_layers(image) if sharers[layer] != 1),
             }
             for image in images
         ],
