@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
+from collections.abc import Callable
 from functools import partial
 from ipaddress import IPv4Interface
 
@@ -61,6 +62,9 @@ class Gateway:
         tasks: TaskScope,
     ) -> None:
         self._config, self._sandbox, self._internet, self._tasks = config, sandbox, internet, tasks
+        self.machine_refused: Callable[[bytes, bytes, int], None] = lambda source, destination, port: None
+        """Hears of each TCP connection to the real machine that is refused."""
+        self._sender_of = machine.firewall.translator.sender_of
         self._address = parse_ipv4(config.lan_gateway)
         self._counters = machine.switchboard.counters
         self._flows: dict[Flow, asyncio.Queue[bytes]] = {}
@@ -121,6 +125,8 @@ class Gateway:
                     await self._exchange(flow, outer)
         except OSError as error:
             self._counters.count(Drop.REAL_MACHINE if error.errno == errno.EACCES else Drop.INTERNET_REFUSED)
+            if error.errno == errno.EACCES and first.protocol == ipv4.PROTOCOL_TCP:
+                self.machine_refused(self._sender_of(first), first.destination, flow[4])
             message = icmp.Error(
                 icmp.UNREACHABLE, _CODES.get(error.errno or 0, icmp.HOST_UNREACHABLE), first.emit()
             )

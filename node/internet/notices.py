@@ -7,6 +7,7 @@ where the user reads that: once for each container, and for each `docker exec`.
 from __future__ import annotations
 
 import weakref
+from ipaddress import IPv4Address
 
 from shoal.node.containers.execs import Execs
 from shoal.node.containers.instances import Instances
@@ -21,6 +22,7 @@ from shoal.node.wire.ipv4 import Packet
 SWITCHED_OFF = "this cluster was started with --no-internet"
 SIMULATED = "a simulated or graded cluster has no internet"
 INTERNAL = "all networks of this container are internal"
+MACHINE = "start the cluster with --host-port {0}, and use host.docker.internal:{0}"
 
 
 class Notices:
@@ -39,17 +41,26 @@ class Notices:
 
     def packet_refused(self, packet: Packet) -> None:
         """A packet was meant for the internet, or for a name server there."""
-        target, source = format_ipv4(packet.destination), f"{format_ipv4(packet.source)}/"
+        target = format_ipv4(packet.destination)
         is_question = (packet.protocol, int.from_bytes(packet.payload[2:4], "big")) == (
             ipv4.PROTOCOL_UDP,
             NAME_SERVER_PORT,
         )
         if is_question and not is_public(target := question_in(packet.payload[8:])):
             return
+        self._tell_sender(packet.source, target, self.reason)
+
+    def machine_refused(self, source: bytes, destination: bytes, port: int) -> None:
+        """A connection was meant for the real machine. No option opens a link-local address."""
+        if not (address := IPv4Address(destination)).is_link_local:
+            self._tell_sender(source, f"{address}:{port}", MACHINE.format(port))
+
+    def _tell_sender(self, address: bytes, target: str, reason: str) -> None:
+        source = f"{format_ipv4(address)}/"
         for identity, instance in self._instances.by_id.items():
             attachments = instance.running_sandbox.attachments.values() if instance.running_sandbox else ()
             if any(one.endpoint.address.startswith(source) for one in attachments):
-                self._tell(identity, target, self.reason)
+                self._tell(identity, target, reason)
 
     def _tell(self, identity: str, target: str, reason: str) -> None:
         container, instance = self._instances.find(identity)

@@ -30,5 +30,5 @@ def way_out(
         return HostNames(refused=notices.name_refused)
     # Not the node's rng: the real internet must not change the ids that follow from a seed.
     sandbox = Sandbox("gateway", machine.host.clock, random.SystemRandom(), machine.switchboard.counters)
-    Gateway(config, machine, sandbox, link, internet, tasks)
+    Gateway(config, machine, sandbox, link, internet, tasks).machine_refused = notices.machine_refused
     return HostNames(config.lan_gateway, config.internet, bool(config.host_ports), notices.name_refused)

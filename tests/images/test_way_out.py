@@ -141,3 +141,8 @@ def test_no_registry_sends_a_host_to_the_machine(ready: Terminal) -> None:
     for name in ("home", "mapped", "six", "token"):
         assert "own addresses" in ready(f"fails docker pull example.com/{name}")
     assert "from HTTPS to plain HTTP" in ready("fails docker pull example.com/plain")
+
+
+def test_a_refused_connection_to_the_machine_names_the_option(ready: Terminal) -> None:
+    for host in ("host.docker.internal", LAPTOP):
+        assert "--host-port 5001" in ready(f"fails docker run --rm alpine wget -qO- {host}:5001")

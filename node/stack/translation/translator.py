@@ -120,6 +120,11 @@ class Translator:
         told = rewrite.error_about(packet, destination=row.source)
         return replace(told, source=row.source[0]) if told.source == row.flow.source[0] else told
 
+    def sender_of(self, packet: Packet) -> bytes:
+        """The source that a packet had before it left."""
+        row = self._rows.get(flow.reversed) if (flow := flow_of(packet)) else None
+        return row.destination[0] if row and row.destination else packet.source
+
     def conversations(self, now: float) -> list[FlowEntry]:
         """The first direction of each active conversation, the oldest first."""
         return [row for row in self._rows.values() if not row.is_answer and row.expiry > now]
