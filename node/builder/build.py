@@ -207,7 +207,8 @@ class Build:
             config = settings.changed(config, instruction, step.value_of)
         if instruction.verb == "WORKDIR":
             folder = f"{config.working_directory}/"
-            work = Work(make=lambda: self._files.copy(image.files, (), folder, config.user, None))
+            owner = f"{config.user}:" if config.user.isdecimal() else config.user
+            work = Work(owner, lambda: self._files.copy(image.files, (), folder, owner, None))
         key = digest_of(repr((image.id, replace(instruction, lines=()), config, work.inputs)).encode())
         if self._uses_cache and (built := self._files.recall(key)):
             await self._say(" ---> Using cache")

@@ -219,3 +219,15 @@ def test_no_image_marks_its_containers_as_those_of_a_build(sh: Terminal, build: 
     build("FROM base\nLABEL shoal.build=1")
     sh("docker create --name marked built")
     assert sh("docker ps -aq -f label=shoal.build; docker rm marked") == "marked"
+
+
+def test_a_mount_leaves_no_folders_above_it(sh: Terminal, build: Build) -> None:
+    mounts = " ".join(f"--mount=type=cache,target=/d/{name}/a/b" for name in ("new", "old", "used"))
+    build(f"FROM base\nRUN mkdir -p /d/old\nRUN {mounts} chmod 700 /d/old; touch /d/used/f")
+    assert sh("docker run --rm built find /d | sort").split() == ["/d", "/d/old", "/d/used", "/d/used/f"]
+    assert sh("docker run --rm built stat -c %a /d/old") == "700"
+
+
+def test_a_working_directory_has_the_group_of_its_user(sh: Terminal, build: Build) -> None:
+    build("FROM base\nUSER 1001\nWORKDIR /a\nUSER 1000\nWORKDIR /b")
+    assert sh("docker run --rm built stat -c %u:%g /a /b") == "1001:0\n1000:2000"

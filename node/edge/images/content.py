@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import stat
 from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from pathlib import Path
 
 from shoal.node.config import NodeConfig
+from shoal.node.containers.defaults import BUILD_LABEL
 from shoal.node.edge.images import archives, web
 from shoal.node.edge.images.build_files import DiskBuildFiles
 from shoal.node.edge.images.pull import pull
@@ -182,4 +184,25 @@ class DiskLease:
     async def commit(self, container: ContainerRecord) -> Layer | None:
         """See Lease. The empty places for its mounts are not the container's work."""
         directory = self._content.runtime.directory_of(short(container.id))
-        return await self._work.commit(directory, [mount.destination for mount in container.mounts])
+        places = [mount.destination for mount in container.mounts]
+        if places and container.files and BUILD_LABEL in container.spec.labels:
+            layers = (await self._content.runtime.trees.of_files(container.files)).layers
+            places += [parent for place in places for parent in _new_parents(place, layers)]
+        return await self._work.commit(directory, places)
+
+
+def _new_parents(path: str, layers: Sequence[Path]) -> Iterator[str]:
+    """Yield the folders above a path that surely no layer has. It follows no link."""
+    for parent in reversed(Path(os.path.normpath(path)).parents[:-1]):
+        found = []
+        for place in (layer / parent.name for layer in layers):
+            try:
+                if not stat.S_ISDIR(place.lstat().st_mode):
+                    return
+                found.append(place)
+            except FileNotFoundError:
+                continue
+            except PermissionError:
+                return
+        if not (layers := found):
+            yield str(parent)

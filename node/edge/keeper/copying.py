@@ -118,8 +118,14 @@ def _make_folder(path: str, ids: tuple[int, int] | None) -> None:
 
 
 def _ids(owner: str) -> tuple[int, int]:
-    """Read "USER" or "USER:GROUP", each a name or a number. Raises ValueError."""
-    user, _, group = owner.partition(":")
+    """Read "USER" or "USER:GROUP", each a name or a number. Raises ValueError.
+
+    "NUMBER:" takes the group with which the programs of this user run.
+    """
+    user, colon, group = owner.partition(":")
+    if colon and not group and user.isdecimal():
+        lines = (line.split(":") for line in files.read("/", "etc/passwd").splitlines())
+        group = next((fields[3] for fields in lines if len(fields) > 3 and fields[2] == user), "0")
     uid, gid = _look_up(user, "etc/passwd")
     return int(uid), int(_look_up(group, "etc/group")[0] if group else gid)
 

@@ -167,7 +167,7 @@ def pack(archive: IO[bytes], left_out: Collection[str]) -> dict[str, Any]:
     paths = [
         path
         for path in sorted(entry.path for entry in files.walk("/"))
-        if path not in left_out or _is_filled(path)
+        if path not in left_out or _is_filled(path, left_out)
     ]
     with writer(archive) as tar:
         for path in paths:
@@ -183,8 +183,8 @@ def pack(archive: IO[bytes], left_out: Collection[str]) -> dict[str, Any]:
     return {"files": len(paths)}
 
 
-def _is_filled(path: str) -> bool:
-    return os.path.isdir(path) and bool(os.listdir(path))
+def _is_filled(path: str, left_out: Collection[str]) -> bool:
+    return os.path.isdir(path) and any(entry.path not in left_out for entry in files.walk(path))
 
 
 def add(tar: tarfile.TarFile, path: str, name: str) -> None:
