@@ -68,7 +68,7 @@ async def _guard(
         raise Refused(OWN_ADDRESS)
     _may_be_here.set(is_chosen or request.proxy is not None)
     response = await send(request)
-    target = response.headers.get("Location") or response.headers.get("URI", "")
+    target = response.headers.get("Location") or response.headers.get("URI") or ""
     if url.scheme == "https" and response.status // 100 == 3 and URL(target).scheme not in ("", "https"):
         response.close()
         raise Refused("it redirects from HTTPS to plain HTTP, which is refused")
