@@ -90,7 +90,7 @@ def print_result(scenario: Scenario, result: Result, again: str, *, as_json: boo
         shown = {"passed": result.passed, **msgspec.to_builtins(result)}
         click.echo(msgspec.json.format(msgspec.json.encode(shown), indent=2).decode())
         return
-    if result.passed or result.samples or result.recoveries:
+    if result.passed or result.samples or result.recoveries or result.services:
         click.echo()
         for line in summary(scenario, result):
             click.echo(line)

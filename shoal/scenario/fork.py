@@ -47,9 +47,9 @@ def _without(scenario: Scenario, number: int, at: Seconds) -> Scenario:
         steps.append(HealStep(at=at, ids=(step.id,)))
     else:
         del steps[number]
-        if isinstance(step, KillStep) and not step.lasts:  # its node needs no start now
+        if isinstance(step, KillStep) and not step.lasts:  # it needs no start now
             for start in [
-                one for one in steps[number:] if isinstance(one, StartStep) and one.node == step.node
+                one for one in steps[number:] if isinstance(one, StartStep) and one.subject == step.subject
             ][:1]:
                 steps.remove(start)
     return replace(scenario, timeline=tuple(sorted(steps, key=lambda one: one.at)), lasts=lasts)

@@ -145,12 +145,19 @@ def about_run(recording: Recording, scenario: Scenario, result: Result, again: s
 
 
 def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool, str]]]:
-    """For each request or watched command, each new answer: its time, whether it is good, and its text."""
+    """For each request, watch or service, each new answer: its time, whether it is good, and its text."""
     names = [f"{one.kind} {one.source} → {one.to}" for one in scenario.traffic]
     told = [
         (one.at, names[one.traffic], one.ok, "answered" if one.ok else one.said) for one in result.samples
     ]
     told += [(one.at, one.subject, one.ok, one.said) for one in result.answers]
+    for service in result.services:
+        name = f"{service.name} on {service.node}"
+        told.append((0.0, name, True, "runs"))
+        for outage in service.outages:
+            told.append((outage.began, name, False, outage.why))
+            if outage.ended is not None:
+                told.append((outage.ended, name, True, "runs"))
     lanes: dict[str, list[tuple[float, bool, str]]] = {}
     for at, name, ok, said in sorted(told, key=lambda one: one[0]):
         lane = lanes.setdefault(name, [])
