@@ -104,7 +104,11 @@ class Project(Expectations):
         """The page at a port that a simulated host publishes, as the machine around it gets it."""
         url = f"http://{self.address(index)}:{port}"
         fetch = f"import urllib.request as r; print(r.urlopen('{url}', timeout=5).read())"
-        return self._run([sys.executable, "-c", fetch], {})
+        return self.python(fetch)
+
+    def python(self, code: str, *arguments: str) -> str:
+        """Run Python on the machine around the containers."""
+        return self._run([sys.executable, "-c", code, *arguments], {})
 
     def _run(self, command: list[str], environment: dict[str, str]) -> str:
         return run([*self._inside, *command], {**self._environment, **environment})

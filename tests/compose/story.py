@@ -61,6 +61,19 @@ def is_watched(project: Project) -> str:
     return "the broker knows how each node stands"
 
 
+def has_a_page(project: Project) -> str:
+    """The service web shows all hosts to a browser on the machine around it, and can cut one off."""
+    look = (
+        "import sys; from tests.web.browser import *\n"
+        "with opened(address_in(sys.argv[1])) as page:\n"
+        " host(page, 'node-3').get_by_role('button').first.click(); button(page, 'Cut').click()\n"
+        " expect(headline(page)).to_contain_text('node-3 is cut off'); button(page, 'Heal').click()\n"
+        " expect(host(page, 'node-3')).to_contain_text('alive')"
+    )
+    project.python(look, project.compose("logs", "--tail", "2", "web"))
+    return "the live page cuts node-3 off, and heals it"
+
+
 def bears_the_loss_of_an_etcd_member(project: Project) -> str:
     """Two of three members are a majority."""
     project.compose("kill", "etcd-1")
@@ -137,6 +150,7 @@ SCENES = (
     is_locked_up,
     talks,
     is_watched,
+    has_a_page,
     bears_the_loss_of_an_etcd_member,
     forgets_a_killed_node_until_it_returns,
     misses_a_paused_node,

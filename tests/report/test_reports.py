@@ -15,13 +15,13 @@ from click.testing import CliRunner
 from shoal.cli.main import shoal
 from shoal.report.junit import junit
 from shoal.report.markup import tag
-from shoal.report.page import page
 from shoal.report.reconvergence import measured
 from shoal.report.summary import failure, summary
 from shoal.scenario.load import parse
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Answer, Broken, Failure, Line, Recovered, Result, Sample, StepResult
 from shoal.sim.play import play
+from shoal.web.runs import Recording, about_run
 from tests.defects.defects import DEFECTS
 from tests.defects.explore import scenario as planted
 
@@ -59,7 +59,7 @@ class Page(HTMLParser):
 
     def handle_starttag(self, name: str, attributes: list[tuple[str, str | None]]) -> None:
         self.tags.append((name, dict(attributes)))
-        if name != "meta":
+        if name not in ("meta", "link"):
             self.open.append(name)
 
     def handle_startendtag(self, name: str, attributes: list[tuple[str, str | None]]) -> None:
@@ -82,22 +82,18 @@ def result(scenario: Scenario) -> Result:
     return play(scenario, seed=3).result
 
 
-def test_the_page_tells_the_run_and_needs_nothing_else(scenario: Scenario, result: Result) -> None:
-    shown = Page(page(scenario, result, "shoal sim x.yaml --seed 3"))
-    text = " ".join(shown.words)
-    assert shown.open == [], "every element is closed"
-    assert not [name for name, _ in shown.tags if name in ("script", "link", "img", "iframe")]
-    assert not [values for _, values in shown.tags if {"src", "href"} & set(values)]
-    assert text.count(EVIL) >= 3, "as it was written, and no markup"
-    assert "FAILED" in text
-    good = sum(not step.problem for step in result.steps)
-    assert f"steps as expected  {good} of {len(result.steps)}" in text, "commands and faults, too"
+def shown(scenario: Scenario, result: Result) -> str:
+    """What the page gets beside its journal. tests/web looks at it in a browser."""
+    return msgspec.json.encode(about_run(Recording(), scenario, result, "again"), enc_hook=float).decode()
+
+
+def test_the_page_tells_the_run(scenario: Scenario, result: Result) -> None:
+    text = shown(scenario, result)
     assert "client pinged web" in text, "which expectation was missed, and how"
     assert "LOST on the way" in text, "and where the packet was last seen"
     assert "node-1 loses its power" in text
-    assert "shoal sim x.yaml --seed 3" in text
-    bars = [values for name, values in shown.tags if name == "rect" and values.get("class") == "no-soft"]
-    assert len(bars) >= 2, "the cut and the outage show in who reached whom"
+    lane = json.loads(text)["run"]["lanes"]["ping client → web"]
+    assert sum(not ok for _, ok, _ in lane) >= 2, "the cut and the outage show in who reached whom"
 
 
 def test_the_page_shows_how_many_tasks_of_a_service_run_and_where() -> None:
@@ -117,9 +113,9 @@ def test_the_page_shows_how_many_tasks_of_a_service_run_and_where() -> None:
     assert ("update of web", "paused", False) in told
     assert told[-1][1] == "removed"
     assert "tasks of web: 3 of 3 on node-1, node-2, node-3" in [line.what for line in result.story]
-    words = Page(page(scenario, result, "again")).words
-    assert {"tasks of web", "update of web", "3 of 3 on node-1, node-2, node-3"} <= set(words)
-    assert "service web (nginx), tasks: 1" in words
+    lanes = json.loads(shown(scenario, result))["run"]["lanes"]
+    assert set(lanes) == {"tasks of web", "update of web"}
+    assert "3 of 3 on node-1, node-2, node-3" in [said for *_, said in lanes["tasks of web"]]
 
 
 def test_a_broken_invariant_comes_with_what_was_done_to_the_store_before_it() -> None:
@@ -132,7 +128,7 @@ def test_a_broken_invariant_comes_with_what_was_done_to_the_store_before_it() ->
     ]
     culprit = re.compile(rf"swarm store: news of revision \d+: delete addresses/\w+/{re.escape(address)}")
     assert culprit.search("\n".join(failure(result, "again")))
-    assert culprit.search(" ".join(Page(page(planted(defect.scenario), result, "again")).words))
+    assert culprit.search(shown(planted(defect.scenario), result))
 
 
 def test_what_a_first_look_finds_comes_with_what_was_done_while_the_scenario_was_set_up() -> None:
@@ -151,14 +147,14 @@ def test_the_page_and_the_summary_show_who_answered_what_when(scenario: Scenario
         Answer(watch="leader", container=name, at=at, said=text, ok=ok) for name, text, at, ok in said
     )
     result = Result(title="x", world="live", seed=0, lasted_s=10.0, answers=answers)
-    shown = Page(page(scenario, result, "again"))
-    assert {"leader in m1", "leader in m3", "0.00 s to 4.00 s: etcd-2"} <= set(shown.words)
-    bars = [values for name, values in shown.tags if name == "rect" and "hsl" in (values.get("style") or "")]
-    assert len({bar["style"] for bar in bars}) == 1, "the same answer has the same color in all lanes"
+    assert json.loads(shown(scenario, result))["run"]["lanes"] == {
+        "leader in m1": [[0.0, True, "etcd-2"], [4.0, False, "no answer"]],
+        "leader in m3": [[0.0, True, "etcd-2"]],
+    }
     assert "leader in m1: etcd-2 (0.0 s) -> no answer (4.0 s)" in list(summary(scenario, result))
 
 
-def test_every_value_of_a_result_is_escaped(scenario: Scenario) -> None:
+def test_every_value_of_a_result_is_escaped() -> None:
     line = Line(at=0.0, who=EVIL, what=EVIL)
     lines = (line,)
     failed = Failure(kind="step", name="0", at=0.0, text=EVIL, packets=lines, exchanges=lines, printed=lines)
@@ -172,9 +168,6 @@ def test_every_value_of_a_result_is_escaped(scenario: Scenario) -> None:
         failures=(failed,),
         story=(line,),
     )
-    text = page(scenario, result, EVIL)
-    assert "<script" not in text
-    assert Page(text).open == []
     suites = ElementTree.fromstring(junit([result]))
     assert EVIL in suites[0].attrib["name"]
     assert tag("p", EVIL, title='"><script>', cls="a") == (
@@ -226,11 +219,9 @@ def test_a_large_run_makes_a_page_of_bounded_size() -> None:
         for n in range(len(scenario.timeline))
     )
     result = Result(title="large", world="simulated", seed=0, lasted_s=50.0, steps=steps, samples=samples)
-    text = page(scenario, result, "again")
-    assert len(text) < 1_500_000
-    assert "and 240 more faults" in text
-    assert "and 188 more nodes" in text
-    assert "no-soft" in text
+    text = shown(scenario, result)
+    assert len(text) < 200_000
+    assert "49600 more changes are not shown" in text
 
 
 @pytest.mark.slow
@@ -246,7 +237,7 @@ def test_the_command_writes_them(tmp_path: Path) -> None:
     assert {row["measure"] for row in figures} == {"tables", "names", "all reachable"}
     assert [(row["seeds"], len(row["all_s"]) + row["never"]) for row in figures] == [(3, 3)] * len(figures)
     assert len([name for name, _ in Page(html.read_text()).tags if name == "svg"]) == 2, "a plot a fault"
-    shown = CliRunner().invoke(shoal, ["sim", str(file), "--seeds", "3", "--reconvergence"])
-    assert [line.split()[0] for line in shown.stdout.splitlines()].count("names") == 2, "a row a measure"
-    assert "0 seeds passed, 3 failed." in shown.stdout
-    assert f"Next: shoal sim {file} --seed 0\n" in shown.stderr, "one that fails"
+    table = CliRunner().invoke(shoal, ["sim", str(file), "--seeds", "3", "--reconvergence"])
+    assert [line.split()[0] for line in table.stdout.splitlines()].count("names") == 2, "a row a measure"
+    assert "0 seeds passed, 3 failed." in table.stdout
+    assert f"Next: shoal sim {file} --seed 0\n" in table.stderr, "one that fails"

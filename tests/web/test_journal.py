@@ -1,0 +1,52 @@
+"""An hour does not make the journal larger, in the server or in the page."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import shutil
+import subprocess
+
+import msgspec
+import pytest
+
+from shoal.web.document import FOLDER
+from shoal.web.journal import KEPT_S, Journal, Record
+
+PLAYER = """
+import { readFileSync } from "node:fs";
+import { Journal } from "./journal.js";
+const journal = new Journal();
+const sizes = JSON.parse(readFileSync(0)).map((message) => (journal.take(message), journal.size));
+console.log(JSON.stringify([sizes, journal.at("host", journal.begin).get("quiet")]));
+"""
+
+
+@pytest.mark.slow
+def test_an_hour_does_not_grow_and_what_still_holds_is_kept() -> None:
+    if (node := shutil.which("node")) is None:
+        pytest.skip("node is not installed")
+    journal, messages, sizes = Journal(KEPT_S), [], []
+    news: list[Record | None] = []
+    journal.listeners.append(news.append)
+    for second in range(3600):
+        journal.advance(second)
+        journal.set("host", "quiet", "as ever")
+        journal.set("fault", str(second), "new")
+        journal.set("fault", str(second - 1), None)
+        for kind in ("event", *["packet"] * 20):
+            journal.add(kind, second)
+        messages.append({"begin": journal.begin, "now": journal.now, "records": news.copy()})
+        sizes.append(len(journal.records))
+        news.clear()
+    command = [node, "--input-type=module", "-e", PLAYER]
+    in_page, quiet = json.loads(
+        subprocess.check_output(command, input=msgspec.json.encode(messages), cwd=FOLDER)
+    )
+    assert sizes[-1] == sizes[700] == in_page[-1] == in_page[700]
+    assert quiet == journal.records[0].value == "as ever"
+
+
+def test_the_libraries_of_the_page_are_unchanged() -> None:
+    for digest, name in map(str.split, (FOLDER / "vendor/checksums.txt").read_text().splitlines()[1:]):
+        assert hashlib.sha256((FOLDER / "vendor" / name).read_bytes()).hexdigest() == digest
