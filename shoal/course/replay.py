@@ -96,7 +96,9 @@ def replay_page(log: MessageLog, result: Result, diagram: list[str], again: str)
         "messages": diagram,
         "forks": (),
     }
-    return document.page(document.whole({"title": result.title, "origin": 0.0, "run": run}, journal))
+    return document.page(
+        document.whole({"title": result.title, "origin": 0.0, "is_lab": True, "run": run}, journal)
+    )
 
 
 def _record_fault(recorder: Recorder, text: str) -> None:

@@ -48,6 +48,7 @@ class Gatherer:
 
     async def run(self) -> None:
         """Gather until cancelled. Raises ClusterError when the cluster has stopped."""
+        self._recorder = Recorder(self._journal)  # what was counted while nobody looked is no news
         self._advance()
         self._journal.set("unseen", "all", None)
         try:

@@ -36,6 +36,12 @@ class Recorder:
 
     def advance(self, now: float) -> None:
         """Let time pass."""
+        for key, fault in sorted(self.journal.all("fault").items(), key=lambda one: one[1]["ends"]):
+            if fault["ends"] < now - RATE_S:  # time has jumped over its end
+                self.journal.advance(fault["ends"])
+                self._faults(
+                    fault["node"], {k: one for k, one in self.journal.all("fault").items() if k != key}
+                )
         self.journal.advance(now)
         if self._counted_since is None:
             self._counted_since = now
@@ -88,6 +94,8 @@ class Recorder:
             self.journal.add(
                 "event", f"{node} {'reaches the store again' if host['has_store'] else 'has lost the store'}"
             )
+        if node not in self._last:
+            return  # nobody knows when its containers have changed
         old, new = _statuses(before["containers"]), _statuses(host["containers"])
         for name in {**old, **new}:
             if (status := new.get(name, "gone")) not in (old.get(name), "created"):

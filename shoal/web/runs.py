@@ -118,6 +118,7 @@ async def recorded_live(
         gathering.cancel()
         await asyncio.wait([gathering])
         recording.journal.set("unseen", "all", None)
+        recording.journal.advance(gatherer.now)
     if not gathering.cancelled():
         gathering.result()
 
@@ -129,6 +130,7 @@ def about_run(recording: Recording, scenario: Scenario, result: Result, again: s
     return {
         "title": scenario.title,
         "origin": recording.origin,
+        "is_fork": " --without " in again,
         "run": {
             "about": scenario.about.strip(),
             "again": again,

@@ -1,10 +1,11 @@
 """Serves the page to those who know its address, and to no other page in their browser.
 
-    /?token=TOKEN      sets the cookie, and leads to
-    /PLACE/            the page; beside it journal and terminal (WebSockets), and xterm.mjs
+    /?token=TOKEN           the page; it sets the cookie, and takes the token out of the address bar
+    /, /xterm.mjs           need the cookie
+    /journal, /terminal     WebSockets; they need the cookie and the token
 
-A browser sends a cookie to every port of 127.0.0.1, also to one that a container publishes. So the cookie is
-only for PLACE, a path that nobody can guess.
+A browser sends a cookie to every port of 127.0.0.1, also to one that a container publishes. So the cookie
+alone opens nothing. The page keeps the token in the storage of its tab, which other ports cannot read.
 """
 
 from __future__ import annotations
@@ -29,7 +30,6 @@ from shoal.web.sources import Source
 from shoal.web.terminals import serve_terminal
 
 SOCKETS_MAX = 64
-WATCHED_MAX = 4
 WAITING_MAX = 5_000
 """Records for one page. A slower page gets the whole journal anew."""
 MESSAGE_BYTES_MAX = 65_536
@@ -59,7 +59,7 @@ class Server:
 
     def __init__(self, source: Source, token: str, *, is_read_only: bool) -> None:
         self._source, self._token, self._is_read_only = source, token, is_read_only
-        self._place = f"/{secrets.token_urlsafe(16)}/"
+        self._cookie_name, self._cookie = f"shoal-{secrets.token_hex(3)}", secrets.token_urlsafe(12)
         self._pages: list[_Page] = []
         self._sockets = 0
         self._changed = asyncio.Event()
@@ -77,9 +77,7 @@ class Server:
             while following is None or not following.done():
                 self._changed.clear()
                 wishes = [page.wish for page in self._pages if page.wish.is_visible]
-                self._source.watched = [*dict.fromkeys(one.watched for one in wishes if one.watched)][
-                    :WATCHED_MAX
-                ]
+                self._source.watched = {one.watched for one in wishes if one.watched}
                 if wishes and following is None:
                     following = asyncio.create_task(self._source.follow())
                     following.add_done_callback(lambda _: self._changed.set())
@@ -98,11 +96,12 @@ class Server:
             return "Call this page by the address that Shoal has printed."
         if origin != f"http://{host}" and (origin is not None or "Upgrade" in request.headers):
             return "Other web pages are not answered."
-        shown = request.query.get("token", "") if request.path == "/" else request.cookies.get("shoal", "")
-        if request.method != "GET" or not (shown.isascii() and hmac.compare_digest(shown, self._token)):
-            return (
-                "Open the whole address that Shoal has printed, with its token. `shoal web` prints a new one."
-            )
+        proofs = (
+            _is_same(request.query.get("token", ""), self._token),
+            _is_same(request.cookies.get(self._cookie_name, ""), self._cookie),
+        )
+        if request.method != "GET" or not (any if request.path in ("/", "/xterm.mjs") else all)(proofs):
+            return "Open the whole address that Shoal has printed, with its token."
         return ""
 
     async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
@@ -114,13 +113,11 @@ class Server:
         }
         if reason := self._refusal(request):
             return web.Response(status=403, text=reason, headers=headers)
-        match request.path.removeprefix(self._place):
-            case "/":
-                response = web.Response(status=303, headers={**headers, "Location": self._place})
-                response.set_cookie("shoal", self._token, path=self._place, httponly=True, samesite="Strict")
-                return response
+        match request.path.removeprefix("/"):
             case "":
-                return web.Response(text=document.page(), content_type="text/html", headers=headers)
+                response = web.Response(text=document.page(), content_type="text/html", headers=headers)
+                response.set_cookie(self._cookie_name, self._cookie, httponly=True, samesite="Strict")
+                return response
             case "xterm.mjs":
                 return web.FileResponse(
                     document.FOLDER / "vendor/xterm.mjs",
@@ -203,3 +200,7 @@ class Server:
                         )
                     )
                 await asyncio.sleep(SEND_S)
+
+
+def _is_same(shown: str, secret: str) -> bool:
+    return shown.isascii() and hmac.compare_digest(shown, secret)

@@ -82,7 +82,7 @@ class RunSource:
         scenario = forked(self._scenario, forks)
         recording, result = record_simulation(scenario, self._seed)
         again = " --without ".join([self._again, *forks])
-        return recording.journal, {**about_run(recording, scenario, result, again), "is_fork": bool(forks)}
+        return recording.journal, about_run(recording, scenario, result, again)
 
     async def follow(self) -> None:
         """See Source."""

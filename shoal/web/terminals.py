@@ -22,6 +22,7 @@ from shoal.node.edge.oci.streams import read_pieces, write_input
 
 TYPE_S = 10.0
 """A program that reads no keys for so long, while they pile up, loses its terminal."""
+KEY_S = 0.3
 _Count = Annotated[int, msgspec.Meta(ge=1, le=1000)]
 
 
@@ -56,10 +57,21 @@ async def serve_terminal(socket: web.WebSocketResponse, config: NodeConfig, cont
                     elif message.type is WSMsgType.BINARY:
                         await asyncio.wait_for(write_input(ours, message.data), TYPE_S)
         finally:
+            with contextlib.suppress(OSError):
+                await _hang_up(ours, process)
             showing.cancel()
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             await asyncio.gather(showing, process.wait(), return_exceptions=True)
+
+
+async def _hang_up(terminal: int, process: asyncio.subprocess.Process) -> None:
+    """Type Ctrl-C and Ctrl-D, because what `docker exec` has started outlives that command."""
+    for key in b"\x03\x04" * 3:
+        os.write(terminal, bytes([key]))
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(process.wait(), KEY_S)
+            return
 
 
 async def _show(terminal: int, socket: web.WebSocketResponse) -> None:

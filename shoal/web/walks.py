@@ -115,4 +115,4 @@ class Walks:
 
 def pcapng_head() -> bytes:
     """What stands before the blocks of packets in a file."""
-    return pcapng.section("shoal web") + pcapng.interface("watched", "each watched frame, once")
+    return pcapng.section("Shoal's live page") + pcapng.interface("watched", "each watched frame, once")

@@ -34,7 +34,7 @@ def test_a_container_appears_within_a_second_and_is_gone_in_the_past(page: Page,
         delays.append(time.monotonic() - begun)
     assert sorted(delays)[1] < 1
     slider = page.get_by_label("Moment")
-    slider.drag_to(slider, source_position={"x": 1000, "y": 10}, target_position={"x": 20, "y": 10})
+    slider.drag_to(slider, source_position={"x": 600, "y": 10}, target_position={"x": 20, "y": 10})
     expect(page.get_by_role("banner")).to_contain_text("the past")
     expect(page.get_by_role("main")).not_to_contain_text("new-2")
     button(page, "Live").click()
@@ -54,9 +54,7 @@ def test_a_cut_is_drawn_from_host_to_host(page: Page, sh: Terminal) -> None:
     assert_accessible(page)
     for name, words in (("Delay", "200"), ("Lose", "30")):
         button(page, name).click()
-        expect(page.get_by_role("list", name="Broken on purpose")).to_contain_text(
-            re.compile(f"{words} ?(ms|%)")
-        )
+        expect(page.get_by_role("list", name="Faults")).to_contain_text(re.compile(f"{words} ?(ms|%)"))
 
 
 def test_the_keyboard_is_enough(page: Page, sh: Terminal) -> None:
@@ -83,7 +81,7 @@ def test_the_keyboard_is_enough(page: Page, sh: Terminal) -> None:
 
 def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Terminal, tshark: Path) -> None:
     page.get_by_role("button", name=re.compile("^app .* packets")).click()
-    expect(page.get_by_text("traffic leaves the kernel's fast way")).to_be_visible()
+    expect(page.get_by_text("leave the kernel's fast way")).to_be_visible()
     page.get_by_role("list", name="The last packets").wait_for()
     button(page, "Span from here").click()
     expect(details(page)).to_contain_text(re.compile(r"\d\d packets"))
@@ -102,10 +100,10 @@ def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Termina
     assert_accessible(page)
 
 
-def test_terminals_lead_to_docker_and_into_a_container(page: Page) -> None:
+def test_terminals_lead_to_docker_and_into_a_container(page: Page, sh: Terminal) -> None:
     for opener, prompt, keys, answer in (
         ("node-1", "node-1$", "id\ndocker ps --format {{.Image}}", "Only docker commands.*nginx"),
-        ("db", "#", "echo $((6 * 7))x", "42x"),
+        ("db", "#", "echo $((6 * 7))x; sleep 777", "42x"),
     ):
         host(page, "node-1").get_by_role("button", name=opener).click()
         button(page, "Terminal").click()
@@ -115,6 +113,18 @@ def test_terminals_lead_to_docker_and_into_a_container(page: Page) -> None:
     assert_accessible(page)
     page.keyboard.press("Shift+Tab")
     expect(button(page, "Close the terminal")).to_be_focused()
+    assert "sleep 777" in sh("docker top db")
+    page.keyboard.press("Enter")
+    wait_until(lambda: not re.search(r"sleep 777| sh$", sh("docker top db"), re.MULTILINE))
+
+
+def test_the_address_bar_has_no_secret_and_a_small_screen_keeps_the_headline(page: Page) -> None:
+    assert re.fullmatch(r"http://127.0.0.1:\d+/", page.url)
+    page.set_viewport_size({"width": 1280, "height": 720})
+    page.reload()
+    host(page, "node-2").get_by_role("button").first.click()
+    for part in (headline(page), host(page, "node-3"), button(page, "Kill"), page.get_by_label("Moment")):
+        expect(part).to_be_in_viewport(ratio=0.9)
 
 
 def test_tasks_are_told_from_containers_and_names_stay_text(page: Page, sh: Terminal) -> None:
@@ -137,9 +147,12 @@ def test_a_page_in_the_background_has_no_connection_to_a_node(page: Page, addres
     assert server in sh(connections)
     page.evaluate(hide, True)
     wait_until(lambda: server not in sh(connections))
+    sh("shoal chaos loss 100% --on node-3; fails on node-3 exec probe ping -c 1 -W 1 db; shoal chaos heal")
     sh("docker create --name meanwhile alpine")
     page.evaluate(hide, False)
     expect(host(page, "node-1")).to_contain_text("meanwhile")
+    since = "shoal.journal.between('drops', shoal.journal.spans('unseen').at(-1).from, Infinity)"
+    assert "underlay_fault" not in str(page.evaluate(since)), "old drops are no news"
 
 
 def test_a_read_only_page_changes_nothing(address: str, sh: Terminal) -> None:

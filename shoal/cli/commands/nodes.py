@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import time
+from collections.abc import Callable
 
 import click
 
 from shoal.cli.output import name_option, next_step
 from shoal.cli.parameter_types import NODE, TIME
 from shoal.launch import lifecycle
-from shoal.launch.cluster import existing
+from shoal.launch.cluster import NodeEntry, existing
 from shoal.suggestions import suggested
 
+LOOK_S = 0.1
 _for_option = click.option(
     "--for", "lasts", type=TIME, help="Wait so long, or until Ctrl-C, and bring the node back."
 )
@@ -22,10 +24,21 @@ def _for(lasts: float | None) -> str:
     return "" if lasts is None else f" for {lasts:g} s"
 
 
-def _waited(lasts: float | None) -> bool:
+def _stays(name: str, node: str, is_so: Callable[[NodeEntry], bool], lasts: float) -> bool:
+    """Let so many seconds pass, virtual ones in a simulated cluster. False: somebody has changed the node."""
+    cluster = existing(name)
+
+    def now_after(seconds: float) -> float:
+        time.sleep(seconds)
+        if cluster.is_simulated:
+            return float(lifecycle.send_command(cluster, command="wait", seconds=str(seconds))["now_s"])
+        return time.monotonic()
+
     with contextlib.suppress(KeyboardInterrupt):
-        time.sleep(max(0.0, lasts or 0.0))
-    return lasts is not None
+        end = now_after(0.0) + lasts
+        while is_so(existing(name).node(node)) and now_after(LOOK_S) < end:
+            pass
+    return is_so(existing(name).node(node))
 
 
 def _say(done: str, then: str, name: str) -> None:
@@ -49,7 +62,7 @@ def kill(node: str, lasts: float | None, name: str) -> None:
     """
     lifecycle.do_to_node(name, node, "kill")
     _say(f"{node} is dead{_for(lasts)}.", f"restart {node}", name)
-    if _waited(lasts) and not existing(name).node(node).is_alive:
+    if lasts is not None and _stays(name, node, lambda entry: not entry.is_alive, lasts):
         lifecycle.restart(name, node)
 
 
@@ -65,7 +78,7 @@ def pause(node: str, lasts: float | None, name: str) -> None:
     """
     lifecycle.do_to_node(name, node, "pause")
     _say(f"{node} is frozen{_for(lasts)}.", f"resume {node}", name)
-    if _waited(lasts) and existing(name).node(node).is_paused:
+    if lasts is not None and _stays(name, node, lambda entry: entry.is_paused, lasts):
         lifecycle.do_to_node(name, node, "resume")
 
 

@@ -4,7 +4,7 @@ import { containerRow, kindOf, stateOf, troubleOf } from "./drawing.js";
 import { action, choice, command } from "./parts.js";
 import { LOST_S, counted, faultText, groupedBy } from "./swarm.js";
 
-const LINES = 6;
+const LINES = 5;
 const LASTS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
 
 function terminalButton(page, host, container, then) {
@@ -14,6 +14,8 @@ function terminalButton(page, host, container, then) {
 }
 
 function chaos(page, { name, state }, hosts) {
+  if (state === "dead") return action(page, "Restart", `restart ${name}`);
+  if (state === "frozen") return action(page, "Resume", `resume ${name}`);
   const peer = page.selection.peer ?? "", lasts = `--for ${page.lasts}s`;
   const scope = `--on ${name} ${peer && `--peer ${peer} `}${lasts}`;
   const peers = [["", "all other hosts"], ...hosts.filter((one) => one.name !== name).map((one) => [one.name, one.name])];
@@ -23,7 +25,7 @@ function chaos(page, { name, state }, hosts) {
     ${action(page, "Delay", `chaos delay 200ms ${scope}`)}
     ${action(page, "Lose", `chaos loss 30% ${scope}`)}
     ${page.about.is_remote || peer ? nothing : [
-      state === "frozen" ? action(page, "Resume", `resume ${name}`) : action(page, "Freeze", `pause ${name} ${lasts}`),
+      action(page, "Freeze", `pause ${name} ${lasts}`),
       action(page, "Kill", `kill ${name} ${lasts}`),
       action(page, "Restart", `restart ${name}`),
       terminalButton(page, name, "", ""),
@@ -57,7 +59,7 @@ function ofNetwork(page, network) {
   const last = journal.between("packet", -Infinity, moment).filter(isIts).slice(-LINES).reverse();
   return [`Network ${network.name}`, html`<p>${[network.driver, network.subnet, network.vni && `VNI ${network.vni}`].filter(Boolean).join(", ")}</p>
     ${page.about.run ? nothing : command(page, page.shoal(`capture all --network '${network.name.replaceAll("'", "'\\''")}' -w all.pcapng`))}
-    <p><button @click=${() => page.change({ span: [moment, span[1] > moment ? span[1] : Infinity] })}>Span from here</button>
+    <p ?hidden=${page.about.is_lab}><button @click=${() => page.change({ span: [moment, span[1] > moment ? span[1] : Infinity] })}>Span from here</button>
       <button @click=${() => page.change({ span: [span[0] < moment ? span[0] : -Infinity, moment] })}>Span to here</button>
       <button ?disabled=${!saved.length} @click=${() => save(page, saved)}>Save as pcapng</button>
       ${counted(saved.length, "packet")}${leftOut ? `; at least ${leftOut} more were too many to keep` : ""}</p>
@@ -78,8 +80,7 @@ function help(page) {
     <li>Select a network to watch its packets, and a packet to see its headers.</li>
     <li>Drag the time line back to see how it was.</li>
     <li>Keys: Tab and Enter reach all. <kbd>←</kbd> <kbd>→</kbd> move between hosts. <kbd>p</kbd> plays or pauses,
-      <kbd>,</kbd> <kbd>.</kbd> go from event to event, <kbd>Esc</kbd> leads back from here.</li></ul>
-    ${page.about.origin === 0 && page.canAct ? html`<p>The time of a simulated cluster stands still.</p>${action(page, "Wait", "wait 5s")}` : nothing}`];
+      <kbd>,</kbd> <kbd>.</kbd> go from event to event, <kbd>Esc</kbd> leads back from here.</li></ul>`];
 }
 
 export function details(page, { hosts, networks }) {
@@ -95,13 +96,14 @@ export function details(page, { hosts, networks }) {
   return html`<section class="box details" aria-label="Details"><h2 id="details" tabindex="-1">${title}</h2>${content}</section>`;
 }
 
-export function lists(page, { faults, drops, change }) {
+export function lists(page, { hosts, faults, drops, change }) {
   const list = (title, items, none) => html`<h2>${title}</h2>${items.length ? html`<ul aria-label=${title}>${items.map((one) => html`<li>${one}</li>`)}</ul>` : html`<p class="soft">${none}</p>`}`;
   const fault = ([id, parts]) => html`${faultText(parts)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}`;
+  const away = hosts.filter((one) => ["dead", "frozen"].includes(one.state)).map((one) => `${one.name} is ${one.state}.`);
   const drop = (one) => html`${counted(one.count, "packet")} on ${one.node}: <b>${one.reason}</b>, ${page.about.meanings[one.reason]}`;
   const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${value}`;
   return html`<section class="box" aria-label="Faults, drops and events">
-    ${list("Broken on purpose", [...groupedBy(faults, (one) => one.id)].map(fault), change ?? "No fault of the network.")}
+    ${list("Faults", [...away, ...[...groupedBy(faults, (one) => one.id)].map(fault)], change ?? "No host lists a fault.")}
     ${list(`Lost in the last ${LOST_S} s`, drops.slice(0, LINES).map(drop), "No host has dropped a packet.")}
     ${list("Events", page.journal.between("event", -Infinity, page.moment).slice(-LINES).reverse().map(event), "None yet.")}
   </section>`;

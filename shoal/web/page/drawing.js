@@ -52,12 +52,15 @@ function card(page, host, isSmall) {
 
 function lane(page, network, hosts) {
   const thickness = 4 + Math.min(14, 4 * Math.log10(1 + network.rate));
-  const cell = (host) => {
+  const isJoined = (host) => host.state === "alive" && !network.cutAt.has(host.name);
+  const first = hosts.findIndex(isJoined), last = hosts.findLastIndex(isJoined);
+  const cell = (host, column) => {
     const count = host.containers.filter((one) => Object.hasOwn(one.addresses, network.name)).length;
     if (!network.spansHosts && !Object.hasOwn(host.networks, network.name)) return html`<div class="cell none"></div>`;
     const isCut = network.cutAt.has(host.name), isAway = host.state !== "alive";
-    const mark = isCut ? "✂ cut" : isAway ? "" : network.impairedAt.has(host.name) ? "⚠" : network.name === "lan" ? "eth0" : count || "";
-    return html`<div class="cell ${isCut ? "cut" : isAway ? "away" : ""}">${mark ? html`<span class="plug">${mark}</span>` : nothing}</div>`;
+    const mark = isCut ? "✂ cut" : isAway ? STATES[host.state] : network.impairedAt.has(host.name) ? "⚠" : network.name === "lan" ? "eth0" : count ? `${count} joined` : "";
+    const isBroken = column < first || column > last; // between two others, the lane goes on
+    return html`<div class="cell ${isJoined(host) ? "" : "cut"} ${isBroken ? "broken" : ""}">${mark ? html`<span class="plug">${mark}</span>` : nothing}</div>`;
   };
   return html`<div class="lane color-${page.lanes.indexOf(network.name) % 6} ${network.spansHosts ? "" : "local"}" data-network=${network.name} style="--thickness: ${thickness}px">
     <button class="label" aria-pressed=${page.watched === network.name} @click=${() => page.watch(network.name)}>
@@ -69,11 +72,11 @@ export function drawing(page, { hosts, networks, services }) {
   const isSmall = hosts.length > CARDS_MAX;
   return html`<section class="drawing" aria-label="The swarm">
     <div class="scrolls"><div class="board ${isSmall ? "small" : ""}" style="--hosts: ${hosts.length}">
-      <div class="hosts"><p class="legend soft">● container<br>◆ task<br>○ ◇ simulated<br>✕ does not run</p>${hosts.map((host) => card(page, host, isSmall))}</div>
+      <div class="hosts"><p class="legend soft">● container<br>◆ task<br>○ ◇ simulated<br>✕ does not run<br>▪ packet</p>${hosts.map((host) => card(page, host, isSmall))}</div>
       ${page.lanes.flatMap((name) => networks.filter((one) => one.name === name)).map((network) => lane(page, network, hosts))}
       <canvas aria-hidden="true"></canvas>
     </div></div>
-    ${services.length ? html`<p>Services: ${services.map((one) => html`<span class="chip">◆ ${one.name} ${one.running}${one.wanted === null ? "" : ` of ${one.wanted}`}</span> `)}</p>` : nothing}
+    ${services.length ? html`<p>Services: ${services.map((one) => html`<span class="chip">◆ ${one.name} ${one.running}${one.wanted === null ? "" : ` of ${one.wanted}`}${one.cutOff ? `, ✂ ${one.cutOff} cut off` : ""}</span> `)}</p>` : nothing}
   </section>`;
 }
 

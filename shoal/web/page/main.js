@@ -12,6 +12,7 @@ import { timeline } from "./timeline.js";
 const RENDER_MS = 150; // the drawing changes at most so often; the canvas with each frame
 const LATE_S = 0.7; // live packets are drawn so much later, when all nodes have told of them
 const FIRST_S = 0.3; // a run opens here, when each host has been asked since the start
+const ANSWER_MS = 8000;
 const LANES_MAX = 500;
 const SIGNS = { good: "✓", warning: "⚠", bad: "✕" };
 
@@ -47,7 +48,11 @@ class Page {
   // -- the journal
 
   take(message) {
-    if ("said" in message) return this.change({ said: message.said });
+    if ("said" in message) {
+      clearTimeout(this.forgetting);
+      this.forgetting = setTimeout(() => this.change({ said: "" }), ANSWER_MS);
+      return this.change({ said: message.said });
+    }
     const isFirst = !this.about;
     if (message.about) Object.assign(this, { about: message.about, journal: new Journal() });
     this.journal.take(message);
@@ -62,10 +67,12 @@ class Page {
   }
 
   connect() {
+    sessionStorage.token = new URLSearchParams(location.search).get("token") ?? sessionStorage.token;
+    history.replaceState(null, "", "/"); // a beamer must not show it
     this.socket = socketTo("journal");
     this.socket.onopen = document.onvisibilitychange = () => this.tell();
     this.socket.onmessage = ({ data }) => this.take(JSON.parse(new TextDecoder().decode(data)));
-    this.socket.onclose = () => (this.about ? this.change({ isLost: true }) : document.body.append("The server does not answer."));
+    this.socket.onclose = () => (this.about ? this.change({ isLost: true }) : document.body.append("Open the whole address that Shoal has printed, with its token."));
   }
 
   /** Tells the server what this page needs, and perhaps a command. */
@@ -81,7 +88,7 @@ class Page {
     if (document.activeElement.closest(".board")) this.cameFrom = document.activeElement;
     this.change({ selection });
     document.getElementById("details").focus({ preventScroll: true });
-    document.querySelector(".details").scrollIntoView({ block: "nearest" });
+    document.getElementById("details").scrollIntoView({ block: "nearest" });
   }
 
   watch(network) {
@@ -148,29 +155,40 @@ class Page {
   }
 }
 
+/** A scenario expects what its faults do. So a fork that misses an expectation has not failed. */
+function failuresOf({ run, is_fork: isFork }) {
+  return run?.result.failures.filter((one) => !(isFork && one.kind === "step")) ?? [];
+}
+
+function verdictOf(about) {
+  const missed = about.run.result.failures.length;
+  const [look, words] = failuresOf(about).length ? ["bad", "FAILED"] : missed ? ["", `${counted(missed, "step")} not as the scenario expects`] : ["good", "PASSED"];
+  return html`<a class="chip ${look}" href="#result">${about.is_fork ? "Fork: " : ""}${words}</a>`;
+}
+
 function sentenceOf(page, swarm) {
-  const failed = page.about.run?.result.failures.findLast((one) => page.about.origin + one.at <= page.moment + 1e-3);
+  const failed = failuresOf(page.about).findLast((one) => page.about.origin + one.at <= page.moment + 1e-3);
   if (page.isLost && page.mode === "live") return ["bad", "The cluster or its page has stopped. This is the last that was seen."];
-  return failed ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text}`] : headline(swarm);
+  return failed ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text.replace(/^at [\d.]+ s, /, "")}`] : headline(swarm);
 }
 
 function view(page, swarm) {
-  const { about, terminal } = page, [level, sentence] = sentenceOf(page, swarm), hasFailed = about.run?.result.failures.length;
+  const { about, terminal } = page, [level, sentence] = sentenceOf(page, swarm);
   const containers = swarm.hosts.reduce((sum, host) => sum + host.containers.length, 0);
   return html`<header><h1>${about.title}</h1>
-      <span class="soft">${counted(swarm.hosts.length, "host")}, ${counted(containers, "container")}${about.can_act || about.run ? "" : ", read-only"}</span>
-      ${about.run ? html`<a class="chip ${hasFailed ? "bad" : "good"}" href="#result">${about.is_fork ? "Fork: " : ""}${hasFailed ? "FAILED" : "PASSED"}</a>`
+      <span class="soft">${about.is_lab ? "" : `${counted(swarm.hosts.length, "host")}, ${counted(containers, "container")}`}${about.can_act || about.run ? "" : ", read-only"}</span>
+      ${about.run ? verdictOf(about)
         : html`<b class="chip">${page.isLost ? "stopped" : page.mode === "live" ? "● live" : `the past: ${page.clock(page.moment)}`}</b>`}</header>
     <main>
-      <p class="headline ${level}" role="status" aria-label="The worst thing" title=${sentence}><span aria-hidden="true">${SIGNS[level]}</span> ${sentence}</p>
-      ${drawing(page, swarm)}
-      ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. While you do, traffic leaves the kernel's fast way, and large transfers are slower.
+      <p class="headline ${level} ${sentence.length > 70 ? "long" : ""}" role="status" aria-label="The worst thing" title=${sentence}><span aria-hidden="true">${SIGNS[level]}</span> ${sentence}</p>
+      <div class="columns"><div>${drawing(page, swarm)}
+      ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. Its packets leave the kernel's fast way: large transfers are slower.
         <button @click=${() => page.watch(page.watched)}>Stop watching</button></p>` : nothing}
       ${timeline(page)}
-      <div class="columns">${details(page, swarm)} ${lists(page, swarm)}</div>
       ${terminal ? html`<section class="box" aria-label="Terminal"><div class="controls"><h2>${terminal.title}</h2><span class="soft">Shift+Tab leaves it.</span>
         <button @click=${() => page.openTerminal()}>Close the terminal</button></div><div id="terminal"></div></section>` : nothing}
-      ${asTable(page, swarm)} ${about.run ? [forks(page), page.report] : nothing}
+      ${asTable(page, swarm)} ${page.report}</div>
+      <div>${details(page, swarm)} ${about.run ? forks(page) : nothing} ${lists(page, swarm)}</div></div>
       <p class="said ${page.said && "shown"}" role="status" aria-label="Answer">${page.said}</p>
     </main>`;
 }
@@ -178,7 +196,7 @@ function view(page, swarm) {
 function listen(page) {
   const hostAt = (event) => document.elementFromPoint(event.clientX, event.clientY)?.closest(".host")?.dataset.host;
   const pointOf = ({ clientX, clientY }) => {
-    const { left, top } = page.sparks.canvas.getBoundingClientRect();
+    const { left, top } = document.querySelector(".board").getBoundingClientRect();
     return { x: clientX - left, y: clientY - top };
   };
   let from;
@@ -203,6 +221,7 @@ function listen(page) {
       page.cameFrom?.focus();
     }
   };
+  document.querySelector(".scrolls").onscroll = () => page.sparks.measure(document.querySelector(".board"));
   onresize = matchMedia("(prefers-color-scheme: dark)").onchange = () => (page.isStale = true);
 }
 

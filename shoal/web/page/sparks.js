@@ -14,8 +14,10 @@ export class Sparks {
   /** Finds where hosts and lanes are. Call it after each change of the drawing. */
   measure(board) {
     this.canvas = board.querySelector("canvas");
-    const scale = Math.min(devicePixelRatio, 16000 / board.offsetWidth);
-    const width = Math.round(board.offsetWidth * scale), height = Math.round(board.offsetHeight * scale);
+    // The canvas covers only the part that is seen, for each frame paints all its pixels.
+    const scale = devicePixelRatio, { scrollLeft, clientWidth } = board.parentElement, seen = Math.min(clientWidth, board.offsetWidth);
+    const left = Math.min(scrollLeft, board.offsetWidth - seen), width = Math.round(seen * scale), height = Math.round(board.offsetHeight * scale);
+    Object.assign(this.canvas.style, { left: `${left}px`, width: `${seen}px` });
     if (this.canvas.width !== width || this.canvas.height !== height) Object.assign(this.canvas, { width, height });
     const all = (selector) => [...board.querySelectorAll(selector)], style = getComputedStyle(board);
     this.#columns = new Map(all(".host").map((one) => [one.dataset.host, one.offsetLeft + one.offsetWidth / 2]));
@@ -23,7 +25,7 @@ export class Sparks {
     this.top = board.querySelector(".hosts").offsetHeight;
     [this.ink, this.bad, this.paper] = ["--ink", "--bad", "--card"].map((name) => style.getPropertyValue(name));
     this.pen = this.canvas.getContext("2d");
-    this.pen.setTransform(scale, 0, 0, scale, 0, 0);
+    this.pen.setTransform(scale, 0, 0, scale, -left * scale, 0);
     Object.assign(this.pen, { font: "bold 14px system-ui, sans-serif", lineJoin: "round", textAlign: "center" });
   }
 

@@ -81,8 +81,9 @@ function networksOf(hosts, faults, traffic) {
 
 function servicesOf(living) {
   const best = living.find((host) => host.role && host.has_store && !host.is_behind) ?? living[0];
-  const tasks = living.flatMap((host) => host.containers).filter((one) => one.service && one.status === "running");
-  return Object.entries(best?.services ?? {}).map(([name, wanted]) => ({ name, wanted, running: tasks.filter((one) => one.service === name).length }));
+  const count = (hosts, name) => hosts.flatMap((host) => host.containers).filter((one) => one.service === name && one.status === "running").length;
+  return Object.entries(best?.services ?? {}).map(([name, wanted]) =>
+    ({ name, wanted, running: count(living, name), cutOff: count(living.filter((host) => host.isCutOff), name) }));
 }
 
 /** Says in a few words what one fault does, from its parts on all hosts. */
@@ -123,5 +124,5 @@ export function headline({ hosts, faults, drops, services, change, isUnseen }) {
   if ((found = hosts.find((one) => one.silent_peers.length))) return ["warning", `${found.name} gets no answer from ${listed(found.silent_peers)}.`];
   if ((found = hosts.filter((one) => one.is_behind)).length) return ["warning", are(found, "behind the swarm's store")];
   if (drops.length) return ["warning", `${drops[0].node} has dropped packets in the last ${LOST_S} s: ${drops[0].reason}.`];
-  return ["good", "All is well."];
+  return ["good", "All is well, as far as the hosts can tell."];
 }

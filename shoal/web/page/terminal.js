@@ -2,15 +2,16 @@
 
 const ROWS = 16, FONT_PIXELS = 16, CHARACTER_PIXELS = 9.8;
 
-export function socketTo(path) {
-  return Object.assign(new WebSocket(new URL(path, location.href).href.replace(/^http/, "ws")), { binaryType: "arraybuffer" });
+export function socketTo(path, query = {}) {
+  const address = `ws://${location.host}/${path}?${new URLSearchParams({ ...query, token: sessionStorage.token })}`;
+  return Object.assign(new WebSocket(address), { binaryType: "arraybuffer" });
 }
 
 /** Opens it in an element, and returns a function that closes it. */
 export async function connectTerminal(element, node, container) {
   const { Terminal } = await import("./xterm.mjs");
   const terminal = new Terminal({ rows: ROWS, fontSize: FONT_PIXELS, screenReaderMode: true, minimumContrastRatio: 4.5 });
-  const socket = socketTo(`terminal?${new URLSearchParams({ node, container })}`);
+  const socket = socketTo("terminal", { node, container });
   const send = (data) => socket.readyState === WebSocket.OPEN && socket.send(data);
   const fitting = new ResizeObserver(() => {
     terminal.resize(Math.max(20, Math.floor(element.clientWidth / CHARACTER_PIXELS) - 2), ROWS);

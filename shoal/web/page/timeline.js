@@ -1,6 +1,6 @@
 // Draws the time line: faults as bars, events as ticks, drops as a graph. And the controls of the player.
 import { html, nothing } from "./vendor/lit-html.js";
-import { choice } from "./parts.js";
+import { action, choice } from "./parts.js";
 import { faultText, groupedBy, isLoss } from "./swarm.js";
 
 const COLUMNS = 200, ROWS_MAX = 4, BARS_MAX = 200;
@@ -47,6 +47,7 @@ export function timeline(page) {
       ${about.run ? nothing : html`<button aria-pressed=${page.mode === "live"} @click=${() => page.goLive()}>Live</button>`}
       <b class="clock">${page.clock(moment)}</b>
     </div>
+    ${about.origin === 0 && page.canAct ? html`<div class="controls">The time of a simulated cluster stands still. ${action(page, "Wait", "wait 5s")}</div>` : nothing}
     <div class="tracks" style="--now: ${100 * part(moment)}%">
       <label class="soft" for="moment">Moment</label>
       <input id="moment" type="range" min="0" max="1000" .value=${String(1000 * (page.mode === "live" ? 1 : part(moment)))} aria-valuetext=${page.mode === "live" ? "live" : page.clock(moment)}
