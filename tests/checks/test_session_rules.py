@@ -46,7 +46,7 @@ def run(folder: Path, tests: str, **environment: str) -> subprocess.CompletedPro
     """A session of its own, under the rules, over one file."""
     shutil.copy(rules.__file__, folder / "conftest.py")
     (folder / "test_sample.py").write_text(tests)
-    (folder / "pytest.ini").write_text("[pytest]\n")
+    (folder / "pytest.ini").write_text(f"[pytest]\npythonpath = {Path(__file__).parents[2]}\n")
     inherited = {name: value for name, value in os.environ.items() if name != "SHOAL_NO_SKIPS"}
     return subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-rA", str(folder)],
