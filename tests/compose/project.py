@@ -107,8 +107,8 @@ class Project(Expectations):
         return self.python(fetch)
 
     def python(self, code: str, *arguments: str) -> str:
-        """Run Python on the machine around the containers."""
-        return self._run([sys.executable, "-c", code, *arguments], {})
+        """Run Python on the machine around the containers. It can import the tests."""
+        return self._run([sys.executable, "-c", code, *arguments], {"PYTHONPATH": str(ROOT)})
 
     def _run(self, command: list[str], environment: dict[str, str]) -> str:
         return run([*self._inside, *command], {**self._environment, **environment})
