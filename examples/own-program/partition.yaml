@@ -19,16 +19,17 @@ containers:
   kv-3: {on: node-3, network: app, image: python, files: ., command: [python, kv.py, serve]}
   client: {on: node-4, network: app, image: python, files: .}
 watch:
-  color: {containers: [kv-1, kv-2, kv-3], command: [python, kv.py, get, localhost, color]}
+  color: {containers: [kv-1, kv-2, kv-3], command: [python, kv.py, get, localhost, color], every: 2s}
 timeline:
-  - {at: 1s, do: exec, container: client, command: [python, kv.py, set, kv-1, color, red], within: 5s}
-  - {at: 3s, do: exec, container: client, command: [python, kv.py, get, kv-3, color], prints: red, within: 2s}
-  - at: 5s
+  - {at: 1s, do: exec, container: client, command: [python, kv.py, set, kv-1, color, red], within: 8s}
+  - {at: 3s, do: exec, container: client, command: [python, kv.py, get, kv-3, color], prints: red, within: 7s}
+  - at: 10s
     do: partition
     groups: [[node-1, node-2, node-4], [node-3]]
     planes: [data]
-    for: 10s
-  - {at: 6s, do: exec, container: client, command: [python, kv.py, set, kv-1, color, blue]}
-  - {at: 8s, do: exec, container: client, command: [python, kv.py, get, kv-2, color], prints: blue}
-  - {at: 8s, do: exec, container: client, command: [python, kv.py, get, kv-3, color], code: 1}
-  - {at: 17s, do: exec, container: client, command: [python, kv.py, get, kv-3, color], prints: red, within: 5s}
+    for: 1m
+  - {at: 11s, do: exec, container: client, command: [python, kv.py, set, kv-1, color, blue]}
+  - {at: 13s, do: exec, container: client, command: [python, kv.py, get, kv-2, color], prints: blue}
+  - {at: 13s, do: exec, container: client, command: [python, kv.py, get, kv-3, color], code: 1}
+  - {at: 17s, do: heal}
+  - {at: 19s, do: exec, container: client, command: [python, kv.py, get, kv-3, color], prints: red, within: 10s}

@@ -13,7 +13,7 @@ from typing import TypeVar
 
 import pytest
 
-AT_ONCE = 4
+AT_ONCE = 3
 """Two modules do this at the same time. With more, two cores answer later than scenarios expect."""
 
 Wish = TypeVar("Wish")
