@@ -20,7 +20,12 @@ demo: runtime ## take the guided tour; with a pause after each part: make demo A
 	@.venv/bin/shoal demo $(ARGS)
 
 test: dev ## run all tests; only some: make test ARGS="tests/wire -k vxlan"
-	@$(PYTHON_HERE) -m pytest $(or $(ARGS),$(TWO_AT_A_TIME))
+ifdef ARGS
+	@$(PYTHON_HERE) -m pytest $(ARGS)
+else
+	@$(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not alone"; first=$$?; \
+		$(PYTHON_HERE) -m pytest -m alone && exit $$first
+endif
 
 quick: dev ## run the tests that take less than a minute together, after each edit
 	@$(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not slow" $(ARGS)

@@ -14,7 +14,7 @@ from typing import TypeVar
 import pytest
 
 AT_ONCE = 3
-"""Two modules do this at the same time. With more, two cores answer later than scenarios expect."""
+"""With more, two slow cores answer later than scenarios expect. So these tests have the marker `alone`."""
 
 Wish = TypeVar("Wish")
 Outcome = TypeVar("Outcome")

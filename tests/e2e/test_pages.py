@@ -34,6 +34,8 @@ ALONE = ("unshare", "--net", "bash", "-ec")
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 ERASED = re.compile(r"[^\n]*\x1b\[G\x1b\[K")
 
+pytestmark = pytest.mark.alone
+
 SEEN = {
     TOUR: (
         "1/15  What a host offers",
