@@ -16,7 +16,7 @@ from shoal.launch import fabric
 from shoal.launch.address_blocks import claim
 from shoal.launch.cluster import ClusterError, home, make_directory
 from shoal.launch.etcd import EtcdFailed, find_binary
-from shoal.node.edge.oci.root_trees import IMAGES_CACHE, root_tree
+from shoal.node.edge.oci.root_trees import IMAGES_CACHE, prepare_all
 from shoal.node.edge.oci.trial import find_limits, run_one
 from shoal.node.errors import NodeError
 from shoal.node.runtime import catalogue
@@ -92,13 +92,7 @@ def _real_programs() -> Finding:
 
 
 def _images() -> Finding:
-    lacking = []
-    for image in catalogue.IMAGES:
-        try:
-            asyncio.run(root_tree(image, IMAGES_CACHE, None))
-        except (NodeError, OSError) as error:
-            lacking.append(f"{image.name}: {error}")
-    if lacking:
+    if lacking := prepare_all(IMAGES_CACHE):
         return Finding("warning", "; ".join(lacking))
     return Finding("ok", f"all {len(catalogue.IMAGES)} are ready, also without the internet")
 

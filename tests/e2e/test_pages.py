@@ -21,6 +21,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cli.tour.guide import QUESTION
+from shoal.node.edge.oci.root_trees import IMAGES_CACHE, prepare_all
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
 
 ROOT = Path(__file__).parents[2]
@@ -118,9 +119,7 @@ def typed(page: str, environment: Environment) -> str:
     """What a terminal says; no command may fail."""
     home = Path(environment["SHOAL_HOME"]) / Path(page).stem
     home.mkdir()
-    cache = Path.home() / ".cache"
-    cache.mkdir(exist_ok=True)
-    (home / ".cache").symlink_to(cache)  # images: there is no network to get missing programs from
+    (home / ".cache").symlink_to(Path.home() / ".cache")  # it has the images
     own = {**environment, "SHOAL_HOME": str(home), "HOME": str(home), "TERM": "xterm"}
     try:
         return toured(own) if page == TOUR else pasted(page, home, own)
@@ -188,6 +187,7 @@ def pages(
     request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl: str, needs_root: None
 ) -> Iterator[Said]:
     """What was said on each page, as it comes in."""
+    assert prepare_all(IMAGES_CACHE) == []  # the pages have no network to get missing programs from
     with side_by_side(request, "page", typed) as coming:
         yield coming
 

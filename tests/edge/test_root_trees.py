@@ -249,3 +249,19 @@ async def test_a_cache_that_cannot_be_written_is_named(tmp_path: Path) -> None:
 def test_a_program_that_cannot_be_had_is_named_with_its_package(tmp_path: Path) -> None:
     with pytest.raises(Unavailable, match=r"needs no-such-program, .*: sudo apt install no-such-pack"):
         find_program("no-such-program", "no-such-package", tmp_path)
+
+
+def test_tools_that_were_out_of_reach_come_later(tmp_path: Path, needs_root: None) -> None:
+    program = f"""
+from pathlib import Path
+from shoal.node.edge.oci import root_trees
+from shoal.node.edge.oci.trees import tools
+from shoal.node.runtime.catalogue import find
+import asyncio
+tools.NETWORK_TOOLS = {{"a program that no machine has": "hello"}}
+tree = asyncio.run(root_trees.root_tree(find("nicolaka/netshoot"), Path({str(tmp_path)!r}), None))
+print((tree.layers[0] / "tools/bin/hello").exists())
+"""
+    command = [sys.executable, "-c", program]
+    assert subprocess.check_output(["unshare", "--net", *command], text=True) == "False\n"
+    assert subprocess.check_output(command, text=True) == "True\n"

@@ -15,19 +15,22 @@ import asyncio
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from shoal.node.edge.oci.trees import machine, small_images
 from shoal.node.edge.oci.trees.commands import SYSTEM_PATH
 from shoal.node.edge.oci.trees.interpreter import Interpreter, interpreter
 from shoal.node.edge.oci.trees.layers import digest, made_once, write_skeleton
+from shoal.node.edge.oci.trees.programs import find_init
 from shoal.node.edge.oci.trees.tools import (
-    lacking_tools,
+    network_packages,
+    network_packages_in_reach,
     write_network_tools,
     write_python_names,
     write_whoami,
 )
-from shoal.node.errors import Failed
+from shoal.node.errors import Failed, NodeError
 from shoal.node.model.image import ImageFiles
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.catalogue import Image
@@ -99,6 +102,25 @@ async def root_tree(image: Image, cache: Path, python: Path | None) -> RootTree:
     return await asyncio.to_thread(_root_tree, image, cache, python)
 
 
+def prepare_all(cache: Path) -> list[str]:
+    """Make all built-in images, and find the program of `--init`. After that, none needs the internet.
+
+    Returns a sentence for each that cannot be had.
+    """
+    parts: dict[str, Callable[[], object]] = {
+        image.name: partial(_root_tree, image, cache, None) for image in catalogue.IMAGES
+    }
+    parts["network tools"] = partial(network_packages, cache)
+    parts["docker run --init"] = partial(find_init, cache)
+    lacking = []
+    for name, prepare in parts.items():
+        try:
+            prepare()
+        except (NodeError, OSError) as error:
+            lacking.append(f"{name}: {error}")
+    return lacking
+
+
 def _root_tree(image: Image, cache: Path, python: Path | None) -> RootTree:
     if write := small_images.WRITERS.get(image.name):
         folder = _folder(cache, image, digest())
@@ -111,8 +133,9 @@ def _root_tree(image: Image, cache: Path, python: Path | None) -> RootTree:
         found = interpreter(Path(sys.executable).resolve())  # it needs no packages
         return _machine_tree(image, cache, lambda new: write_whoami(new, found), found.folders, found)
     if image.name == "nicolaka/netshoot":
-        lacking = lacking_tools()
-        return _machine_tree(image, cache, lambda new: write_network_tools(new, cache, lacking), (), lacking)
+        tools = network_packages_in_reach(cache)
+        made_of = tools.name if tools else ""
+        return _machine_tree(image, cache, lambda new: write_network_tools(new, cache, tools), (), made_of)
     return _machine_tree(image, cache, lambda _: None)
 
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
+import functools
 import shlex
 import shutil
-from collections.abc import Sequence
 from pathlib import Path
 
 from shoal.node.edge.oci.trees.interpreter import Interpreter
@@ -27,20 +26,28 @@ NETWORK_TOOLS = {
 """What the image nicolaka/netshoot must have, and the package of each."""
 
 
-def lacking_tools() -> Sequence[str]:
-    """The network tools that this machine does not have."""
-    return [name for name in NETWORK_TOOLS if not installed(name)]
+def network_packages(cache: Path) -> Path | None:
+    """Unpack the network tools that this machine lacks; None if it has all. Raises Unavailable."""
+    lacking = [package for name, package in NETWORK_TOOLS.items() if not installed(name)]
+    return unpacked(lacking, cache) if lacking else None
 
 
-def write_network_tools(new: Path, cache: Path, lacking: Sequence[str]) -> None:
-    """Write into /tools/bin what the machine lacks: from packages, as far as they can be had, and BusyBox."""
+@functools.cache
+def network_packages_in_reach(cache: Path) -> Path | None:
+    """The same, but None without the internet. A process tries only once, because that takes seconds."""
+    try:
+        return network_packages(cache)
+    except Unavailable:
+        return None
+
+
+def write_network_tools(new: Path, cache: Path, packages: Path | None) -> None:
+    """Write into /tools/bin the programs of these unpacked packages, and BusyBox for all others."""
     tools = new / "tools"
     for name in ("bin", "usr/bin"):
         (tools / name).mkdir(parents=True)
-    with contextlib.suppress(Unavailable):  # without a network, there is still BusyBox
-        if lacking:
-            root = unpacked([NETWORK_TOOLS[name] for name in lacking], cache)
-            shutil.copytree(root, tools / "packages", symlinks=True)
+    if packages is not None:
+        shutil.copytree(packages, tools / "packages", symlinks=True)
     folders = sorted({f"/{path.parent.relative_to(new)}" for path in tools.glob("packages/**/*.so*")})
     for program in tools.glob("packages/**/*bin/*"):
         command = f'LD_LIBRARY_PATH={":".join(folders)} exec /{program.relative_to(new)} "$@"'
