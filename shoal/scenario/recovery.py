@@ -7,6 +7,7 @@ snapshot --> converged? --yes--> ping every pair --all answer--> recovered, sinc
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
@@ -25,6 +26,8 @@ PAUSE_S, PAUSE_S_MAX = 0.01, 0.1
 PING_S = 0.5
 NO_PING = (126, 127)
 """The exit codes of a container that has no `ping`: nobody can tell whether it reaches others."""
+MAY_NOT_PING = re.compile("permission denied|operation not permitted", re.IGNORECASE)
+"""The same, for a container without the right to do it."""
 LASTING = (model.FaultStep, model.PauseStep, model.KillStep, model.DiskStep)
 """These steps have an end: the time after which it starts again, for what was killed."""
 PAIRS_MAX = 64
@@ -119,7 +122,7 @@ class Recovery:
             *(self._user.ping(source, address, PING_S) for source, _, address in wanted)
         )
         for (source, to, _), outcome in zip(wanted, answers, strict=True):
-            if outcome.code not in (0, *NO_PING):
+            if outcome.code not in (0, *NO_PING) and not MAY_NOT_PING.search(outcome.text):
                 return f"{source} does not reach {to}"
         return ""
 

@@ -163,3 +163,11 @@ def test_a_service_without_restart_does_not_come_back(sh: Terminal, tmp_path: Pa
     assert "web on node-2: running" in said
     assert "the timeline is over" in said
     assert "has recovered" not in said
+
+
+def test_a_service_that_may_not_ping_counts_as_recovered(sh: Terminal, tmp_path: Path) -> None:
+    services = '{db: {image: base, command: [sleep, "99"], user: app, cap_drop: [ALL]}}'
+    step = "{at: 0s, do: pause, container: db, for: 10ms}"
+    assert "PASSED" in played(
+        sh, tmp_path, services, f"place: {{client: node-2}}\ntimeline: [{step}]", "shoal"
+    )
