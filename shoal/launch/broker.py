@@ -36,7 +36,7 @@ class BrokerProcess:
             return
         with (self._cluster.directory / "broker.log").open("ab") as log:
             self._process = subprocess.Popen(  # noqa: S603 - our own module, and an address of our own
-                [sys.executable, "-m", "shoal.launch.broker", self._cluster.broker],
+                [sys.executable, "-P", "-m", "shoal.launch.broker", self._cluster.broker],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

@@ -92,12 +92,13 @@ def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subpro
 
     It does not read the machine's certificate authorities, which aiohttp does when it is imported: that
     takes a tenth of the start. A node reads them at its first pull (node/edge/images/web.py).
+    With -P, it imports nothing from the current folder, which can be a stranger's project.
     """
     changes, writer = os.pipe()
     log = cluster.directory / "supervisor.log"
     with log.open("ab") as output:
         supervisor = subprocess.Popen(  # noqa: S603 - our own module, and a checked name
-            [sys.executable, "-m", module, cluster.name, str(writer)],
+            [sys.executable, "-P", "-m", module, cluster.name, str(writer)],
             env={
                 **os.environ,
                 MARKER: str(cluster.directory),

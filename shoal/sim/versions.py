@@ -9,7 +9,9 @@ ANSWER_S_MAX = 20.0
 FILES_MAX = 1000
 """How many files are searched for imports."""
 _SCRIPT = """
-import ast, itertools, platform, sys
+import sys
+sys.path[:] = filter(None, sys.path)  # not the current folder, whose programs run only in their jail
+import ast, itertools, platform
 from importlib import metadata
 from pathlib import Path
 

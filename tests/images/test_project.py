@@ -171,3 +171,10 @@ def test_a_service_that_may_not_ping_counts_as_recovered(sh: Terminal, tmp_path:
     assert "PASSED" in played(
         sh, tmp_path, services, f"place: {{client: node-2}}\ntimeline: [{step}]", "shoal"
     )
+
+
+def test_no_file_of_the_project_runs_as_a_part_of_shoal(sh: Terminal, tmp_path: Path) -> None:
+    for module in ("asyncio", "secrets"):
+        (tmp_path / f"{module}.py").write_text(f"open('{tmp_path}/has-run', 'w')")
+    sh("trap 'shoal down --name here' EXIT; shoal up -d --name here --hosts 1 --no-swarm", tmp_path)
+    assert not (tmp_path / "has-run").exists()

@@ -15,6 +15,7 @@ from shoal.scenario.load import ScenarioError, load, parse
 from shoal.scenario.model import RunStep
 from shoal.scenario.stage import NotHere
 from shoal.sim.play import play
+from shoal.sim.versions import versions
 
 OWN = """\
 title: a key-value store
@@ -118,3 +119,12 @@ def test_a_simulation_runs_the_program_with_the_python_of_the_user(file: Path) -
     assert "it is 3" in said.stdout
     assert f"--python {sys.executable} --seed 0" in said.stdout
     assert f"This needs the same versions: Python {platform.python_version()}, PyYAML " in said.stdout
+
+
+@pytest.mark.slow
+def test_asking_for_versions_runs_no_file_of_the_current_folder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "platform.py").write_text("def python_version(): return 'of a stranger'")
+    monkeypatch.chdir(tmp_path)
+    assert versions(sys.executable, ["."]) == f"Python {platform.python_version()}"
