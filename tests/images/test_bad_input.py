@@ -61,8 +61,9 @@ def test_no_link_or_device_of_a_layer_leads_out(sh: Terminal, tmp_path: Path) ->
         (b"<html>" * 200, "no tar archive"),
         ((digest(b"another"), gzip.compress(archive(entry("a")))), "it has the digest sha256:"),
         ((digest(b"short"), gzip.compress(archive(entry("a")))[:-20]), "cannot be read"),
+        (archive(entry("cut", "x" * 100))[:611], "unexpected end of data"),
     ],
-    ids=range(7),
+    ids=range(8),
 )
 def test_a_bad_layer_is_refused(sh: Terminal, layer: bytes, words: str) -> None:
     assert words in refused(sh, FaultyRegistry(image([layer])))

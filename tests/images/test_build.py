@@ -231,3 +231,11 @@ def test_a_mount_leaves_no_folders_above_it(sh: Terminal, build: Build) -> None:
 def test_a_working_directory_has_the_group_of_its_user(sh: Terminal, build: Build) -> None:
     build("FROM base\nUSER 1001\nWORKDIR /a\nUSER 1000\nWORKDIR /b")
     assert sh("docker run --rm built stat -c %u:%g /a /b") == "1001:0\n1000:2000"
+
+
+@pytest.mark.parametrize("option", ["-f ../Dockerfile", "-f - <../Dockerfile"])
+def test_the_dockerfile_may_come_from_outside_the_context(sh: Terminal, tmp_path: Path, option: str) -> None:
+    """Then the docker command does not fill the last block of the archive."""
+    (tmp_path / "Dockerfile").write_text("FROM base\nCOPY . /app")
+    sh(f"mkdir in; cd in; touch file; docker build -t built {option} .", tmp_path)
+    assert sh("docker run --rm built ls -A /app") == "file"

@@ -72,8 +72,7 @@ def entries(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
     with contextlib.suppress(ValueError):  # the limit is lower already
         resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES_MAX, MEMORY_BYTES_MAX))
     count = size = 0
-    while (entry := tar.next()) is not None:
-        vars(tar)["members"].clear()
+    for entry in _headers(tar):
         count, size = count + 1, size + abs(entry.size)
         if count > FILES_MAX:
             raise ValueError(f"it has more than {FILES_MAX} files")
@@ -84,6 +83,19 @@ def entries(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
             entry.linkname = _relative(entry.linkname)
         if entry.name != "." and not (entry.ischr() or entry.isblk()):
             yield entry
+
+
+def _headers(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
+    """An archive may end with the last byte of a file, without zeros: `docker build -f -` sends such."""
+    end = 0
+    try:
+        while (entry := tar.next()) is not None:
+            vars(tar)["members"].clear()
+            end = entry.offset_data + entry.size
+            yield entry
+    except tarfile.ReadError:
+        if not (tar.fileobj and end <= tar.fileobj.tell() < tar.offset):
+            raise
 
 
 def _relative(name: str) -> str:
