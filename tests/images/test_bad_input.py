@@ -227,3 +227,10 @@ def test_an_earlier_pull_serves_when_the_registry_does_not(sh: Terminal) -> None
     assert "an earlier pull" in sh(run)
     sh(f"fails on node-2 pull --platform linux/s390x {name}")
     assert "out of reach" in sh(f"docker rmi {name}; fails docker pull {name}")
+
+
+def test_a_store_that_another_user_has_made_is_refused(sh: Terminal) -> None:
+    if os.geteuid():
+        pytest.skip("only root can give a folder to another user")
+    said = sh("trap 'chown 0 layers/ids-*' EXIT; chown 1 layers/ids-*; fails docker save base")
+    assert "belongs to another user: set layer_store" in said

@@ -64,6 +64,7 @@ class DiskContent:
         """See Content."""
         work = Workspace(self._store, await self.runtime.keeper())
         with self._disk_errors():
+            self._store.prepare()
             try:
                 yield DiskLease(self, work)
             finally:

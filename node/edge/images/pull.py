@@ -113,7 +113,6 @@ class _Download:
     async def _claim(self) -> Path:
         """Return the file for the blob. While another pull makes progress with it, wait for that one."""
         folder = self.work.store.folder("download", self.blob.digest)
-        self.work.store.prepare()
         size, changed = -1, time.monotonic()
         while not self.work.find(self.identity) and time.monotonic() - changed < 2 * web.STALL_S:
             folder.mkdir(exist_ok=True)

@@ -64,6 +64,8 @@ class LayerStore:
     def prepare(self) -> None:
         """Make the store. Only its user may enter: layers have setuid programs."""
         self.root.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if self.root.lstat().st_uid != os.geteuid():  # that user could change the programs of all images
+            raise OSError(f"{self.root} belongs to another user: set layer_store to a folder of your own")
         for name in ("steps", "names", "hosts"):
             (self.root / name).mkdir(exist_ok=True)
 
@@ -146,7 +148,6 @@ class LayerStore:
 
     def remember_pull(self, name: str, platform: str, image: ImageRecord) -> None:
         """Write down what a name means."""
-        self.prepare()
         _put(self._name_file(name, platform), image, NAMES_MAX)
 
     def _name_file(self, name: str, platform: str) -> Path:

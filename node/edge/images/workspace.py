@@ -47,7 +47,6 @@ class Workspace:
     def new_folder(self) -> Path:
         """Make an empty folder for temporary files."""
         while self._root is None or not self.lock(self._root):  # another host has taken it for a left-over
-            self.store.prepare()
             (root := self.store.new_name()).mkdir()
             self._root = root
         self._count += 1
