@@ -34,6 +34,7 @@ MOUNT_OPTIONS = {
     "cache": ("target", "id", "sharing", "mode", "uid", "gid", "rw", "ro"),
     "tmpfs": ("target", "size"),
 }
+_SHARINGS = ("shared", "private", "locked")
 _SPELLINGS = {"dst": "target", "destination": "target", "src": "source", "readwrite": "rw", "readonly": "ro"}
 
 
@@ -69,6 +70,8 @@ def mounts_of(instruction: Instruction, value_of: Expand) -> list[dict[str, str]
                 raise MountNotOffered(
                     f"RUN --mount=type={kind},{name} is not offered: expected {offered}", text
                 )
+        if (sharing := mount.get("sharing", "shared")) not in _SHARINGS and "$" not in sharing:
+            raise Mistake("expected shared, private or locked", "sharing")
         if not mount.get("target"):
             raise Mistake("expected target=PATH", text)
         mounts.append({**mount, "type": kind})

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import itertools
 import posixpath
 import re
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -19,6 +19,8 @@ Expand = Callable[[str], str]
 """Replaces the variables in a word."""
 
 DEFAULT_SHELL = ("/bin/sh", "-c")
+PORTS_MAX = 16_384
+"""Of one EXPOSE. The configuration of an image has room for few more."""
 _PORTS = re.compile(r"(?:[0-9]+:)?([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 _UNITS_NS = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
 _DURATION = re.compile(rf"([0-9]{{1,6}}(?:\.[0-9]{{1,9}})?)({'|'.join(_UNITS_NS)})")
@@ -53,8 +55,10 @@ def changed(config: ImageConfig, instruction: Instruction, value_of: Expand) -> 
         case "ENTRYPOINT":
             return replace(config, entrypoint=command_of(instruction, config))
         case "EXPOSE":
-            ports: dict[str, Any] = {port: {} for port in _ports(value_of(instruction.rest).split())}
-            return replace(config, exposed_ports=config.exposed_ports | ports)
+            ports = [*itertools.islice(_ports(value_of(instruction.rest).split()), PORTS_MAX + 1)]
+            if len(ports) > PORTS_MAX:
+                raise Mistake(f"expected at most {PORTS_MAX} ports", instruction.rest)
+            return replace(config, exposed_ports=config.exposed_ports | {port: {} for port in ports})
         case "VOLUME":
             paths = [value_of(word) for word in instruction.listed or instruction.words]
             if not all(paths):
@@ -109,7 +113,7 @@ def _pairs(instruction: Instruction, value_of: Expand) -> Iterator[tuple[str, st
 
 
 def _ports(words: Sequence[str]) -> Iterator[str]:
-    for word in dict.fromkeys(words):
+    for word in words:
         found = _PORTS.fullmatch(word.lower())
         if found is None or not 0 < int(found[1]) <= int(found[2] or found[1]) < 65536:
             raise Mistake(f'expected a port such as 80, 53/udp or 8000-8010, not "{word}"', word)

@@ -23,6 +23,8 @@ from shoal.node.model.reference import parse_reference
         ("ENV A=1 \\\n# why\n    B", 'line 4, column 5: expected NAME=VALUE, not "B"'),
         ('LABEL a="open', 'line 2, column 9: expected a closing "'),
         ("EXPOSE 80 http", "line 2, column 11: expected a port"),
+        ("EXPOSE 1-65535 2-65535", "line 2, column 8: expected at most 16384 ports"),
+        ("RUN --mount=type=cache,target=/a,sharing=lock true", "column 34: expected shared, private or"),
         ("COPY a", "line 2, column 6: expected a source and a destination"),
         ("COPY --parents a b", "line 2, column 6: COPY --parents is not offered"),
         ("RUN --mount=type=cache true", "column 13: expected target=PATH"),
