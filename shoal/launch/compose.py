@@ -59,7 +59,7 @@ def _dockerfile(build: Mapping[str, Any]) -> str:
     """The text of a Dockerfile; "" if it is not on this machine."""
     file = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))
     try:
-        return build.get("dockerfile_inline") or file.read_text(errors="replace")
+        return file.read_text(errors="replace")
     except OSError:
         return ""
 

@@ -160,6 +160,8 @@ class Project:
         for name, service in self.services.items():
             if name in scenario.containers:
                 yield ("containers", name), "the project has a service of this name"
+            if "dockerfile_inline" in service.get("build", ()):  # Compose would build the file Dockerfile
+                yield ("compose",), f"{name} has dockerfile_inline, which needs BuildKit: put it into a file"
             for volume in (
                 one["source"]
                 for one in service.get("volumes", ())

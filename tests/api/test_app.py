@@ -170,6 +170,8 @@ async def test_who_cannot_build_learns_what_helps(app: App) -> None:
         assert "without --simulated" in (await refused(app, "POST", path))[1]
     for path in ("/build?version=2", "/session"):
         assert "DOCKER_BUILDKIT=0" in (await refused(app, "POST", path))[1]
+    status, sentence = await refused(app, "GET", "/containers/buildx_buildkit_default/json")
+    assert (status, "DOCKER_BUILDKIT=0" in sentence) == (501, True)  # after a 404, buildx pulls BuildKit
 
 
 async def test_lists_of_what_there_is_none_are_empty(app: App) -> None:

@@ -55,3 +55,8 @@ def test_links_become_aliases() -> None:
 def test_a_link_with_two_meanings_is_refused() -> None:
     shop = project({}, a={}, b={}, x={"links": ["a:db"]}, y={"links": ["b:db"]})
     assert problems(shop) == ['"db" means both a and b: give the link another name']
+
+
+def test_an_inline_dockerfile_is_refused() -> None:
+    shop = project({}, web={"build": {"dockerfile_inline": "FROM a"}})
+    assert problems(shop) == ["web has dockerfile_inline, which needs BuildKit: put it into a file"]

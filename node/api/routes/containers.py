@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from shoal.node import errors
 from shoal.node.api import filters as by
 from shoal.node.api import select, select_containers
 from shoal.node.api.backend import Backend
 from shoal.node.api.docker_json import containers as container_json
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.api.parse_container import container_spec, create_warnings, restart_policy
+from shoal.node.api.parse_image import NO_BUILDKIT
 from shoal.node.api.router import route
 from shoal.node.api.routes.networks import prune_until
 from shoal.node.api.select_containers import CONTAINER_FILTERS, Listing
@@ -48,6 +50,11 @@ class ContainerRoutes:
             return self._backend.images.find(term).id
         except (NotFound, InvalidParameter):
             return ""
+
+    @route("GET", "/containers/buildx_buildkit_{builder}/json")
+    async def refuse_buildx(self, _request: Request, _builder: str) -> Answer:
+        """Say how to build. Else buildx pulls BuildKit, and starts it in a privileged container."""
+        raise errors.NotImplemented(NO_BUILDKIT)
 
     @route("GET", "/containers/{name}/json")
     async def inspect(self, _request: Request, name: str) -> Answer:
