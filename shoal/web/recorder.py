@@ -106,7 +106,9 @@ class Recorder:
         for key, fault in {**faults, **known}.items():
             if fault["node"] == node and (key in known) != (key in faults):
                 self.journal.set("fault", key, faults.get(key))
-                if not any(one["id"] == fault["id"] and one["node"] != node for one in known.values()):
+                is_old = key in faults and node not in self._last  # nobody knows when it has begun
+                is_told = any(one["id"] == fault["id"] and one["node"] != node for one in known.values())
+                if not is_old and not is_told:
                     self.journal.add(
                         "event", f"A fault {'begins' if key in faults else 'ends'} on {node}: {fault['text']}"
                     )

@@ -172,3 +172,14 @@ def test_a_host_comes_back_by_itself(page: Page, action: str, state: str) -> Non
     button(page, action).click()
     expect(headline(page)).to_contain_text(f"node-2 is {state}")
     expect(host(page, "node-2")).to_contain_text("alive")
+
+
+def test_a_fault_from_before_is_no_event_and_a_restart_ends_it(address: str, sh: Terminal) -> None:
+    sh("shoal chaos delay 1ms --on node-2 --for 300s")
+    with served(sh, "") as other, opened(other) as page:
+        expect(headline(page)).to_contain_text("Broken on purpose on node-2")
+        expect(page.get_by_role("main")).not_to_contain_text("A fault begins")
+        host(page, "node-2").get_by_role("button").first.click()
+        button(page, "Restart").click()
+        expect(page.get_by_role("list", name="Events")).to_contain_text("A fault ends on node-2")
+        expect(host(page, "node-2")).to_contain_text("alive")
