@@ -48,7 +48,7 @@ def test_a_cut_is_drawn_from_host_to_host(page: Page, sh: Terminal) -> None:
     button(page, f"Copy {command}").click()
     assert page.evaluate("navigator.clipboard.readText()") == command
     button(page, "Cut").click()
-    expect(headline(page)).to_contain_text("nothing gets from node-1 to node-3")
+    expect(headline(page)).to_contain_text("Nothing gets from node-1 to node-3, or back")
     assert "no traffic" in sh("shoal chaos list")
     expect(page.get_by_role("list", name="Lost")).to_contain_text("underlay_fault, an injected fault")
     assert_accessible(page)
@@ -101,6 +101,7 @@ def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Termina
 
 
 def test_terminals_lead_to_docker_and_into_a_container(page: Page, sh: Terminal) -> None:
+    page.set_viewport_size({"width": 1280, "height": 720})
     for opener, prompt, keys, answer in (
         ("node-1", "node-1$", "id\ndocker ps --format {{.Image}}", "Only docker commands.*nginx"),
         ("db", "#", "echo $((6 * 7))x; sleep 777", "42x"),
@@ -110,6 +111,8 @@ def test_terminals_lead_to_docker_and_into_a_container(page: Page, sh: Terminal)
         expect(screen := page.locator(".xterm-rows")).to_contain_text(prompt)
         page.keyboard.type(f"{keys}\n")
         expect(screen).to_contain_text(re.compile(answer))
+        for part in (headline(page), host(page, "node-3"), screen):
+            expect(part).to_be_in_viewport(ratio=0.9)
     assert_accessible(page)
     page.keyboard.press("Shift+Tab")
     expect(button(page, "Close the terminal")).to_be_focused()
@@ -131,6 +134,7 @@ def test_tasks_are_told_from_containers_and_names_stay_text(page: Page, sh: Term
     sh(f"docker service create -d --name site --replicas 2 nginx; docker network create '{EVIL}'")
     expect(page.get_by_role("img", name="real task of site")).to_have_count(2)
     expect(page.get_by_text("site 2 of 2")).to_be_visible()
+    expect(page.get_by_role("list", name="Events")).to_contain_text("site.2 runs on")
     page.get_by_role("button", name=EVIL).click()
     expect(details(page)).to_contain_text(f"Network {EVIL}")
     expect(page.locator("img")).to_have_count(0)

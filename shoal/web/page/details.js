@@ -2,7 +2,7 @@
 import { html, nothing } from "./vendor/lit-html.js";
 import { containerRow, kindOf, stateOf, troubleOf } from "./drawing.js";
 import { action, choice, command } from "./parts.js";
-import { LOST_S, counted, faultText, groupedBy } from "./swarm.js";
+import { LOST_S, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
 
 const LINES = 5;
 const LASTS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
@@ -19,7 +19,7 @@ function chaos(page, { name, state }, hosts) {
   const peer = page.selection.peer ?? "", lasts = `--for ${page.lasts}s`;
   const scope = `--on ${name} ${peer && `--peer ${peer} `}${lasts}`;
   const peers = [["", "all other hosts"], ...hosts.filter((one) => one.name !== name).map((one) => [one.name, one.name])];
-  return html`<p>${choice(`Between ${name} and`, peers, peer, (chosen) => page.change({ selection: { host: name, peer: chosen } }))}
+  return html`<p class="controls">${choice(`Between ${name} and`, peers, peer, (chosen) => page.change({ selection: { host: name, peer: chosen } }))}
       ${choice("Duration", LASTS, page.lasts, (chosen) => page.change({ lasts: chosen }))}</p>
     ${action(page, "Cut", `chaos partition ${name} ${peer && `${peer} `}${lasts}`)}
     ${action(page, "Delay", `chaos delay 200ms ${scope}`)}
@@ -33,7 +33,7 @@ function chaos(page, { name, state }, hosts) {
 }
 
 function ofHost(page, host, hosts) {
-  return [`Host ${host.name}`, html`<p>${stateOf(host)} ${host.role} ${host.address} ${troubleOf(host)}</p>
+  return [`Host ${host.name}`, html`<p>${[stateOf(host), host.role, host.address, troubleOf(host)].filter(Boolean).join(", ")}</p>
     ${page.canAct ? chaos(page, host, hosts) : page.about.can_act && !page.about.run ? html`<p class="soft">This is the past. Press Live to break something.</p>` : nothing}
     ${page.selection.peer ? nothing : html`<ul>${host.containers.map((one) => containerRow(page, host, one))}</ul>`}`];
 }
@@ -42,7 +42,7 @@ function ofContainer(page, host, container) {
   const quoted = /^[\w.-]+$/.test(container.name) ? container.name : `'${container.name.replaceAll("'", "'\\''")}'`;
   return [`Container ${container.name}`, html`<p>A ${kindOf(container)} on ${host.name}, of the image ${container.image}. It is ${container.status}.</p>
     <ul>${Object.entries(container.addresses).map(([network, address]) => html`<li>${address} in ${network}</li>`)}</ul>
-    ${terminalButton(page, host.name, container.name, ` && docker exec -it ${quoted} sh`)}`];
+    ${host.state === "alive" && ["running", "unhealthy"].includes(container.status) ? terminalButton(page, host.name, container.name, ` && docker exec -it ${quoted} sh`) : nothing}`];
 }
 
 function save(page, packets) {
@@ -59,7 +59,7 @@ function ofNetwork(page, network) {
   const last = journal.between("packet", -Infinity, moment).filter(isIts).slice(-LINES).reverse();
   return [`Network ${network.name}`, html`<p>${[network.driver, network.subnet, network.vni && `VNI ${network.vni}`].filter(Boolean).join(", ")}</p>
     ${page.about.run ? nothing : command(page, page.shoal(`capture all --network '${network.name.replaceAll("'", "'\\''")}' -w all.pcapng`))}
-    <p ?hidden=${page.about.is_lab}><button @click=${() => page.change({ span: [moment, span[1] > moment ? span[1] : Infinity] })}>Span from here</button>
+    <p class="controls" ?hidden=${page.about.is_lab}><button @click=${() => page.change({ span: [moment, span[1] > moment ? span[1] : Infinity] })}>Span from here</button>
       <button @click=${() => page.change({ span: [span[0] < moment ? span[0] : -Infinity, moment] })}>Span to here</button>
       <button ?disabled=${!saved.length} @click=${() => save(page, saved)}>Save as pcapng</button>
       ${counted(saved.length, "packet")}${leftOut ? `; at least ${leftOut} more were too many to keep` : ""}</p>
@@ -70,13 +70,14 @@ function ofNetwork(page, network) {
 function ofPacket(page, { at, value }) {
   const part = (title, lines) => (lines.length ? html`<h3>${title}</h3><ol>${lines.map((line) => html`<li><code>${line}</code></li>`)}</ol>` : nothing);
   return [`Packet at ${page.clock(at)}`, html`${value.lost ? html`<p class="bad">✕ ${value.lost}: ${page.about.meanings[value.lost]}</p>` : nothing}
-    ${part("Outer headers, between the hosts", value.outer)} ${part("Inner headers", value.inner)} ${part("Its walk", value.walk)}
+    ${part("Outer headers, between the hosts' processes", value.outer)} ${part("Inner headers", value.inner)} ${part("Its walk", value.walk)}
     <button @click=${() => page.select({ network: value.network })}>Back to ${value.network}</button>`];
 }
 
-function help(page) {
+function help(page, isEmpty) {
   return ["What you can do", html`<ul class="help">
-    ${page.canAct ? html`<li>Drag from one host to another, to cut, delay or lose.</li><li>Select a host to freeze or kill it, or for a terminal.</li>` : nothing}
+    ${page.canAct && isEmpty && !page.about.is_remote ? html`<li>No container runs yet. Select a host, press Terminal, and type ${command(page, "docker run -d nginx")}</li>` : nothing}
+    ${page.canAct ? html`<li>Drag from one host to another, to cut, delay or lose their packets.</li><li>Select a host to freeze or kill it, or for a terminal.</li>` : nothing}
     <li>Select a network to watch its packets, and a packet to see its headers.</li>
     <li>Drag the time line back to see how it was.</li>
     <li>Keys: Tab and Enter reach all. <kbd>←</kbd> <kbd>→</kbd> move between hosts. <kbd>p</kbd> plays or pauses,
@@ -92,7 +93,7 @@ export function details(page, { hosts, networks }) {
     : container ? ofContainer(page, host, container)
     : wanted.container || wanted.network ? [wanted.container ?? wanted.network, html`<p>It does not exist at this moment.</p>`]
     : host ? ofHost(page, host, hosts)
-    : help(page);
+    : help(page, hosts.every((one) => !one.containers.length));
   return html`<section class="box details" aria-label="Details"><h2 id="details" tabindex="-1">${title}</h2>${content}</section>`;
 }
 
@@ -101,7 +102,7 @@ export function lists(page, { hosts, faults, drops, change }) {
   const fault = ([id, parts]) => html`${faultText(parts)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}`;
   const away = hosts.filter((one) => ["dead", "frozen"].includes(one.state)).map((one) => `${one.name} is ${one.state}.`);
   const drop = (one) => html`${counted(one.count, "packet")} on ${one.node}: <b>${one.reason}</b>, ${page.about.meanings[one.reason]}`;
-  const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${value}`;
+  const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(value)}`;
   return html`<section class="box" aria-label="Faults, drops and events">
     ${list("Faults", [...away, ...[...groupedBy(faults, (one) => one.id)].map(fault)], change ?? "No host lists a fault.")}
     ${list(`Lost in the last ${LOST_S} s`, drops.slice(0, LINES).map(drop), "No host has dropped a packet.")}

@@ -1,9 +1,9 @@
 // Draws the swarm: a column for each host, and below them a lane for each network. And the same as a table.
 import { html, nothing } from "./vendor/lit-html.js";
 import { table } from "./parts.js";
-import { counted, listed } from "./swarm.js";
+import { counted, figure, groupedBy, listed, withoutIds } from "./swarm.js";
 
-const CARDS_MAX = 8; // with more hosts, containers are dots
+const CARDS_MAX = 8; // more hosts are narrow strips, which only count their containers
 const STATES = { alive: "✓ alive", silent: "? silent", frozen: "❄ frozen", dead: "✕ dead" };
 
 export function stateOf(host) {
@@ -14,12 +14,12 @@ export function kindOf(container) {
   return `${container.is_simulated ? "simulated" : "real"} ${container.service ? `task of ${container.service}` : "container"}`;
 }
 
-export function troubleOf(host) {
-  if (host.state !== "alive") return "This is what it had last.";
-  if (host.unreached.length) return `✂ no way to ${listed(host.unreached)}`;
+export function troubleOf(host, named = listed) {
+  if (host.state !== "alive") return "as last seen";
+  if (host.unreached.length) return `✂ no way to ${named(host.unreached)}`;
   if (!host.has_store) return "✂ no way to the store";
   if (host.faults.length) return `⚠ ${host.faults[0].text}`;
-  if (host.silent_peers.length) return `? no answer from ${listed(host.silent_peers)}`;
+  if (host.silent_peers.length) return `? no answer from ${named(host.silent_peers)}`;
   return host.is_behind ? "⚠ its view is behind" : "";
 }
 
@@ -28,7 +28,7 @@ function shapeOf({ status, service, is_simulated: isSimulated }) {
 }
 
 export function containerRow(page, host, container) {
-  const name = container.service ? container.name.replace(/\.[a-z0-9]{25}$/, "") : container.name;
+  const name = container.service ? withoutIds(container.name) : container.name;
   const beside = container.status === "running" ? Object.values(container.addresses).at(-1) : container.status;
   return html`<li><button class="row" title=${kindOf(container)} @click=${() => page.select({ host: host.name, container: container.name })}>
     <span role="img" aria-label=${kindOf(container)}>${shapeOf(container)}</span> <span class="name">${name}</span> <span class="soft">${beside}</span></button></li>`;
@@ -40,40 +40,48 @@ function card(page, host, isSmall) {
     const own = target.closest(".host");
     ({ ArrowLeft: own.previousElementSibling, ArrowRight: own.nextElementSibling })[key]?.querySelector(".head")?.focus();
   };
-  return html`<div class="host ${host.state} ${host.isCutOff ? "cut" : ""} ${isChosen ? "chosen" : ""}" data-host=${host.name} role="group" aria-label=${host.name}>
-    <button class="head" @click=${() => page.select({ host: host.name })} @keydown=${move}><b>${host.name}</b> <span class="state">${stateOf(host)}</span></button>
+  const trouble = troubleOf(host, (names) => (names.length > 1 ? counted(names.length, "host") : names[0])); // more names do not fit
+  const state = isSmall && stateOf(host) === STATES.alive ? (trouble ? "⚠" : "✓") : stateOf(host);
+  return html`<div class="host ${host.state} ${host.isCutOff ? "cut" : ""} ${trouble && "troubled"} ${isChosen ? "chosen" : ""}" data-host=${host.name} role="group" aria-label=${host.name}>
+    <button class="head" @click=${() => page.select({ host: host.name })} @keydown=${move}><b>${host.name}</b> <span class="state">${state}</span></button>
     ${isSmall
-      ? html`<p class="dots" role="img" aria-label=${counted(host.containers.length, "container")}>${host.containers.map(shapeOf).join("")}</p>`
-      : html`<p class="soft">${host.role} ${host.address}</p>
+      ? html`<p role="img" aria-label=${counted(host.containers.length, "container")}>${[...groupedBy(host.containers, shapeOf)].map(([shape, all]) => shape + all.length).join(" ")}</p>`
+      : html`<p class="soft">${host.role} <span class="address">${host.address}</span></p>
           <ul>${host.containers.map((one) => containerRow(page, host, one))}</ul>
-          <p class="trouble">${troubleOf(host)}</p>`}
+          <p class="trouble" title=${troubleOf(host)}>${trouble}</p>`}
   </div>`;
 }
 
-function lane(page, network, hosts) {
+/** Returns the sign and the word that stand where a host meets a lane. */
+function markOf(network, host) {
+  if (host.state !== "alive") return STATES[host.state].split(" ");
+  if (network.cutAt.has(host.name)) return ["✂", network.cutAt.get(host.name)];
+  return network.impairedAt.has(host.name) ? ["⚠", "fault"] : [];
+}
+
+function lane(page, network, hosts, isSmall) {
   const thickness = 4 + Math.min(14, 4 * Math.log10(1 + network.rate));
-  const isJoined = (host) => host.state === "alive" && !network.cutAt.has(host.name);
-  const first = hosts.findIndex(isJoined), last = hosts.findLastIndex(isJoined);
   const cell = (host, column) => {
-    const count = host.containers.filter((one) => Object.hasOwn(one.addresses, network.name)).length;
     if (!network.spansHosts && !Object.hasOwn(host.networks, network.name)) return html`<div class="cell none"></div>`;
-    const isCut = network.cutAt.has(host.name), isAway = host.state !== "alive";
-    const mark = isCut ? "✂ cut" : isAway ? STATES[host.state] : network.impairedAt.has(host.name) ? "⚠" : network.name === "lan" ? "eth0" : count ? `${count} joined` : "";
-    const isBroken = column < first || column > last; // between two others, the lane goes on
-    return html`<div class="cell ${isJoined(host) ? "" : "cut"} ${isBroken ? "broken" : ""}">${mark ? html`<span class="plug">${mark}</span>` : nothing}</div>`;
+    const count = host.containers.filter((one) => Object.hasOwn(one.addresses, network.name)).length, isLan = network.name === "lan";
+    const [sign, word] = markOf(network, host), isAlone = host.state !== "alive" || word === "cut";
+    const isBroken = (side) => (network.spansHosts && side > 0 && side < hosts.length ? !network.carries[side] : isAlone);
+    const text = isSmall ? sign : sign ? `${sign} ${word}` : isLan ? "eth0" : count ? `${count} joined` : "";
+    return html`<div class="cell ${count || isLan ? "joined" : ""} ${isBroken(column) ? "broken-left" : ""} ${isBroken(column + 1) ? "broken-right" : ""}">
+      <span class=${sign ? "bad" : "soft"}>${text}</span></div>`;
   };
   return html`<div class="lane color-${page.lanes.indexOf(network.name) % 6} ${network.spansHosts ? "" : "local"}" data-network=${network.name} style="--thickness: ${thickness}px">
     <button class="label" aria-pressed=${page.watched === network.name} @click=${() => page.watch(network.name)}>
-      <b class="name">${network.name}</b> <span class="soft">${network.rate ? `${network.rate.toLocaleString("en")} packets/s` : network.driver}</span></button>
+      <b class="name">${network.name}</b> <span class="soft">${network.rate ? `${figure(network.rate)} packets/s` : network.driver}</span></button>
     ${hosts.map(cell)}</div>`;
 }
 
 export function drawing(page, { hosts, networks, services }) {
   const isSmall = hosts.length > CARDS_MAX;
   return html`<section class="drawing" aria-label="The swarm">
-    <div class="scrolls"><div class="board ${isSmall ? "small" : ""}" style="--hosts: ${hosts.length}">
-      <div class="hosts"><p class="legend soft">● container<br>◆ task<br>○ ◇ simulated<br>✕ does not run<br>▪ packet</p>${hosts.map((host) => card(page, host, isSmall))}</div>
-      ${page.lanes.flatMap((name) => networks.filter((one) => one.name === name)).map((network) => lane(page, network, hosts))}
+    <div class="scrolls"><div class="board ${isSmall ? "small" : ""} ${page.about.is_lab ? "lab" : ""}" style="--hosts: ${hosts.length}">
+      <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ simulated\n✕ does not run\n▪ packet"}</p>${hosts.map((host) => card(page, host, isSmall))}</div>
+      ${page.lanes.flatMap((name) => networks.filter((one) => one.name === name)).map((network) => lane(page, network, hosts, isSmall))}
       <canvas aria-hidden="true"></canvas>
     </div></div>
     ${services.length ? html`<p>Services: ${services.map((one) => html`<span class="chip">◆ ${one.name} ${one.running}${one.wanted === null ? "" : ` of ${one.wanted}`}${one.cutOff ? `, ✂ ${one.cutOff} cut off` : ""}</span> `)}</p>` : nothing}
@@ -83,7 +91,7 @@ export function drawing(page, { hosts, networks, services }) {
 export function asTable(page, { hosts, networks }) {
   const tables = () => [
     table(["Host", "State", "Trouble"], hosts.map((host) => [host.name, stateOf(host), troubleOf(host)])),
-    table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((one) => [one.name, one.driver, one.rate, listed([...one.cutAt])])),
+    table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((one) => [one.name, one.driver, one.rate, [...one.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`)).join(", ")])),
     hosts.some((host) => host.containers.length) ? table(["Container", "Host", "Kind", "Status", "Addresses"], hosts.flatMap((host) => host.containers.map((one) =>
       [one.name, host.name, kindOf(one), one.status, Object.entries(one.addresses).map((pair) => pair.join(" ")).join(", ")]))) : nothing,
   ];

@@ -123,8 +123,9 @@ class Page {
   async openTerminal(node, container) {
     (await this.terminal?.connected)?.();
     this.change({ terminal: node ? { title: container ? `Terminal in ${container}` : `Docker on ${node}` } : null });
-    if (node) this.terminal.connected = connectTerminal(document.getElementById("terminal"), node, container);
-    else document.getElementById("details").focus();
+    if (!node) return document.getElementById("details").focus();
+    scrollTo(0, 0); // the drawing shows what the commands do
+    this.terminal.connected = connectTerminal(document.getElementById("terminal"), node, container);
   }
 
   // -- showing
@@ -151,7 +152,7 @@ class Page {
     const smooth = this.sparksAt + passed, late = journal.now - LATE_S, isVirtual = this.about.origin !== null;
     this.sparksAt = this.mode !== "live" ? this.moment : Math.abs(smooth - late) < 0.3 || (isVirtual && journal.now === this.seenNow) ? smooth : late;
     this.seenNow = journal.now;
-    this.sparks.draw(journal, this.sparksAt, (one) => (this.watched ? one.value.network === this.watched : this.about.run));
+    this.sparks.draw(journal, this.sparksAt, (one) => (this.watched ? one.value.network === this.watched : this.about.run), this.selection.packet);
   }
 }
 
@@ -178,17 +179,16 @@ function view(page, swarm) {
   return html`<header><h1>${about.title}</h1>
       <span class="soft">${about.is_lab ? "" : `${counted(swarm.hosts.length, "host")}, ${counted(containers, "container")}`}${about.can_act || about.run ? "" : ", read-only"}</span>
       ${about.run ? verdictOf(about)
-        : html`<b class="chip">${page.isLost ? "stopped" : page.mode === "live" ? "● live" : `the past: ${page.clock(page.moment)}`}</b>`}</header>
+        : html`<b class="chip ${page.mode === "live" ? "" : "past"}">${page.isLost ? "stopped" : page.mode === "live" ? "● live" : `the past: ${page.clock(page.moment)}`}</b>`}</header>
     <main>
       <p class="headline ${level} ${sentence.length > 70 ? "long" : ""}" role="status" aria-label="The worst thing" title=${sentence}><span aria-hidden="true">${SIGNS[level]}</span> ${sentence}</p>
-      <div class="columns"><div>${drawing(page, swarm)}
+      <div class="columns"><div>${drawing(page, swarm)} ${timeline(page)} ${asTable(page, swarm)} ${page.report}</div>
+      <div>${details(page, swarm)}
       ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. Its packets leave the kernel's fast way: large transfers are slower.
         <button @click=${() => page.watch(page.watched)}>Stop watching</button></p>` : nothing}
-      ${timeline(page)}
-      ${terminal ? html`<section class="box" aria-label="Terminal"><div class="controls"><h2>${terminal.title}</h2><span class="soft">Shift+Tab leaves it.</span>
+      ${about.run ? forks(page) : nothing} ${lists(page, swarm)}</div></div>
+      ${terminal ? html`<section class="box docked" aria-label="Terminal"><div class="controls"><h2>${terminal.title}</h2><span class="soft">Shift+Tab leaves it.</span>
         <button @click=${() => page.openTerminal()}>Close the terminal</button></div><div id="terminal"></div></section>` : nothing}
-      ${asTable(page, swarm)} ${page.report}</div>
-      <div>${details(page, swarm)} ${about.run ? forks(page) : nothing} ${lists(page, swarm)}</div></div>
       <p class="said ${page.said && "shown"}" role="status" aria-label="Answer">${page.said}</p>
     </main>`;
 }
@@ -201,7 +201,8 @@ function listen(page) {
   };
   let from;
   onpointerdown = (event) => {
-    const point = pointOf(event), packet = page.sparks.packetAt(point.x, point.y), lane = event.target.closest(".cell")?.parentElement;
+    const point = pointOf(event), lane = event.target.closest(".cell")?.parentElement;
+    const packet = event.target.closest(".board") && page.sparks.packetAt(point.x, point.y);
     from = page.canAct && !packet && hostAt(event);
     if (packet) page.showPacket(packet, page.sparksAt);
     else if (lane && lane.dataset.network !== page.watched) page.watch(lane.dataset.network);

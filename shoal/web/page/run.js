@@ -19,7 +19,7 @@ export function report(page) {
     ${lines("The last lines that containers printed", one.printed, true)}`;
   const step = (one) => [jump(one.began), html`${one.what}${one.said ? lines("output", [one.said]) : nothing}`, one.problem ? html`<span class="bad">✕ ${one.problem}</span>` : "✓"];
   return html`<section class="box" aria-label="Result"><h2 id="result">Result</h2><p class="about">${run.about}</p>
-    <pre tabindex="0">${run.summary.join("\n")}</pre><p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
+    <pre class="summary">${run.summary.join("\n")}</pre><p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
     ${failures.map(failure)} ${lines("Messages before the failure", run.messages, true)}
     ${steps.length ? table(["At", "Step", "Result"], steps.map(step)) : nothing} ${lines(`The last ${story.length} events`, story)}</section>`;
 }

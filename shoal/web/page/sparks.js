@@ -3,6 +3,7 @@ import { isLoss } from "./swarm.js";
 
 export const FLIGHT_S = 0.6; // a real packet is too fast to see
 const BURST_S = 1.2, NEAR_PIXELS = 14, SPARKS_MAX = 400;
+const LINE_PIXELS = 12; // the line of a lane lies so far above its lower edge, as in page.css
 const isStill = matchMedia("(prefers-reduced-motion: reduce)");
 
 export class Sparks {
@@ -21,16 +22,16 @@ export class Sparks {
     if (this.canvas.width !== width || this.canvas.height !== height) Object.assign(this.canvas, { width, height });
     const all = (selector) => [...board.querySelectorAll(selector)], style = getComputedStyle(board);
     this.#columns = new Map(all(".host").map((one) => [one.dataset.host, one.offsetLeft + one.offsetWidth / 2]));
-    this.#rows = new Map(all(".lane").map((one) => [one.dataset.network, one.offsetTop + one.offsetHeight / 2]));
+    this.#rows = new Map(all(".lane").map((one) => [one.dataset.network, one.offsetTop + one.offsetHeight - LINE_PIXELS]));
     this.top = board.querySelector(".hosts").offsetHeight;
-    [this.ink, this.bad, this.paper] = ["--ink", "--bad", "--card"].map((name) => style.getPropertyValue(name));
+    [this.ink, this.bad, this.paper, this.focus] = ["--ink", "--bad", "--card", "--focus"].map((name) => style.getPropertyValue(name));
     this.pen = this.canvas.getContext("2d");
     this.pen.setTransform(scale, 0, 0, scale, -left * scale, 0);
-    Object.assign(this.pen, { font: "bold 14px system-ui, sans-serif", lineJoin: "round", textAlign: "center" });
+    Object.assign(this.pen, { font: "bold 14px system-ui, sans-serif", lineJoin: "round" });
   }
 
   /** Draws one frame. */
-  draw(journal, moment, shows) {
+  draw(journal, moment, shows, chosen) {
     if (this.isDirty) this.pen.clearRect(0, 0, 1e6, 1e6);
     this.drawn = [];
     const bursts = new Map(); // one for each host, or their names would cover each other
@@ -44,6 +45,8 @@ export class Sparks {
         else if (age > FLIGHT_S && lost && isLoss({ reason: lost })) bursts.set(target, [network, lost, age - FLIGHT_S]);
       }
     }
+    this.#squares(this.drawn, this.ink, 8);
+    this.#squares(this.drawn.filter((one) => one.packet === chosen), this.focus, 16);
     for (const [host, burst] of bursts) this.#burst(host, ...burst);
     if (this.drag) this.#line();
     this.isDirty = this.drawn.length || bursts.size || this.drag;
@@ -57,17 +60,19 @@ export class Sparks {
 
   // Down from its host, along its lane, and up to the other host. A lost one stays in the lane.
   #spark(packet, part) {
-    const { source, target, network, lost } = packet.value, pen = this.pen;
-    const from = this.#columns.get(source) - 8, to = this.#columns.get(target) + 8, depth = this.#rows.get(network) - this.top;
+    const { source, target, network, lost } = packet.value;
+    const from = this.#columns.get(source) - 3, to = this.#columns.get(target) + 3, depth = this.#rows.get(network) - this.top;
     const across = Math.abs(to - from), way = part * (depth + across + (lost ? 0 : depth));
     const x = from + Math.sign(to - from) * Math.min(across, Math.max(0, way - depth));
     const y = this.top + Math.min(depth, way) - Math.max(0, way - depth - across);
-    if (Number.isNaN(x + y)) return; // its host or network has gone
-    pen.fillStyle = this.paper;
-    pen.fillRect(x - 6, y - 5, 12, 10);
-    pen.fillStyle = this.ink;
-    pen.fillRect(x - 4.5, y - 3.5, 9, 7);
-    this.drawn.push({ x, y, packet });
+    if (!Number.isNaN(x + y)) this.drawn.push({ x, y, packet }); // else its host or network has gone
+  }
+
+  #squares(sparks, color, pixels) {
+    for (const [fill, side] of sparks.length ? [[this.paper, pixels + 2], [color, pixels]] : []) {
+      this.pen.fillStyle = fill;
+      for (const { x, y } of sparks) this.pen.fillRect(Math.round(x) - side / 2, Math.round(y) - side / 2, side, side);
+    }
   }
 
   #burst(host, network, reason, age) {
@@ -77,9 +82,9 @@ export class Sparks {
     pen.arc(x, y, 8 + (14 * age) / BURST_S, 0, 2 * Math.PI);
     pen.stroke();
     Object.assign(pen, { strokeStyle: this.paper, lineWidth: 6 });
-    const above = this.#rows.has(network) ? y - 17 : y + 8;
-    pen.strokeText(reason, x, above);
-    pen.fillText(reason, x, above);
+    const left = x - 8 - pen.measureText(reason).width, above = this.#rows.has(network) ? y - 13 : y + 8; // the mark of the lane is on the right
+    pen.strokeText(reason, left, above);
+    pen.fillText(reason, left, above);
   }
 
   #line() {

@@ -5,6 +5,7 @@ export const LOST_S = 10; // drops count for so long
 const ROUTINE = new Set(["no_such_neighbor", "no_listener", "not_for_me", "unknown_protocol"]);
 const ABSENT = { dead: "dead", frozen: "frozen", silent: "not answering" };
 const inOrder = new Intl.Collator("en", { numeric: true }).compare;
+export const figure = new Intl.NumberFormat("en").format;
 
 export function listed(names) {
   if (names.length > 4) return `${names.slice(0, 3).join(", ")} and ${names.length - 3} more`;
@@ -12,7 +13,12 @@ export function listed(names) {
 }
 
 export function counted(count, noun) {
-  return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+  return `${figure(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** Takes the long ids out of the names of tasks. */
+export function withoutIds(text) {
+  return text.replace(/(\.\w+)\.[a-z0-9]{25}\b/g, "$1");
 }
 
 export function isLoss(drop) {
@@ -65,18 +71,30 @@ function networksOf(hosts, faults, traffic) {
     const plane = network.driver === "overlay" ? "data" : name === "lan" || network.driver === "macvlan" ? "cable" : "";
     const names = plane === "cable" ? ["lan"] : [name, String(network.vni)];
     const its = faults.filter((one) => one.planes.includes(plane) && (!one.networks.length || one.networks.some((n) => names.includes(n))));
-    const cuts = cutsOf(hosts, its);
-    // A cut is drawn at the smaller side, whose hosts have lost the most.
-    const cutAt = [...cuts].filter(([, lost]) => lost.size && [...lost].some((peer) => cuts.get(peer).size <= lost.size));
     return {
       ...network,
+      ...waysOf(hosts, cutsOf(hosts, its)),
       name,
       spansHosts: plane !== "",
       rate: traffic.get(name) ?? 0,
-      cutAt: new Set(cutAt.map(([host]) => host)),
       impairedAt: new Set(its.filter((one) => !one.cuts).map((one) => one.node)),
     };
   });
+}
+
+/** Says where a lane is cut. `carries[n]` is whether packets pass on the left of the host n. */
+function waysOf(hosts, cuts) {
+  const carries = new Array(hosts.length + 1).fill(false), cutAt = new Map();
+  const living = hosts.filter((one) => one.state === "alive");
+  for (const host of living) {
+    const lost = cuts.get(host.name), column = hosts.indexOf(host);
+    const talks = (one) => one !== host && !(lost.has(one.name) && cuts.get(one.name).has(host.name));
+    const furthest = living.findLast(talks);
+    if (furthest) carries.fill(true, column + 1, hosts.indexOf(furthest) + 1);
+    // The mark stands at the smaller side, whose hosts have lost the most.
+    if ([...lost].some((peer) => cuts.get(peer).size <= lost.size)) cutAt.set(host.name, furthest ? "partly" : "cut");
+  }
+  return { carries, cutAt };
 }
 
 function servicesOf(living) {
@@ -94,7 +112,11 @@ export function faultText(parts) {
 
 export function groupedBy(items, keyOf) {
   const groups = new Map();
-  for (const item of items) groups.set(keyOf(item), [...(groups.get(keyOf(item)) ?? []), item]);
+  for (const item of items) {
+    const key = keyOf(item);
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key).push(item);
+  }
   return groups;
 }
 
@@ -110,7 +132,8 @@ export function headline({ hosts, faults, drops, services, change, isUnseen }) {
   if ((found = hosts.filter((one) => one.isCutOff)).length) return ["bad", are(found, "cut off from all other hosts")];
   if ((found = hosts.find((one) => one.unreached.length))) {
     const side = hosts.filter((one) => one.unreached.join() === found.unreached.join()).map((one) => one.name);
-    return ["bad", `The network is cut: nothing gets from ${listed(side)} to ${listed(found.unreached)}.`];
+    const isMutual = hosts.every((one) => !found.unreached.includes(one.name) || one.unreached.includes(found.name));
+    return ["bad", `Nothing gets from ${listed(side)} to ${listed(found.unreached)}${isMutual ? ", or back" : ""}.`];
   }
   if ((found = hosts.filter((one) => !one.has_store)).length) return ["bad", are(found, "cut off from the swarm's store")];
   if ((found = hosts.flatMap((one) => one.containers).filter((one) => ["unhealthy", "restarting"].includes(one.status))).length) {

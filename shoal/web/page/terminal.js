@@ -1,6 +1,6 @@
 // A terminal to a container, or to the docker command of a host. ../terminals.py is its other end.
 
-const ROWS = 16, FONT_PIXELS = 16, CHARACTER_PIXELS = 9.8;
+const ROWS = 10, FONT_PIXELS = 16, CHARACTER_PIXELS = 9.8;
 
 export function socketTo(path, query = {}) {
   const address = `ws://${location.host}/${path}?${new URLSearchParams({ ...query, token: sessionStorage.token })}`;
@@ -23,7 +23,6 @@ export async function connectTerminal(element, node, container) {
   terminal.onData((keys) => send(new TextEncoder().encode(keys)));
   terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === "Tab" && shiftKey)); // the way out by keyboard
   terminal.open(element);
-  element.scrollIntoView({ block: "nearest" });
   terminal.focus();
   return () => {
     socket.onclose = socket.onmessage = null;

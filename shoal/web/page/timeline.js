@@ -47,8 +47,8 @@ export function timeline(page) {
       ${about.run ? nothing : html`<button aria-pressed=${page.mode === "live"} @click=${() => page.goLive()}>Live</button>`}
       <b class="clock">${page.clock(moment)}</b>
     </div>
-    ${about.origin === 0 && page.canAct ? html`<div class="controls">The time of a simulated cluster stands still. ${action(page, "Wait", "wait 5s")}</div>` : nothing}
-    <div class="tracks" style="--now: ${100 * part(moment)}%">
+    ${about.origin === 0 && page.canAct ? html`<div class="controls">Simulated time stands still between commands. ${action(page, "Wait", "wait 5s")}</div>` : nothing}
+    <div class="tracks"><div class="cursor"><div style="left: ${100 * part(moment)}%"></div></div>
       <label class="soft" for="moment">Moment</label>
       <input id="moment" type="range" min="0" max="1000" .value=${String(1000 * (page.mode === "live" ? 1 : part(moment)))} aria-valuetext=${page.mode === "live" ? "live" : page.clock(moment)}
         @input=${({ target }) => page.goTo(begin + (length * target.value) / 1000)}>
