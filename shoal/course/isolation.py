@@ -6,6 +6,7 @@ containers, or a history that is hard to search. So the judge has limits, too, a
 
 from __future__ import annotations
 
+import functools
 import gc
 import multiprocessing
 import os
@@ -14,7 +15,9 @@ import signal
 import tempfile
 import time
 import traceback
+from multiprocessing import forkserver
 from multiprocessing.connection import Connection
+from multiprocessing.context import ForkServerContext
 from pathlib import Path
 
 import msgspec
@@ -23,7 +26,7 @@ from shoal.course.grade import Grade
 from shoal.course.grading import Job, grade
 from shoal.course.lab import LabError
 from shoal.sim.kernel.fork_server import end_fork_servers
-from shoal.sim.seeds import end_with_parent
+from shoal.sim.seeds import end_with_parent, safe_imports
 
 MEMORY_BYTES_MAX = 2 << 30
 """Of the judge and all processes of its submission together."""
@@ -36,8 +39,7 @@ JUDGE_FAILED = "the judge has failed"
 def grade_apart(job: Job, processor: int | None = None) -> Grade:
     """Grade a submission, on one processor if it is named. Raises LabError if this machine cannot."""
     multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may have no children
-    context = multiprocessing.get_context("forkserver")
-    context.set_forkserver_preload([__name__])
+    context = _warm_python()
     ours, theirs = context.Pipe(duplex=False)
     limit_s = TIME_LIMITS * job.time_limit_s * len(job.seeds)
     with ours, tempfile.TemporaryDirectory(prefix="shoal-") as place:
@@ -65,6 +67,16 @@ def grade_apart(job: Job, processor: int | None = None) -> Grade:
     if isinstance(outcome, str):
         raise LabError(outcome)
     return outcome
+
+
+@functools.cache
+def _warm_python() -> ForkServerContext:
+    """Start the process of which each judge is a copy."""
+    context = multiprocessing.get_context("forkserver")
+    context.set_forkserver_preload([__name__])
+    with safe_imports():
+        forkserver.ensure_running()
+    return context
 
 
 def _resident_bytes(process: str) -> int:

@@ -13,8 +13,9 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
+from contextlib import contextmanager
 from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from multiprocessing.queues import SimpleQueue
 from typing import TypeVar
 
@@ -25,7 +26,9 @@ AHEAD = 16
 """How many seeds each processor can be ahead of the one that is yielded next."""
 AHEAD_ELSEWHERE = 1024
 """The same for all machines of a cluster together."""
+SAFE_PATH = "PYTHONSAFEPATH"
 _playing = threading.Lock()
+_starting = threading.Lock()
 
 
 def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: int = 0) -> Iterator[Outcome]:
@@ -36,14 +39,19 @@ def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: 
     Raises Failed if one of them is killed.
     """
     processors = sorted(os.sched_getaffinity(0))
-    workers = processes or len(processors)
+    later = iter(seeds)
+    first = list(islice(later, processes or len(processors)))
+    workers = max(1, len(first))
     context = multiprocessing.get_context("spawn")
-    free: SimpleQueue[int] = context.SimpleQueue()
-    for number in range(workers):
-        free.put(processors[number % len(processors)])
-    pool = ProcessPoolExecutor(workers, context, initializer=_stay_on_one, initargs=(free,))
+    with safe_imports():
+        free: SimpleQueue[int] = context.SimpleQueue()
+        pool = ProcessPoolExecutor(workers, context, initializer=_stay_on_one, initargs=(free,))
+        for _ in range(workers):
+            pool.submit(int)  # a pool starts a process only for work
+        for number in range(workers):  # only now can they become idle
+            free.put(processors[number % len(processors)])
     try:
-        yield from _in_order(pool, play, seeds, workers * AHEAD)
+        yield from _in_order(pool, play, chain(first, later), workers * AHEAD)
     except BrokenProcessPool:
         raise Failed(
             "a process that plays seeds was killed, perhaps because the machine has too little memory: "
@@ -83,8 +91,25 @@ def _stay_on_one(free: SimpleQueue[int]) -> None:
     end_with_parent()
 
 
+@contextmanager
+def safe_imports() -> Iterator[None]:
+    """Let children of multiprocessing that start here import nothing from the current folder.
+
+    They start with `python -c`, which would take a student's random.py for Python's own.
+    """
+    with _starting:
+        is_set = SAFE_PATH in os.environ
+        os.environ.setdefault(SAFE_PATH, "1")
+        try:
+            yield
+        finally:
+            if not is_set:
+                del os.environ[SAFE_PATH]
+
+
 def end_with_parent() -> None:
     """End this child of multiprocessing when its parent ends, also if that is killed."""
+    os.environ.pop(SAFE_PATH, None)  # users' programs do import the files beside them
     parent = multiprocessing.parent_process()
     assert parent is not None, "multiprocessing has started this process"
 
