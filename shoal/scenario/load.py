@@ -70,6 +70,11 @@ def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], An
     except UnicodeDecodeError as error:
         raise ScenarioError(f"{path}: it is no text in UTF-8 (byte {error.start})") from None
     value, positions = read(text, str(path))
+    if _is_compose_file(value):
+        raise ScenarioError(
+            f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
+            "(docs/project.md)"
+        )
     scenario = scenario_of(value, positions, str(path))
     for key, reason in live_only(scenario) if simulated else wrong_folders(scenario, path.parent):
         raise _error(str(path), _position(positions, key), reason)
@@ -81,6 +86,10 @@ def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], An
             raise _error(str(path), _position(positions, key), reason)
         scenario = msgspec.structs.replace(scenario, compose=str(compose))
     return with_folders(scenario, path.parent)
+
+
+def _is_compose_file(value: Any) -> bool:
+    return isinstance(value, dict) and "services" in value and not {"title", "timeline"} & value.keys()
 
 
 def parse(text: str, name: str = "scenario") -> Scenario:

@@ -213,3 +213,8 @@ def test_every_step_and_its_keys_are_told() -> None:
     told = json.loads(CliRunner().invoke(list_steps, ["--json"]).stdout)
     assert {step["name"] for step in told} >= {"partition", "kill", "run", "expect"}
     assert not [step["name"] for step in told if not step["sentence"].endswith(".")]
+
+
+def test_a_compose_file_is_not_taken_for_a_wrong_scenario() -> None:
+    with pytest.raises(ScenarioError, match=r'is a Compose file: .*"compose: \./compose\.yaml"'):
+        load(Path(__file__).parents[2] / "examples/project/compose.yaml")
