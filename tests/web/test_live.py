@@ -91,6 +91,8 @@ def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Termina
     assert "ip:udp:vxlan:eth:ethertype:ip:icmp" in sh(
         f"tshark -r {download.value.path()} -T fields -e frame.protocols"
     )
+    button(page, "Clear the span").click()
+    expect(page.get_by_role("region", name="Time")).not_to_contain_text("selected")
     details(page).get_by_role("button", name="echo request").first.click()
     button(page, "Back to app").click()
     spark = page.evaluate("shoal.sparks.drawn.find(one => one.packet.value.text.includes('request'))")

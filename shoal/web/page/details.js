@@ -61,6 +61,7 @@ function ofNetwork(page, network) {
     ${page.about.run ? nothing : command(page, page.shoal(`capture all --network '${network.name.replaceAll("'", "'\\''")}' -w all.pcapng`))}
     <p class="controls" ?hidden=${page.about.is_lab}><button @click=${() => page.change({ span: [moment, span[1] > moment ? span[1] : Infinity] })}>Span from here</button>
       <button @click=${() => page.change({ span: [span[0] < moment ? span[0] : -Infinity, moment] })}>Span to here</button>
+      <button ?disabled=${!span.some(Number.isFinite)} @click=${() => page.change({ span: [-Infinity, Infinity] })}>Clear the span</button>
       <button ?disabled=${!saved.length} @click=${() => save(page, saved)}>Save as pcapng</button>
       ${counted(saved.length, "packet")}${leftOut ? `; at least ${leftOut} more were too many to keep` : ""}</p>
     <ul aria-label="The last packets" @focusin=${() => (page.mode = "paused")}>${last.map((packet) => html`<li><button class="row" @click=${() => page.showPacket(packet)}>
