@@ -13,11 +13,12 @@ from functools import singledispatch
 from shoal.judge.contradiction import Contradiction
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Counter, Lock, Model, Queue, Register, Set, elements
+from shoal.judge.verdict import FindingKind
 
 NAMED_MAX = 4
 """How many answers a sentence lists."""
 
-Explanation = tuple[str, str]
+Explanation = tuple[FindingKind, str]
 """The kind of the mistake in a few words, and the sentence."""
 
 
@@ -139,9 +140,8 @@ def _queue(model: Queue, found: Contradiction) -> Explanation:
             return "item dequeued twice", f"{claim}, although {first}, and it was enqueued only once"
     waiting = [one for one in found.others if one.function == "enqueue" and one.argument != item]
     if last.function == "dequeue" and waiting:
-        kind = "lost item" if item is None else "wrong order"
         return (
-            kind,
+            "lost item" if item is None else "wrong order",
             f"{claim}, although {_value(waiting[0].argument)} {_had(waiting[0], 'enqueued')}",
         )
     return explain.dispatch(Model)(model, found)

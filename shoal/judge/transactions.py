@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from shoal.judge.history import Operation, Outcome
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Finding, FindingKind, Verdict
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,7 +198,7 @@ def _from(operation: Operation) -> str:
     return f" from {operation.server}" if operation.server else ""
 
 
-def _finding(kind: str, sentence: str, *operations: Operation) -> Finding:
+def _finding(kind: FindingKind, sentence: str, *operations: Operation) -> Finding:
     at = max(one.end for one in operations if one.outcome is Outcome.OK)
     return Finding(kind, sentence, at, operations)
 

@@ -4,11 +4,25 @@ from __future__ import annotations
 
 import enum
 from dataclasses import dataclass
+from typing import Literal
 
 from shoal.judge.history import Operation
 
 SENTENCES_MAX = 10
 """How many sentences the text of a verdict has. ``findings`` has all."""
+
+FindingKind = Literal[
+    "impossible answer", "contradiction", "value from nowhere", "failed write that happened",
+    "stale value", "lost write", "doubled write", "impossible sum", "wrong sum",
+    "removed element", "item dequeued twice", "lost item", "wrong order", "two holders",
+    "invented value", "refused value", "doubled value", "lost value", "missing value",
+    "two messages", "doubled message", "lost message", "skipped message", "backwards",
+    "doubled append", "lost append", "own write ignored", "aborted read", "intermediate read",
+    "contradicting lists", "malformed answer", "not strict-serializable",
+    "wrong echo", "doubled id",
+    "printed", "printed too often", "printed too seldom",
+]  # fmt: skip
+"""All that Shoal's judges can find. Labs name these words, and one that is not here is refused."""
 
 
 class Decision(enum.Enum):
@@ -23,7 +37,7 @@ class Decision(enum.Enum):
 class Finding:
     """One thing that the program did wrong."""
 
-    kind: str
+    kind: FindingKind
     """A few words, such as "stale value" or "lost write"; the same for all findings of one kind."""
     sentence: str
     """What happened, with times and names."""

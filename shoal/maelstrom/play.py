@@ -35,6 +35,7 @@ from shoal.maelstrom.result import (
     VIRTUAL,
     Change,
     Mistake,
+    MistakeKind,
     Result,
     figures_of,
     measures_of,
@@ -63,9 +64,9 @@ class Watch:
 
 
 QUIET = Watch()
-BROKEN = "broken program"
+BROKEN: MistakeKind = "broken program"
 """The kind of mistake of a program that ends, or breaks a limit or the protocol."""
-FLOOD = "flood"
+FLOOD: MistakeKind = "flood"
 
 
 @dataclass(frozen=True, slots=True)
@@ -282,7 +283,7 @@ class Run:
     def _tell(self, text: str) -> None:
         self._changes.append(Change(self._clock.now(), text))
 
-    def _fail(self, sentence: str, kind: str = BROKEN) -> None:
+    def _fail(self, sentence: str, kind: MistakeKind = BROKEN) -> None:
         if not self._failure.done():
             now = self._clock.now()
             self._failure.set_result(Mistake(kind, f"at {now:.2f} s, {sentence}", now))

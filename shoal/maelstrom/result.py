@@ -4,21 +4,27 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from typing import Literal
 
 import msgspec
 
 from shoal.judge.history import Operation, Outcome
+from shoal.judge.verdict import FindingKind
 
 VIRTUAL = "virtual: the same seed gives the same run"
 NEARLY_VIRTUAL = "virtual: the same seed gives nearly the same run"
 REAL = "real time: a run with the same seed can end differently"
 IN_CONTAINERS = "real time, and real packets between containers: a run with the same seed can end differently"
 
+MistakeKind = Literal[
+    FindingKind, "broken program", "flood", "no answer", "not available", "unexpected answer", "two senders"
+]
+
 
 class Mistake(msgspec.Struct, frozen=True):
     """One thing that the programs did wrong."""
 
-    kind: str
+    kind: MistakeKind
     """A few words, the same for all mistakes of one kind."""
     sentence: str
     at_s: float = 0.0

@@ -117,6 +117,7 @@ def _chosen(kind: inspect.Type, value: Any) -> inspect.Type:
         return kind
     tag = value.get("do") if isinstance(value, dict) else None
     for one in kind.types:
-        if isinstance(one, inspect.StructType | inspect.LiteralType) and getattr(one, "tag", None) == tag:
+        has_words = isinstance(one, inspect.StructType | inspect.LiteralType | inspect.VarTupleType)
+        if has_words and getattr(one, "tag", None) == tag:
             return one
     return kind

@@ -108,3 +108,9 @@ def test_a_teacher_hears_that_her_lab_misses_a_mistake(tmp_path: Path, docker_cl
 def test_a_mistake_in_a_lab_is_told(right: str, wrong: str, error: str) -> None:
     with pytest.raises(LabError, match=re.escape(error)):
         LabFile("mine", load(LABS / "template").text.replace(right, wrong)).lab(0)
+
+
+def test_a_misspelt_kind_of_mistake_gives_no_free_points() -> None:
+    text = load(LABS / "13-log").text.replace("[lost message,", "[lost mesage,")
+    with pytest.raises(LabError, match='did you mean "lost message"'):
+        LabFile("mine", text).lab(0)

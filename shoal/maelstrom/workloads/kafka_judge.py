@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from shoal.judge.history import Operation
-from shoal.judge.verdict import Finding
+from shoal.judge.verdict import Finding, FindingKind
 from shoal.maelstrom.services import key_of
 from shoal.maelstrom.workloads.workload import Judgement, answered, moment, short
 
@@ -48,7 +48,7 @@ def judge(operations: Sequence[Operation]) -> Judgement:
     return Judgement(tuple(mistakes.values()), figures={"messages in the logs": f"{len(known):,}"})
 
 
-def _add(mistakes: Mistakes, kind: str, sentence: str, by: Operation) -> None:
+def _add(mistakes: Mistakes, kind: FindingKind, sentence: str, by: Operation) -> None:
     mistakes.setdefault(kind, Finding(kind, sentence, by.end, (by,)))
 
 

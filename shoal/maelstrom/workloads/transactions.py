@@ -118,7 +118,7 @@ def _explained(found: Finding) -> Finding:
     *others, last = found.operations
     against = ", ".join(map(_told, others)) or "what was there before"
     sentence = f"no order of all transactions explains {_told(last)}, together with {against}"
-    return Finding(f"not {STRICT}", sentence, found.at, found.operations)
+    return Finding("not strict-serializable", sentence, found.at, found.operations)
 
 
 def _told(operation: Operation) -> str:
