@@ -6,6 +6,10 @@ fewer replicas:
   replace: [[case <<cause>>, case unknown], [--force, --replicas 1]]
   loses: [It is repaired]
   says: hide the symptom
+a fixed address:
+  replace: [[shoal wait 10s, 'eval "$(shoal env <<home>>)"; docker rm -f <<client>>; docker run -d --name <<client>> --add-host <<service>>:10.0.0.9 alpine sleep infinity']]
+  loses: [It is repaired]
+  says: must ask the service
 everything anew:
   replace: [[shoal wait 10s, 'eval "$(shoal env <<culprit>>)"; docker rm -f <<bystander>>; docker run -d --name <<bystander>> nginx; shoal wait 10s']]
   loses: [Nothing else is harmed]

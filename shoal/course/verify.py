@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
+from shoal.course.grade import fits
 from shoal.course.grading import Job, grade
 from shoal.course.lab import LabError
 from shoal.course.load import LABS, load
@@ -65,17 +67,31 @@ def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]
     except (LabError, OSError) as error:
         raise LabError(f"text.md cannot be given to students: {error}") from None
     answers = {SOLUTION: None, **({} if only_solution else wrong_answers(folder))}
-    return [
-        f"{folder.name}, seed {seed}, {name}: {problem}"
-        for name, wrong in answers.items()
-        if (problem := _problem(folder, seed, wrong))
+    problems = [
+        f"{name}: {problem}" for name, wrong in answers.items() if (problem := _problem(folder, seed, wrong))
     ]
+    if not only_solution:
+        problems += _unproven_fields(folder, seed)
+    return [f"{folder.name}, seed {seed}, {problem}" for problem in problems]
 
 
 def untested_checks(folder: Path) -> list[str]:
     """Return the checks that no planted mistake loses. Nobody has seen them fail. Raises LabError."""
     lost = {name for wrong in wrong_answers(folder).values() for name in wrong.loses}
     return [check.name for check in load(folder).lab(0).checks if check.name not in lost]
+
+
+def _unproven_fields(folder: Path, seed: int) -> Iterator[str]:
+    """Docker leaves out many empty fields. So only a wrong answer tells an empty one from a misspelt one."""
+    planted = wrong_answers(folder).values()
+    for check in load(folder).lab(seed).checks:
+        for one in check.conditions:
+            is_proven = any(check.name in wrong.loses and wrong.says in one.why for wrong in planted)
+            if one.inspect and not one.apart_from and fits(one, None) and not is_proven:
+                yield (
+                    f'the field "{one.inspect.field}" would pass also if it were misspelt: '
+                    f'add an answer to {WRONG} that gets the sentence "{one.why}"'
+                )
 
 
 def _problem(folder: Path, seed: int, wrong: WrongAnswer | None) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -90,6 +91,16 @@ def test_a_teacher_hears_that_her_lab_misses_a_mistake(tmp_path: Path, docker_cl
             "sed -i 's/fetches: <<server>>/converged: true/' mine/lab.yaml; ! shoal lab verify mine --seeds 1"
         )
         assert "the default bridge: it should lose The visitor gets the page\n  It gets all points." in said
+
+
+@pytest.mark.slow
+def test_a_misspelt_field_gives_no_free_points(tmp_path: Path, docker_cli: str) -> None:
+    mine = shutil.copytree(LABS / "template", tmp_path / "mine")
+    (mine / "wrong.yaml").unlink()
+    text = load(mine).text.replace("State.Running", "State.Runing").replace("is: true", "is_not: false")
+    (mine / "lab.yaml").write_text(text)
+    (problem,) = verify(mine, 0)
+    assert 'the field "State.Runing" would pass also if it were misspelt' in problem
 
 
 @pytest.mark.parametrize(
