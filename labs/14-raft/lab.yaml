@@ -35,7 +35,7 @@ runs:
   replication:
     script:
       - *elect
-      - &write {do: ask, nodes: [leader], body: {type: write, key: <<key>>, value: <<old>>}, within: 5s}
+      - &write {do: ask, nodes: [leader], body: &put {type: write, key: <<key>>, value: <<old>>}, within: 5s}
       - {do: wait, for: 1s}
       - {do: kill, nodes: [leader]}
       - &read {do: ask, body: &get {type: read, key: <<key>>}, answer: {value: <<old>>}, within: 15s}
@@ -81,11 +81,64 @@ runs:
       - {do: kill, nodes: [next]}
       - {do: start}
       - *replace
-      - {do: find, name: spare, nodes: [not-leader], body: *status, answer: {role: follower}, within: 5s}
+      - &spare {do: find, name: spare, nodes: [not-leader], body: *status, answer: {role: follower}, within: 5s}
       - {do: heal}
       - {do: partition, nodes: [spare]}
       - {do: ask, nodes: [next], body: *scratch, within: 20s}
       # Only the first one can win now.
+      - {do: kill, nodes: [next]}
+      - {do: heal}
+      - {do: ask, nodes: [leader], body: *get, answer: {value: <<new>>}, within: 30s}
+  late-entries:
+    script:
+      - *elect
+      - *write
+      - &overwrite {do: ask, nodes: [leader], body: *change, within: 5s}
+      - {do: kill, nodes: [leader]}
+      - {do: wait, for: 0.05s}
+      - {do: repeat, nodes: [leader]}
+      # Only what is in the logs of the followers outlives this.
+      - {do: wait, for: 0.1s}
+      - {do: kill}
+      - {do: start, nodes: [not-leader]}
+      - {do: ask, body: *get, answer: {value: <<new>>}, within: 15s}
+  late-request:
+    script:
+      - *elect
+      - {do: ask, nodes: [not-leader], body: *put, within: 5s}
+      - *overwrite
+      - {do: repeat, nodes: [not-leader]}
+      - {do: wait, for: 0.5s}
+      - {do: ask, nodes: [leader], body: *get, answer: {value: <<new>>}, within: 5s}
+  figure-8:
+    # The comments tell what happens if a new leader appends nothing by itself. If it does, other nodes win,
+    # and no step minds.
+    script:
+      # Two leaders get entries that nobody else has.
+      - *elect
+      - *write
+      - *cut
+      - {do: ask, nodes: [leader, leader, leader], body: *scratch, fails: true}
+      - *replace
+      - *spare
+      - {do: partition, nodes: [next]}
+      - {do: ask, nodes: [next], body: *scratch, fails: true}
+      # The first one wins again, and a majority gets its old entries.
+      - {do: heal}
+      - {do: partition, nodes: [next]}
+      - {do: wait, for: 1s}
+      - {do: find, name: third, nodes: [not-next], body: *status, answer: *leads, within: 30s}
+      - {do: wait, for: 1s}
+      # The second one wins again. A confirmed write takes the place of one of those entries.
+      - {do: heal}
+      - *cut
+      - {do: wait, for: 1s}
+      - {do: find, name: fourth, nodes: [not-leader], body: *status, answer: *leads, within: 30s}
+      - {do: ask, nodes: [fourth], body: *change, within: 20s}
+      # Only the first one can win at the end. Its store must have that write.
+      - {do: heal}
+      - {do: partition, nodes: [spare]}
+      - {do: ask, nodes: [next], body: *scratch, within: 30s}
       - {do: kill, nodes: [next]}
       - {do: heal}
       - {do: ask, nodes: [leader], body: *get, answer: {value: <<new>>}, within: 30s}
@@ -133,5 +186,8 @@ checks:
     conditions:
       - {why: A leader that is cut off still answers reads. It cannot know whether it still leads., run: old-leader}
       - {why: An old leader keeps entries that were never committed. Compare the term of the entry before., run: other-entries}
+      - {why: A late message makes a follower lose a confirmed write. It may delete only entries that differ., run: late-entries}
+      - {why: "A request that a follower passes on must happen exactly once, also if it arrives again later.", run: late-request}
+      - {why: A leader commits entries of an earlier term because a majority has them. See figure 8 of the paper., run: figure-8}
       - {why: The answers do not fit a single store., run: everything}
       - {why: The nodes refuse too many requests. Followers must pass them to the leader., run: everything, at_least: {answered: 0.3}}

@@ -35,3 +35,15 @@ a vote for everybody:
   replace: [[" and vote in (None, message[\"candidate_id\"])", ""]]
   loses: [One leader a term]
   says: to no other
+a follower always cuts its log:
+  replace: [["if log[before + 1 : before + 1 + len(entries)] != entries:", "if log[before + 1 :] != entries:"]]
+  loses: [Linearizable]
+  says: only entries that differ
+a request happens twice:
+  replace: [["if all(request != message for _, request in log):", "if True:"]]
+  loses: [Linearizable]
+  says: exactly once
+old entries are committed by counting:
+  replace: [["log[last][0] == term and ", ""]]
+  loses: [Linearizable]
+  says: figure 8

@@ -6,8 +6,8 @@ As in Maelstrom, messages of clients take no time and are never lost. Services c
 from __future__ import annotations
 
 import random
-from collections import Counter
-from collections.abc import Callable, Iterable
+from collections import Counter, deque
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from typing import Literal
 
@@ -22,6 +22,8 @@ MESSAGES_PER_S_MIN = 10_000
 """The least that the network carries in a second."""
 MESSAGES_PER_REQUEST = 4
 """For each pair of nodes. So a flood is what no sensible program sends."""
+REPEATED_MESSAGES_MAX = 1_000
+"""So many of the newest messages between nodes can arrive once more."""
 
 Distribution = Literal["constant", "uniform", "exponential"]
 Link = tuple[str, str]
@@ -76,6 +78,7 @@ class Network:
         self._receivers: dict[str, Callable[[Message], None]] = {}
         self._nodes: frozenset[str] = frozenset()
         self._second, self._in_second = -1, Counter[str]()
+        self._kept: deque[tuple[Message, str]] = deque(maxlen=0)
         self.cuts: frozenset[Link] = frozenset()
         """What is sent this way does not arrive."""
         self.loss = 0.0
@@ -114,6 +117,17 @@ class Network:
         """See Wires."""
         self.duplicates = part
 
+    def keep_messages(self) -> None:
+        """Keep the messages between nodes from now on, for ``repeat``."""
+        self._kept = deque(maxlen=REPEATED_MESSAGES_MAX)
+
+    async def repeat(self, senders: Collection[str]) -> None:
+        """Deliver the kept messages of these nodes once more, the newest first."""
+        for message, source in reversed(tuple(self._kept)):
+            if source in senders:
+                await self._clock.sleep(SHORTEST_S)
+                self._deliver(message, source)
+
     def is_node(self, name: str) -> bool:
         """Return whether this is the name of a node, and not of a client or a service."""
         return name in self._nodes
@@ -140,6 +154,7 @@ class Network:
             return self._flooded(reason)
         copies = 1
         if source in self._nodes and destination in self._nodes:
+            self._kept.append((message, source))
             if not self.carries_nodes:
                 return None
             if self.loss and self._chance.random() < self.loss:

@@ -43,6 +43,7 @@ from shoal.maelstrom.result import (
 from shoal.maelstrom.script import Script, Unexpected
 from shoal.maelstrom.services import start_services
 from shoal.maelstrom.settings import REST_S, Limits, Settings
+from shoal.maelstrom.steps import Repeat
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.workload import Judgement
 from shoal.node.edge.clock import SystemClock
@@ -233,6 +234,8 @@ class Run:
         """Do everything up to the last reads. Return the nodes that did not answer these."""
         settings, workload = self._settings, self._workload
         self._network.set_nodes(settings.options.nodes)
+        if any(isinstance(step, Repeat) for step in settings.script):
+            self._network.keep_messages()
         if settings.has_services:
             start_services(self._network, self._chance("services"))
         preparation = workload.preparation()
@@ -243,7 +246,7 @@ class Run:
             until = self._clock.now() + settings.time_limit_s
             wires = self._place.wires or self._network
             faults = Faults(wires, cluster, self._clock, self._chance("faults"), self._tell)
-            script = Script(wires, cluster, self._clock, self._clients.new, self._tell)
+            script = Script(self._network, wires, cluster, self._clock, self._clients.new, self._tell)
             parts = (
                 self._clients.ask(workload, settings.rate, until, self._scope),
                 *(faults.run(kind, settings.fault_interval_s, until) for kind in settings.faults),

@@ -11,7 +11,7 @@ from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.faults import Victims, Wires
 from shoal.maelstrom.messages import Body
-from shoal.maelstrom.network import Link
+from shoal.maelstrom.network import Link, Network
 from shoal.maelstrom.services import key_of
 from shoal.node.seams import Clock
 
@@ -31,12 +31,14 @@ class Script:
 
     def __init__(
         self,
+        network: Network,
         wires: Wires,
         victims: Victims,
         clock: Clock,
         new_client: Callable[[str], Client],
         tell: Callable[[str], None],
     ) -> None:
+        self._network = network
         self._wires = wires
         self._victims = victims
         self._clock = clock
@@ -63,6 +65,10 @@ class Script:
                     await self._find(step)
                 case steps.Kill() | steps.Start() | steps.Pause():
                     await self._change_nodes(step)
+                case steps.Repeat():
+                    senders = self._chosen(step.nodes)
+                    self._tell(f"the old messages of {', '.join(senders)} arrive once more")
+                    await self._network.repeat(senders)
                 case _:
                     await self._change_network(step)
 

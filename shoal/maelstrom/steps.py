@@ -82,6 +82,10 @@ class Duplicate(Step, tag="duplicate", frozen=True, kw_only=True):
     rate: Rate
 
 
+class Repeat(NodeStep, tag="repeat", frozen=True, kw_only=True):
+    """What these nodes have sent to other nodes arrives once more, the newest message first."""
+
+
 class Heal(Step, tag="heal", frozen=True, kw_only=True):
     """The network is whole again, and frozen nodes continue."""
 
@@ -98,4 +102,4 @@ class Pause(NodeStep, tag="pause", frozen=True, kw_only=True):
     """Programs are frozen until `heal`."""
 
 
-AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Heal | Kill | Start | Pause
+AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Repeat | Heal | Kill | Start | Pause
