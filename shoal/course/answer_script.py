@@ -32,6 +32,8 @@ VIRTUAL_S_MAX = 600.0
 OUTPUT_BYTES_MAX = 1 << 20
 ERROR_LINES, ERROR_LINE_CHARACTERS = 5, 300
 LIMITS = {"memory_bytes": 512 << 20, "processes": 128, "file_bytes": 64 << 20, "counts_addresses": False}
+NO_ERRORS = ("WARNING: ", "Run 'docker", "this cluster is simulated, so your browser")
+"""Lines that begin so are no notes for the student. `docker service` prints warnings without the word."""
 _TIME = re.compile(rb"(\d{0,9}\.?\d{1,9})(ms|s|m|h|)\n")
 _UNITS = {b"ms": 0.001, b"s": 1.0, b"": 1.0, b"m": 60.0, b"h": 3600.0}
 
@@ -159,7 +161,7 @@ class AnswerScript:
 
     def _notes(self) -> list[str]:
         lines = dict.fromkeys(self._errors.decode(errors="replace").splitlines())
-        errors = [line for line in lines if line and not line.startswith(("WARNING: ", "Run 'docker"))]
+        errors = [line for line in lines if line and not line.startswith(NO_ERRORS)]
         notes = [f"{SCRIPT} printed: {line[:ERROR_LINE_CHARACTERS]}" for line in errors[:ERROR_LINES]]
         if self._stopped_because:
             notes.append(f"{SCRIPT} was stopped, because {self._stopped_because}. What it had built counts.")

@@ -12,6 +12,7 @@ from concurrent.futures import Executor, ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
 from pathlib import Path
 from queue import SimpleQueue
+from threading import Event
 
 import msgspec
 
@@ -55,6 +56,7 @@ class Classroom:
         free: SimpleQueue[int] = SimpleQueue()
         for number in range(count):
             free.put(processors[number % len(processors)])
+        stop = Event()
 
         def one(name: str) -> tuple[str, Grade, bool]:
             job, refusal = self._job(submissions[name])
@@ -68,7 +70,7 @@ class Classroom:
                     grade = (
                         machines.submit(grade_apart, job).result()
                         if machines
-                        else grade_apart(job, processor)
+                        else grade_apart(job, processor, stop)
                     )
                 finally:
                     free.put(processor)
@@ -81,6 +83,7 @@ class Classroom:
             for done in as_completed([threads.submit(one, name) for name in submissions]):
                 yield done.result()
         finally:
+            stop.set()  # a judge that was just starting has missed Ctrl-C
             threads.shutdown(wait=False, cancel_futures=True)
 
     def _job(self, submission: Submission) -> tuple[Job, str]:

@@ -19,6 +19,7 @@ from multiprocessing import forkserver
 from multiprocessing.connection import Connection
 from multiprocessing.context import ForkServerContext
 from pathlib import Path
+from threading import Event
 
 import msgspec
 
@@ -36,8 +37,11 @@ TIME_LIMITS = 5
 JUDGE_FAILED = "the judge has failed"
 
 
-def grade_apart(job: Job, processor: int | None = None) -> Grade:
-    """Grade a submission, on one processor if it is named. Raises LabError if this machine cannot."""
+def grade_apart(job: Job, processor: int | None = None, stop: Event | None = None) -> Grade:
+    """Grade a submission, on one processor if it is named. Raises LabError if this machine cannot.
+
+    Raises KeyboardInterrupt after Ctrl-C, and as soon as ``stop`` is set.
+    """
     multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may have no children
     context = _warm_python()
     ours, theirs = context.Pipe(duplex=False)
@@ -49,6 +53,8 @@ def grade_apart(job: Job, processor: int | None = None) -> Grade:
         try:
             deadline = time.monotonic() + limit_s
             while not ours.poll(LOOK_S):
+                if stop is not None and stop.is_set():
+                    raise KeyboardInterrupt
                 if time.monotonic() > deadline:
                     return _unfinished(job, f"the submission takes more than {limit_s:g} real seconds")
                 if _resident_bytes(str(judge.pid)) > MEMORY_BYTES_MAX:

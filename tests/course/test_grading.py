@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import csv
 import json
+import os
 import signal
 import subprocess
 import sys
 import time
 import xml.etree.ElementTree as ElementTree
 import zipfile
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -80,6 +82,30 @@ def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     (tmp_path / "class" / "s0" / "main.py").write_bytes(answer("11", "s0")["main.py"])
     again = grade(tmp_path, "11")
     assert ("; 4 had not changed" in again["told"], again["grades"]["s0"]["points"]) == (True, 6)
+
+
+@pytest.mark.parametrize("send", [os.killpg, os.kill], ids=["all", "only the grader"])
+def test_ctrl_c_ends_the_grader_and_gives_no_grade(
+    tmp_path: Path, docker_cli: str, send: Callable[[int, int], None]
+) -> None:
+    """A judge that is just starting misses the signal, as one does that does not get it."""
+    hand_in(tmp_path, {"ada": answer("1", "ada"), "bob": {"answer.sh": b"/bin/sleep 999"}})
+    command = ["env", "--default-signal=INT", *GRADE, "1", "class", "--jobs", "2", "--time-limit", "900"]
+    with subprocess.Popen(command, cwd=tmp_path, stderr=subprocess.PIPE, start_new_session=True) as grader:
+        try:
+            while grader.poll() is None and not (tmp_path / "grades" / "ada" / "grade.json").exists():
+                time.sleep(0.02)
+            send(grader.pid, signal.SIGINT)
+            told = grader.communicate(timeout=30)[1]
+        finally:
+            grader.kill()
+    assert (grader.returncode, told.strip()) == (130, b"shoal: interrupted")
+    assert [path.name for path in (tmp_path / "grades").iterdir()] == ["ada"]
+
+
+def test_a_warning_about_the_browser_is_no_note_in_a_grade(tmp_path: Path, docker_cli: str) -> None:
+    hand_in(tmp_path, {"ada": {"answer.sh": b"docker service create -d -p 80:80 nginx; echo oops >&2"}})
+    assert grade(tmp_path, "1")["grades"]["ada"]["notes"] == ["answer.sh printed: oops"]
 
 
 def test_without_jails_nothing_is_graded_unless_it_is_trusted(
