@@ -7,7 +7,7 @@ vary:
   vni: 5000-9999
   mtu: [1300, 1320, 1340, 1360, 1380, 1400]
 hints:
-  - The trace has the VNI and the port in its line "into the tunnel". For the MTU, try ping -s with 1200, 1220, 1240 ...
+  - The trace has the VNI and the port in its line "into the tunnel". For the MTU, try ping -s with 1202, 1222, 1242 ...
   - On the wire, a ping with -s N has N + 28 + 50 bytes. Find the largest N that gets an answer.
   - Create the network with -d overlay --attachable --opt com.docker.network.driver.mtu=M, where M is the MTU of the path.
 cluster:

@@ -12,7 +12,7 @@ vary:
 hints:
   - Go from the top down. Do all tasks run? Does the name resolve? Does a small ping reach each task? Does a large one?
   - docker service ps --no-trunc <<service>> says why a task waits. shoal ps has the address of each task, and shoal trace shows where a packet ends.
-  - "You cannot change the LAN. But you can drain a host, correct a label, and move a service to a new overlay: docker service update --network-add NEW --network-rm OLD."
+  - "You cannot change the LAN. But you can drain a host, correct a label, and move a service to a new overlay: docker service update --network-add NEW --network-rm OLD. Its client needs the new overlay, too."
 cluster:
   containers:
     <<bystander>>: {on: <<culprit>>, image: nginx}
