@@ -6,6 +6,8 @@ MAKEFLAGS += --no-print-directory
 
 # No test or benchmark reaches the internet.
 bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
+# Benchmarks type the shoal command.
+bench: export PATH := $(CURDIR)/.venv/bin:$(PATH)
 
 PYTHON_HERE := .venv/bin/python
 # Most tests wait for something. More than two processes would make clusters answer late on a small machine.

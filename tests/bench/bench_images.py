@@ -58,7 +58,8 @@ def compared(what: str, ours: float, other: float, most: float) -> dict[str, Any
 
 def measure() -> dict[str, Any]:
     """See tests/bench/__main__.py."""
-    assert all(map(shutil.which, ("skopeo", "umoci", "docker-registry"))), "install these three packages"
+    missing = [name for name in ("skopeo", "umoci", "docker-registry") if not shutil.which(name)]
+    assert not missing, f"this measurement needs more programs: sudo apt install {' '.join(missing)}"
     with tempfile.TemporaryDirectory() as folder, real_registry(Path(folder, "registry")) as registry:
         name = publish(image([busybox(), *map(layer, range(LAYERS))]), f"{registry}/large")
         sh = Terminal(Path(folder))
