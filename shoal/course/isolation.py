@@ -32,6 +32,8 @@ from shoal.sim.seeds import end_with_parent, safe_imports
 MEMORY_BYTES_MAX = 2 << 30
 """Of the judge and all processes of its submission together."""
 LOOK_S = 0.2
+STOP_S = 2.0
+"""A signal for the whole grader can end a judge so much earlier than the grader notices it."""
 TIME_LIMITS = 5
 """Each seed of a submission may take so many times its job's time limit."""
 JUDGE_FAILED = "the judge has failed"
@@ -64,7 +66,7 @@ def grade_apart(job: Job, processor: int | None = None, stop: Event | None = Non
             outcome: Grade | str = msgspec.json.decode(ours.recv_bytes(), type=Grade | str)
         except EOFError:
             judge.join(LOOK_S)
-            if judge.exitcode == -signal.SIGINT:
+            if judge.exitcode == -signal.SIGINT or (stop is not None and stop.wait(STOP_S)):
                 raise KeyboardInterrupt from None  # Ctrl-C is no reason for a grade
             return _unfinished(job, f"{JUDGE_FAILED}: its process has ended")
         finally:

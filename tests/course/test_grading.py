@@ -84,18 +84,22 @@ def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     assert ("; 4 had not changed" in again["told"], again["grades"]["s0"]["points"]) == (True, 6)
 
 
-@pytest.mark.parametrize("send", [os.killpg, os.kill], ids=["all", "only the grader"])
+@pytest.mark.parametrize(
+    ("send", "number"),
+    [(os.killpg, signal.SIGINT), (os.kill, signal.SIGINT), (os.killpg, signal.SIGHUP)],
+    ids=["all", "only the grader", "a closed terminal"],
+)
 def test_ctrl_c_ends_the_grader_and_gives_no_grade(
-    tmp_path: Path, docker_cli: str, send: Callable[[int, int], None]
+    tmp_path: Path, docker_cli: str, send: Callable[[int, int], None], number: int
 ) -> None:
     """A judge that is just starting misses the signal, as one does that does not get it."""
     hand_in(tmp_path, {"ada": answer("1", "ada"), "bob": {"answer.sh": b"/bin/sleep 999"}})
-    command = ["env", "--default-signal=INT", *GRADE, "1", "class", "--jobs", "2", "--time-limit", "900"]
+    command = ["env", "--default-signal=INT,HUP", *GRADE, "1", "class", "--jobs", "2", "--time-limit", "900"]
     with subprocess.Popen(command, cwd=tmp_path, stderr=subprocess.PIPE, start_new_session=True) as grader:
         try:
             while grader.poll() is None and not (tmp_path / "grades" / "ada" / "grade.json").exists():
                 time.sleep(0.02)
-            send(grader.pid, signal.SIGINT)
+            send(grader.pid, number)
             told = grader.communicate(timeout=30)[1]
         finally:
             grader.kill()
