@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from shoal.course.grade import fits
+from shoal.course.grade import Grade, fits
 from shoal.course.grading import Job, grade
-from shoal.course.lab import LabError
+from shoal.course.lab import Lab, LabError
 from shoal.course.load import LABS, load
 from shoal.course.students import ANSWERS
 from shoal.scenario.containers import Struct
@@ -67,11 +67,15 @@ def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]
     except (LabError, OSError) as error:
         raise LabError(f"text.md cannot be given to students: {error}") from None
     answers = {SOLUTION: None, **({} if only_solution else wrong_answers(folder))}
+    grades = {
+        name: grade(Job(load(folder), "", (seed,), answer_of(folder, seed, wrong), trusts=True))
+        for name, wrong in answers.items()
+    }
     problems = [
-        f"{name}: {problem}" for name, wrong in answers.items() if (problem := _problem(folder, seed, wrong))
+        f"{name}: {problem}" for name in answers if (problem := _problem(grades[name], answers[name]))
     ]
     if not only_solution:
-        problems += _unproven_fields(folder, seed)
+        problems += _unproven_fields(load(folder).lab(seed), grades.values())
     return [f"{folder.name}, seed {seed}, {problem}" for problem in problems]
 
 
@@ -81,12 +85,12 @@ def untested_checks(folder: Path) -> list[str]:
     return [check.name for check in load(folder).lab(0).checks if check.name not in lost]
 
 
-def _unproven_fields(folder: Path, seed: int) -> Iterator[str]:
+def _unproven_fields(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]:
     """Docker leaves out many empty fields. So only a wrong answer tells an empty one from a misspelt one."""
-    planted = wrong_answers(folder).values()
-    for check in load(folder).lab(seed).checks:
+    given = {(mark.name, mark.why) for found in grades for mark in found.marks}
+    for check in lab.checks:
         for one in check.conditions:
-            is_proven = any(check.name in wrong.loses and wrong.says in one.why for wrong in planted)
+            is_proven = (check.name, one.why) in given
             if one.inspect and not one.apart_from and fits(one, None) and not is_proven:
                 yield (
                     f'the field "{one.inspect.field}" would pass also if it were misspelt: '
@@ -94,8 +98,7 @@ def _unproven_fields(folder: Path, seed: int) -> Iterator[str]:
                 )
 
 
-def _problem(folder: Path, seed: int, wrong: WrongAnswer | None) -> str:
-    found = grade(Job(load(folder), "", (seed,), answer_of(folder, seed, wrong), trusts=True))
+def _problem(found: Grade, wrong: WrongAnswer | None) -> str:
     failed = {mark.name: mark for mark in found.marks if mark.state == "failed"}
     if wrong is None and found.passed:
         return ""

@@ -96,9 +96,10 @@ def test_a_teacher_hears_that_her_lab_misses_a_mistake(tmp_path: Path, docker_cl
 @pytest.mark.slow
 def test_a_misspelt_field_gives_no_free_points(tmp_path: Path, docker_cli: str) -> None:
     mine = shutil.copytree(LABS / "template", tmp_path / "mine")
-    (mine / "wrong.yaml").unlink()
-    text = load(mine).text.replace("State.Running", "State.Runing").replace("is: true", "is_not: false")
-    (mine / "lab.yaml").write_text(text)
+    misspelt = (
+        "{why: No container may wait., inspect: {container: visitor, field: State.Runing}, is_not: false}"
+    )
+    (mine / "lab.yaml").write_text(load(mine).text.replace("is: true\n", f"is: true\n      - {misspelt}\n"))
     (problem,) = verify(mine, 0)
     assert 'the field "State.Runing" would pass also if it were misspelt' in problem
 
