@@ -229,8 +229,9 @@ def test_an_earlier_pull_serves_when_the_registry_does_not(sh: Terminal) -> None
     assert "out of reach" in sh(f"docker rmi {name}; fails docker pull {name}")
 
 
-def test_a_store_that_another_user_has_made_is_refused(sh: Terminal) -> None:
+@pytest.mark.parametrize("change", ["chown 1 layers/ids-*", "chown 1 layers", "chmod 777 layers"])
+def test_a_store_that_another_user_can_change_is_refused(sh: Terminal, change: str) -> None:
     if os.geteuid():
         pytest.skip("only root can give a folder to another user")
-    said = sh("trap 'chown 0 layers/ids-*' EXIT; chown 1 layers/ids-*; fails docker save base")
-    assert "belongs to another user: set layer_store" in said
+    said = sh(f"trap 'chown 0 layers layers/ids-*; chmod 755 layers' EXIT; {change}; fails docker save base")
+    assert "another user can change" in said

@@ -18,6 +18,7 @@ import contextlib
 import fcntl
 import os
 import secrets
+import stat
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
@@ -64,8 +65,11 @@ class LayerStore:
     def prepare(self) -> None:
         """Make the store. Only its user may enter: layers have setuid programs."""
         self.root.mkdir(mode=0o700, parents=True, exist_ok=True)
-        if self.root.lstat().st_uid != os.geteuid():  # that user could change the programs of all images
-            raise OSError(f"{self.root} belongs to another user: set layer_store to a folder of your own")
+        # Who can change the store, or put another in its place, can change the programs of all images.
+        above = self.root.parent.stat()
+        is_open = above.st_mode & stat.S_IWOTH and not above.st_mode & stat.S_ISVTX
+        if self.root.lstat().st_uid != os.geteuid() or above.st_uid not in (0, os.geteuid()) or is_open:
+            raise OSError(f"another user can change {self.root}: set layer_store to a folder of your own")
         for name in ("steps", "names", "hosts"):
             (self.root / name).mkdir(exist_ok=True)
 
