@@ -144,3 +144,16 @@ def test_the_replay_of_a_lab_shows_all_nodes_and_their_messages(sh: Terminal) ->
         page.get_by_role("button", name=re.compile("^lan ")).click()
         details(page).get_by_role("button", name="topology").first.click()
         expect(details(page)).to_contain_text("→")
+
+
+def test_the_headline_says_or_back_only_if_that_is_true_for_all(tmp_path: Path) -> None:
+    cuts = parse("""
+title: One cut goes both ways, and one does not
+nodes: 4
+timeline:
+  - {at: 1s, do: partition, groups: [[node-1], [node-3]], planes: [data], for: 2s}
+  - {at: 1s, do: partition, groups: [[node-2], [node-3]], planes: [data], one_way: true, for: 2s}
+""")
+    with opened(report(tmp_path, *record_simulation(cuts, 0))) as page:
+        go_to(page, 2)
+        expect(headline(page)).to_contain_text("Nothing gets from node-1 and node-2 to node-3.")

@@ -81,8 +81,8 @@ function help(page, isEmpty) {
     ${page.canAct ? html`<li>Drag from one host to another, to cut, delay or lose their packets.</li><li>Select a host to freeze or kill it, or for a terminal.</li>` : nothing}
     <li>Select a network to watch its packets, and a packet to see its headers.</li>
     <li>Drag the time line back to see how it was.</li>
-    <li>Keys: Tab and Enter reach all. <kbd>←</kbd> <kbd>→</kbd> move between hosts. <kbd>p</kbd> plays or pauses,
-      <kbd>,</kbd> <kbd>.</kbd> go from event to event, <kbd>Esc</kbd> leads back from here.</li></ul>`];
+    <li>Keys: Tab and Enter work everywhere. <kbd>←</kbd> <kbd>→</kbd> move between hosts. <kbd>p</kbd> plays or pauses,
+      <kbd>,</kbd> <kbd>.</kbd> go from event to event, <kbd>Esc</kbd> returns to the drawing.</li></ul>`];
 }
 
 export function details(page, { hosts, networks }) {

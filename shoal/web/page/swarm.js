@@ -132,7 +132,7 @@ export function headline({ hosts, faults, drops, services, change, isUnseen }) {
   if ((found = hosts.filter((one) => one.isCutOff)).length) return ["bad", are(found, "cut off from all other hosts")];
   if ((found = hosts.find((one) => one.unreached.length))) {
     const side = hosts.filter((one) => one.unreached.join() === found.unreached.join()).map((one) => one.name);
-    const isMutual = hosts.every((one) => !found.unreached.includes(one.name) || one.unreached.includes(found.name));
+    const isMutual = hosts.every((one) => !found.unreached.includes(one.name) || side.every((name) => one.unreached.includes(name)));
     return ["bad", `Nothing gets from ${listed(side)} to ${listed(found.unreached)}${isMutual ? ", or back" : ""}.`];
   }
   if ((found = hosts.filter((one) => !one.has_store)).length) return ["bad", are(found, "cut off from the swarm's store")];
