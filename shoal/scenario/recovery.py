@@ -26,8 +26,8 @@ PAUSE_S, PAUSE_S_MAX = 0.01, 0.1
 PING_S = 0.5
 NO_PING = (126, 127)
 """The exit codes of a container that has no `ping`: nobody can tell whether it reaches others."""
-MAY_NOT_PING = re.compile("permission denied|operation not permitted", re.IGNORECASE)
-"""The same, for a container without the right to do it."""
+MAY_NOT_PING = re.compile(r"^(?!.*send(to|msg)).*(permission denied|operation not permitted)", re.I | re.M)
+"""The same, for a container without the right to do it. If only sending fails, a firewall is the cause."""
 LASTING = (model.FaultStep, model.PauseStep, model.KillStep, model.DiskStep)
 """These steps have an end: the time after which it starts again, for what was killed."""
 PAIRS_MAX = 64
