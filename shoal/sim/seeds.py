@@ -46,10 +46,12 @@ def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: 
     with safe_imports():
         free: SimpleQueue[int] = context.SimpleQueue()
         pool = ProcessPoolExecutor(workers, context, initializer=_stay_on_one, initargs=(free,))
-        for _ in range(workers):
-            pool.submit(int)  # a pool starts a process only for work
-        for number in range(workers):  # only now can they become idle
-            free.put(processors[number % len(processors)])
+        try:
+            for _ in range(workers):
+                pool.submit(int)  # a pool starts a process only for work
+        finally:
+            for number in range(workers):  # only now can they become idle
+                free.put(processors[number % len(processors)])
     try:
         yield from _in_order(pool, play, chain(first, later), workers * AHEAD)
     except BrokenProcessPool:
@@ -87,8 +89,8 @@ def _alone(play: Callable[[int], Outcome], seed: int) -> Outcome:
 
 def _stay_on_one(free: SimpleQueue[int]) -> None:
     """Keep this process, and those that it starts, on one processor."""
-    os.sched_setaffinity(0, {free.get()})
     end_with_parent()
+    os.sched_setaffinity(0, {free.get()})
 
 
 @contextmanager
