@@ -187,7 +187,8 @@ def pages(
     request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl: str, needs_root: None
 ) -> Iterator[Said]:
     """What was said on each page, as it comes in."""
-    assert prepare_all(IMAGES_CACHE) == []  # the pages have no network to get missing programs from
+    if lacking := prepare_all(IMAGES_CACHE):  # the pages have no network to get missing programs from
+        pytest.skip("; ".join(lacking))
     with side_by_side(request, "page", typed) as coming:
         yield coming
 

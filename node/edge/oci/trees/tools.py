@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import functools
+import contextlib
 import shlex
 import shutil
 from pathlib import Path
@@ -24,6 +24,7 @@ NETWORK_TOOLS = {
     "tcpdump": "tcpdump",
 }
 """What the image nicolaka/netshoot must have, and the package of each."""
+_out_of_reach: set[Path] = set()
 
 
 def network_packages(cache: Path) -> Path | None:
@@ -32,13 +33,13 @@ def network_packages(cache: Path) -> Path | None:
     return unpacked(lacking, cache) if lacking else None
 
 
-@functools.cache
 def network_packages_in_reach(cache: Path) -> Path | None:
-    """The same, but None without the internet. A process tries only once, because that takes seconds."""
-    try:
-        return network_packages(cache)
-    except Unavailable:
-        return None
+    """The same, but None without the internet. A process fails only once, because that takes seconds."""
+    if cache not in _out_of_reach:
+        with contextlib.suppress(Unavailable):
+            return network_packages(cache)
+        _out_of_reach.add(cache)
+    return None
 
 
 def write_network_tools(new: Path, cache: Path, packages: Path | None) -> None:
