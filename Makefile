@@ -4,11 +4,8 @@
 .PHONY: help demo test quick docs bench differential compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
-# No test or benchmark reaches the internet.
+# No container of a test or benchmark reaches the internet.
 bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
-# Benchmarks type the shoal command.
-bench: export PATH := $(CURDIR)/.venv/bin:$(PATH)
-
 PYTHON_HERE := .venv/bin/python
 # Most tests wait for something. More than two processes would make clusters answer late on a small machine.
 TWO_AT_A_TIME := --numprocesses 2 --dist loadgroup --no-loadscope-reorder
@@ -33,7 +30,7 @@ quick: dev ## run the tests that take less than a minute together, after each ed
 	@$(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not slow" $(ARGS)
 
 bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update docs/: make bench DOCS=1
-	@$(PYTHON_HERE) -m tests.bench $(ONLY) $(if $(DOCS),--docs)
+	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.bench $(ONLY) $(if $(DOCS),--docs)
 
 differential: dev ## compare with a real Docker engine, as root; one script: make differential ONLY=ports
 	@$(PYTHON_HERE) -m tests.differential $(ONLY) $(ARGS)
