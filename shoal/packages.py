@@ -1,0 +1,98 @@
+"""Names the command that installs a missing program on this distribution (os-release(5)).
+
+Callers name packages as Debian 13 does. This module imports only the standard library.
+"""
+
+from __future__ import annotations
+
+import os
+import platform
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Literal
+
+ON_FEDORA: Mapping[str, str] = {
+    "busybox-static": "busybox",
+    "etcd-client": "etcd",
+    "etcd-server": "etcd",
+    "iproute2": "iproute",
+    "nginx-common": "nginx",
+    "redis-server": "valkey-compat-redis",
+    "uidmap": "shadow-utils",
+}
+"""The packages that have another name there."""
+PROGRAMS: Mapping[str, str] = {
+    "busybox-static": "busybox",
+    "docker-cli": "docker",
+    "etcd-client": "etcdctl",
+    "etcd-server": "etcd",
+    "iproute2": "ip",
+    "nftables": "nft",
+    "nginx-common": "nginx",
+    "nodejs": "node",
+    "uidmap": "newuidmap",
+}
+"""The program to look for on other distributions, if it is not named like its package."""
+WITHOUT_DOCKER_CLI = ("bullseye", "bookworm")
+"""Debian 11 and 12 have the docker command only in docker.io, as Ubuntu does."""
+
+
+@dataclass(frozen=True, slots=True)
+class System:
+    """A Linux distribution, and whether it runs under Windows."""
+
+    family: Literal["debian", "ubuntu", "fedora", ""]
+    """Whose packages it uses; "" if that is not known."""
+    codename: str = ""
+    """Of the release of Debian or Ubuntu, such as "jammy"."""
+    name: str = "Linux"
+    is_wsl: bool = False
+
+    @classmethod
+    def current(cls) -> System:
+        """Return the system that this process runs on."""
+        try:
+            fields = platform.freedesktop_os_release()
+        except OSError:  # the file is optional
+            fields = {}
+        return cls.described_by(fields, os.uname().release)
+
+    @classmethod
+    def described_by(cls, os_release: Mapping[str, str], kernel_release: str = "") -> System:
+        """Return the system with these fields in /etc/os-release, and this output of `uname -r`."""
+        own = os_release.get("ID", "")
+        related = {own, *os_release.get("ID_LIKE", "").split()}
+        family: Literal["debian", "ubuntu", "fedora", ""] = ""
+        if "ubuntu" in related:
+            family = "ubuntu"
+        elif "debian" in related:
+            family = "debian"
+        elif own == "fedora":  # its relatives, such as RHEL, lack many of its packages
+            family = "fedora"
+        codenames = (os_release.get(f"{whose}_CODENAME") for whose in ("UBUNTU", "DEBIAN", "VERSION"))
+        return cls(
+            family,
+            next(filter(None, codenames), ""),
+            os_release.get("PRETTY_NAME", "Linux"),
+            "microsoft" in kernel_release.lower(),
+        )
+
+
+def install_command(*packages: str, again: bool = False, system: System | None = None) -> str:
+    """Return what installs these packages, such as "sudo apt install crun"; with ``again``, reinstalls them.
+
+    For an unknown distribution, it returns a sentence that names the programs.
+    """
+    system = system or System.current()
+    if system.family == "fedora":
+        return f"sudo dnf {'reinstall' if again else 'install'} {' '.join(_renamed(packages, ON_FEDORA))}"
+    if system.family:
+        has_docker_cli = system.family == "debian" and system.codename not in WITHOUT_DOCKER_CLI
+        names = _renamed(packages, {} if has_docker_cli else {"docker-cli": "docker.io"})
+        return f"sudo apt install {'--reinstall ' if again else ''}{' '.join(names)}"
+    programs = ", ".join(_renamed(packages, PROGRAMS))
+    return f"{'reinstall' if again else 'install'} {programs} with your distribution's package manager"
+
+
+def _renamed(packages: tuple[str, ...], names: Mapping[str, str]) -> list[str]:
+    return list(dict.fromkeys(names.get(package, package) for package in packages))

@@ -1,0 +1,64 @@
+"""The advice for a missing program fits the distribution."""
+
+from __future__ import annotations
+
+import platform
+
+import pytest
+
+from shoal.packages import System, install_command
+
+DEBIAN_12 = {"ID": "debian", "VERSION_CODENAME": "bookworm"}
+DEBIAN_13 = {"ID": "debian", "VERSION_CODENAME": "trixie"}
+UBUNTU_22 = {"ID": "ubuntu", "ID_LIKE": "debian", "VERSION_CODENAME": "jammy", "UBUNTU_CODENAME": "jammy"}
+UBUNTU_24 = {"ID": "ubuntu", "ID_LIKE": "debian", "VERSION_CODENAME": "noble", "UBUNTU_CODENAME": "noble"}
+MINT = {"ID": "linuxmint", "ID_LIKE": "ubuntu debian", "VERSION_CODENAME": "vera", "UBUNTU_CODENAME": "jammy"}
+FEDORA = {"ID": "fedora", "VERSION_CODENAME": ""}
+ROCKY = {"ID": "rocky", "ID_LIKE": "rhel centos fedora"}
+ELSEWHERE = "install docker, newuidmap, crun with your distribution's package manager"
+
+
+@pytest.mark.parametrize(
+    ("os_release", "command"),
+    [
+        (DEBIAN_12, "sudo apt install docker.io uidmap crun"),
+        (DEBIAN_13, "sudo apt install docker-cli uidmap crun"),
+        (UBUNTU_22, "sudo apt install docker.io uidmap crun"),
+        (UBUNTU_24, "sudo apt install docker.io uidmap crun"),
+        (MINT, "sudo apt install docker.io uidmap crun"),
+        (FEDORA, "sudo dnf install docker-cli shadow-utils crun"),
+        (ROCKY, ELSEWHERE),
+        ({"ID": "arch"}, ELSEWHERE),
+    ],
+)
+def test_each_distribution_gets_its_own_command(os_release, command):
+    system = System.described_by(os_release)
+    assert install_command("docker-cli", "uidmap", "crun", system=system) == command
+
+
+def test_a_broken_package_is_installed_again():
+    debian, fedora = System.described_by(DEBIAN_13), System.described_by(FEDORA)
+    assert install_command("crun", again=True, system=debian) == "sudo apt install --reinstall crun"
+    assert install_command("crun", again=True, system=fedora) == "sudo dnf reinstall crun"
+
+
+def test_a_package_with_two_programs_is_named_once():
+    fedora = System.described_by(FEDORA)
+    assert install_command("etcd-server", "etcd-client", system=fedora) == "sudo dnf install etcd"
+
+
+def test_a_derivative_has_the_release_that_it_is_made_from():
+    assert System.described_by(MINT).codename == "jammy"
+
+
+def test_wsl_is_known_by_its_kernel():
+    assert System.described_by(UBUNTU_24, "6.6.87.2-microsoft-standard-WSL2").is_wsl
+    assert not System.described_by(UBUNTU_24, "6.8.0-51-generic").is_wsl
+
+
+def test_a_machine_without_os_release_gets_the_names_of_the_programs(monkeypatch):
+    def absent():
+        raise FileNotFoundError
+
+    monkeypatch.setattr(platform, "freedesktop_os_release", absent)
+    assert install_command("docker-cli", "uidmap", "crun") == ELSEWHERE
