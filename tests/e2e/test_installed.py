@@ -5,7 +5,6 @@ Students of distributed systems call their file node.py. It must not matter to S
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import sys
 import sysconfig
@@ -14,7 +13,8 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[2]
+from tests.sources import copy_sources
+
 SCRIPT = """
 import shoal
 import node
@@ -55,17 +55,10 @@ class Installed:
 
 @pytest.fixture(scope="module")
 def installed(tmp_path_factory: pytest.TempPathFactory) -> Installed:
-    """The wheel in an environment of its own, which finds the packages that Shoal needs in ours."""
+    """The wheel of a tree without links, in an environment that finds its dependencies in ours."""
     wheels, environment = tmp_path_factory.mktemp("wheels"), tmp_path_factory.mktemp("environment")
     pip = [sys.executable, "-m", "pip", "--disable-pip-version-check"]
-    source = tmp_path_factory.mktemp("source") / "shoal"
-    source.mkdir()
-    for part in ("pyproject.toml", "README.md", "LICENSE"):
-        shutil.copy(ROOT / part, source)
-    for part in ("shoal", "node", "kvstore", "labs", "deploy"):
-        shutil.copytree(
-            ROOT / part, source / part, symlinks=True, ignore=shutil.ignore_patterns("__pycache__")
-        )
+    source = copy_sources(tmp_path_factory.mktemp("source") / "shoal", links="text")
     subprocess.run(
         [*pip, "wheel", "-q", "--no-deps", "--no-build-isolation", "-w", wheels, source], check=True
     )
