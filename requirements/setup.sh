@@ -7,6 +7,7 @@
 #   a Python --> .venv --> the locked packages, each file checked against its hash
 #                      --> the project itself, editable --> the stamp
 #
+# PYTHON names the Python to use; if .venv was made by another one, it is made again.
 # `find-python` prints the Python that would be used. Nothing here needs root, and nothing asks.
 set -eu
 cd "$(dirname "$0")/.."
@@ -18,7 +19,7 @@ fail() { say "Cannot set up Shoal: $*"; exit 1; }
 
 # Prints the first Python that is new enough and can make virtual environments.
 find_python() {
-    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.13 python3.12 python3.11 python3; fi
+    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.14 python3.13 python3.12 python3.11 python3; fi
     old='' bare=''
     for candidate in "$@"; do
         version=$("$candidate" -c 'import sys; print("%d.%d" % sys.version_info[:2])' 2>/dev/null) || continue
@@ -47,9 +48,23 @@ lacks_venv() {
     fail "Python $1 cannot make virtual environments. Install the package $package: sudo apt install $package"
 }
 
-# What the environment has to match: its place, how it is made, what is installed.
+# What the environment has to match: its place, how it is made, what is installed, and the links in shoal/.
+# Where Git has written text files in their place, the editable install makes them (setup.py).
 fingerprint() {
-    { printf '%s\n' "$root"; cat requirements/setup.sh pyproject.toml "requirements/$1.lock"; } | sha256sum
+    {
+        printf '%s\n' "$root"
+        cat requirements/setup.sh pyproject.toml setup.py "requirements/$1.lock"
+        find shoal -type l | LC_ALL=C sort
+    } | sha256sum
+}
+
+# Prints the real path of the interpreter behind a command, also behind a shim or in an environment.
+interpreter_of() {
+    "$1" -c 'import os, sys; print(os.path.realpath(sys._base_executable))' 2>/dev/null
+}
+
+has_wanted_python() {
+    [ -z "${PYTHON:-}" ] || [ "$(interpreter_of "$PYTHON")" = "$(interpreter_of .venv/bin/python)" ]
 }
 
 fits() {
@@ -58,7 +73,7 @@ fits() {
 
 # dev.lock holds all of runtime.lock, and docs.lock all of dev.lock.
 is_ready() {
-    [ -x .venv/bin/python ] || return
+    [ -x .venv/bin/python ] && has_wanted_python || return
     case "$1" in
     runtime) fits runtime || fits dev || fits docs ;;
     dev) fits dev || fits docs ;;
@@ -67,9 +82,10 @@ is_ready() {
 }
 
 # An environment is used again if it was made at this place (its scripts name their full path), by a
-# Python that is still there, and was finished.
+# Python that is still there and still wanted, and was finished.
 is_whole() {
-    grep -qF -- " -m venv $root/.venv" .venv/pyvenv.cfg 2>/dev/null && .venv/bin/python -m pip --version >/dev/null 2>&1
+    grep -qF -- " -m venv $root/.venv" .venv/pyvenv.cfg 2>/dev/null && has_wanted_python &&
+        .venv/bin/python -m pip --version >/dev/null 2>&1
 }
 
 make_environment() {
@@ -123,7 +139,7 @@ end_line() {
 set_up() {
     count=$(grep -c '^[a-z].*==' "requirements/$1.lock")
     if [ -d .venv ]; then
-        say "Updating .venv ..."
+        say "Updating .venv${PYTHON:+ for $PYTHON} ..."
     else
         say "Setting up .venv, this once: $count packages from PyPI ..."
     fi

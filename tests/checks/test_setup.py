@@ -1,4 +1,4 @@
-"""requirements/setup.sh says on a terminal how far it is. A Python that only plays pip takes part."""
+"""requirements/setup.sh says how far it is, and knows when .venv is stale. Python and pip are mocks."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ case "$*" in
     echo "command = python -m venv $PWD/.venv" >.venv/pyvenv.cfg ;;
 *"pip install"*"runtime.lock") {install} ;;
 *"-m pip"*) ;;
+*_base_executable*) echo {name} ;;
 *) exec {python} "$@" ;;
 esac
 """
@@ -31,17 +32,41 @@ ONE_OF_TWO = (
 NO_NETWORK = "echo 'NewConnectionError: no route'; exit 1"
 
 
-def set_up(directory: Path, install: str, until: str) -> tuple[int, str]:
-    """Exit code, and what a terminal shows; the file `seen` is made when it has shown this."""
-    (directory / "requirements").mkdir()
+def project(directory: Path) -> None:
+    """The files that the script reads."""
+    for name in ("requirements", "shoal"):
+        (directory / name).mkdir()
     shutil.copy(SETUP, directory / "requirements")
-    (directory / "pyproject.toml").touch()
+    for name in ("pyproject.toml", "setup.py"):
+        (directory / name).touch()
     (directory / "requirements" / "runtime.lock").write_text(
         "one==1 \\\n    --hash=x\ntwo==2 \\\n    --hash=y\n"
     )
-    python = directory / "python"
-    python.write_text(PLAYED.format(install=install, python=sys.executable))
-    python.chmod(0o700)
+
+
+def mock_python(path: Path, install: str = "true") -> Path:
+    path.write_text(PLAYED.format(install=install, python=sys.executable, name=path.name))
+    path.chmod(0o700)
+    return path
+
+
+def run_script(directory: Path, target: str = "runtime", **variables: str) -> tuple[int, str]:
+    """Exit code and output, without a terminal."""
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHON"}
+    done = subprocess.run(
+        ["sh", "requirements/setup.sh", target],
+        cwd=directory,
+        env=environment | variables,
+        capture_output=True,
+        text=True,
+    )
+    return done.returncode, done.stdout + done.stderr
+
+
+def set_up(directory: Path, install: str, until: str) -> tuple[int, str]:
+    """Exit code, and what a terminal shows; the file `seen` is made when it has shown this."""
+    project(directory)
+    python = mock_python(directory / "python", install)
     ours, theirs = os.openpty()
     with subprocess.Popen(
         ["sh", "requirements/setup.sh", "runtime"],
@@ -63,12 +88,45 @@ def test_it_counts_packages_and_reckons_the_rest(tmp_path: Path) -> None:
     code, said = set_up(tmp_path, ONE_OF_TWO, r"1 of 2 packages fetched, 1 installed, about \d+ s left")
     assert code == 0
     assert "Setting up .venv, this once: 2 packages from PyPI ..." in said
-    again = subprocess.run(
-        ["sh", "requirements/setup.sh", "runtime"], cwd=tmp_path, capture_output=True, check=True
-    )
-    assert again.stdout + again.stderr == b"", "what is ready is left alone"
+    assert run_script(tmp_path) == (0, ""), "what is ready is left alone"
 
 
 def test_without_a_network_it_says_so(tmp_path: Path) -> None:
     code, said = set_up(tmp_path, NO_NETWORK, "PyPI does not answer.*\n")
     assert code == 1, said
+
+
+def test_another_python_gets_a_new_environment(tmp_path: Path) -> None:
+    project(tmp_path)
+    first, second = mock_python(tmp_path / "first"), mock_python(tmp_path / "second")
+    assert run_script(tmp_path, PYTHON=str(first))[0] == 0
+    assert run_script(tmp_path, PYTHON=str(first)) == (0, "")
+    assert run_script(tmp_path, PYTHON=str(second)) == (0, f"Updating .venv for {second} ...\n")
+    assert (tmp_path / ".venv/bin/python").read_text() == second.read_text()
+    assert run_script(tmp_path) == (0, ""), "without PYTHON, the last choice stays"
+
+
+def test_a_mistyped_python_leaves_the_environment_alone(tmp_path: Path) -> None:
+    project(tmp_path)
+    run_script(tmp_path, PYTHON=str(mock_python(tmp_path / "python")))
+    code, said = run_script(tmp_path, PYTHON="pyhton")
+    assert (code, "PYTHON names pyhton, which does not run" in said) == (1, True)
+    assert run_script(tmp_path) == (0, "")
+
+
+def test_a_link_that_became_a_text_file_is_noticed(tmp_path: Path) -> None:
+    project(tmp_path)
+    link = tmp_path / "shoal/node"
+    link.symlink_to("../node")
+    run_script(tmp_path, PYTHON=str(mock_python(tmp_path / "python")))
+    link.unlink()
+    link.write_text("../node")
+    assert run_script(tmp_path) == (0, "Updating .venv ...\n")
+
+
+def test_python_3_14_is_found(tmp_path: Path) -> None:
+    project(tmp_path)
+    python = tmp_path / "python3.14"
+    python.write_text("#!/bin/sh\n")  # it passes every check
+    python.chmod(0o700)
+    assert run_script(tmp_path, "find-python", PATH=f"{tmp_path}:{os.environ['PATH']}") == (0, f"{python}\n")
