@@ -153,6 +153,8 @@ def test_commands_that_cannot_run_say_why(real: Docker) -> None:
     ):
         done = real("node-1", "exec", "e2e-main", command)
         assert (done.code, reason in done.out + done.err) == (code, True), done
+        done = real("node-1", "run", "--rm", "host", command)
+        assert (done.code, reason in done.err) == (code, True), done
     for folder, reason in (("/nowhere", "no such file or directory"), ("/etc/passwd", "not a directory")):
         done = real("node-1", "exec", "-w", folder, "e2e-main", "true")
         assert (done.code, f'chdir to cwd ("{folder}") set in config.json failed: {reason}' in done.out) == (
@@ -225,6 +227,13 @@ def test_many_changed_files_are_listed(real: Docker) -> None:
     assert real("node-1", "run", "--name", "e2e-many", "host", "sh", "-c", script).code == 0
     assert len(real("node-1", "diff", "e2e-many").out.splitlines()) == 5001
     real("node-1", "rm", "e2e-many")
+
+
+def test_diff_lists_changes_of_content_and_mode_but_no_file_that_was_only_opened(real: Docker) -> None:
+    script = ": >>/etc/group; echo >>/etc/passwd; chmod 700 /home"
+    assert real("node-1", "run", "--name", "e2e-opened", "host", "sh", "-c", script).code == 0
+    assert real("node-1", "diff", "e2e-opened").out == "C /etc\nC /etc/passwd\nC /home\n"
+    real("node-1", "rm", "e2e-opened")
 
 
 # -- containers that change their network -----------------------------------------------------------

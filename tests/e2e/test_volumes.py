@@ -29,6 +29,39 @@ def test_a_container_may_only_read_what_is_mounted_below_a_read_only_folder(real
     assert "Read-only file system" in refused.err
 
 
+def test_the_programs_of_the_machine_are_mounted_read_only(real: Docker) -> None:
+    mounts = [line.split() for line in says(real, "cat /proc/mounts").splitlines()]
+    access = {options.split(",")[0] for _, place, _, options, *_ in mounts if place.startswith("/usr")}
+    assert access == {"ro"}
+
+
+def test_a_read_only_mount_leaves_the_volume_writable_for_others(real: Docker) -> None:
+    mounts = ("-v", "e2e-both:/reader:ro", "-v", "e2e-both:/writer")
+    part = ("--mount", "type=volume,src=e2e-both,dst=/part,volume-subpath=in,readonly")
+    assert says(real, "mkdir /writer/in; ls /reader", *mounts) == "in\n"
+    refusals = says(real, "touch /reader/x /part/x /writer/in/y 2>&1; ls /part", *mounts, *part)
+    assert refusals.count("Read-only file system") == 2
+    assert refusals.endswith("\ny\n")
+    assert real("node-1", "volume", "rm", "e2e-both").code == 0
+
+
+def test_a_missing_working_directory_is_created_also_in_a_mount(real: Docker, tmp_path: Path) -> None:
+    assert says(real, "pwd", "-w", "/new/../other/folder", "--read-only") == "/other/folder\n"
+    assert says(real, "pwd", "-w", "/srv/new/folder", "-v", f"{tmp_path}:/srv") == "/srv/new/folder\n"
+    assert (tmp_path / "new/folder").is_dir()
+
+
+def test_a_working_directory_behind_a_link_is_never_created_on_the_machine(
+    real: Docker, tmp_path: Path
+) -> None:
+    mounted, outside = tmp_path / "mounted", tmp_path / "outside"
+    mounted.mkdir()
+    outside.mkdir()
+    (mounted / "link").symlink_to(outside)
+    real("node-1", "run", "--rm", "-w", "/srv/link/new", "-v", f"{mounted}:/srv", "host", "true")
+    assert list(outside.iterdir()) == []
+
+
 def test_nobody_copies_into_what_a_container_may_only_read(real: Docker, tmp_path: Path) -> None:
     (tmp_path / "new").write_text("x")
     (tmp_path / "mine").mkdir()

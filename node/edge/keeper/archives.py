@@ -119,11 +119,25 @@ def differences(upper: str, layers: list[str]) -> dict[str, str]:
     ``upper`` is its own layer, ``layers`` are those of the image.
     """
     found: dict[str, str] = {}
+    copied: set[str] = set()
     for entry in files.walk(upper):
         path = entry.path.removeprefix(upper)
-        existed = any(os.path.lexists(f"{layer}{path}") for layer in layers)
+        before = next((f"{layer}{path}" for layer in layers if os.path.lexists(f"{layer}{path}")), "")
         with contextlib.suppress(FileNotFoundError):  # it was removed meanwhile
             kind = entry.stat(follow_symlinks=False)
             is_deleted = stat.S_ISCHR(kind.st_mode) and not kind.st_rdev
-            found[path] = "deleted" if is_deleted else "changed" if existed else "added"
+            if before and not is_deleted and _looks(kind) == _looks(os.lstat(before)):
+                copied.add(path)  # to open it for writing is enough, as crun 0.17 does with mount points
+            else:
+                found[path] = "deleted" if is_deleted else "changed" if before else "added"
+    for path in list(found):
+        while (path := os.path.dirname(path)) in copied:
+            copied.remove(path)
+            found[path] = "changed"
     return dict(sorted(found.items()))
+
+
+def _looks(file: os.stat_result) -> tuple[int, ...]:
+    """Return the attributes by which a change of a file is found."""
+    size = 0 if stat.S_ISDIR(file.st_mode) else file.st_size
+    return file.st_mode, file.st_uid, file.st_gid, file.st_rdev, file.st_mtime_ns, size

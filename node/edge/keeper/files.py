@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import errno
 import json
 import os
 import shutil
 import stat
 import subprocess
 from collections.abc import Iterator
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any
 
 from shoal.node.edge.keeper import linux
@@ -141,8 +142,7 @@ def remove_private(name: str) -> None:
 def complete_config(config: str, network: str, place: str) -> None:
     """Write into a config.json what only the keeper knows: the path of the network, of parts of volumes ...
 
-    The parts are mounted at PLACE.0, PLACE.1 ... So no link that a program has made in a volume leads out of
-    it.
+    Parts of volumes and read-only trees are mounted at PLACE.0, PLACE.1 ..., and crun binds them from there.
     """
     file = Path(config)
     content = json.loads(file.read_text())
@@ -152,25 +152,64 @@ def complete_config(config: str, network: str, place: str) -> None:
     if "oomScoreAdj" in content["process"]:  # only root could go below the own one
         own = int(Path("/proc/self/oom_score_adj").read_text())
         content["process"]["oomScoreAdj"] = max(own, content["process"]["oomScoreAdj"])
-    parts = [mount for mount in content["mounts"] if "subpath" in mount]
-    for number, mount in enumerate(parts):
-        volume = os.open(mount["source"], os.O_PATH | os.O_DIRECTORY)
-        try:
-            part = linux.open_in_root(volume, mount.pop("subpath"), os.O_PATH)
-        finally:
-            os.close(volume)
-        mount["source"] = f"{place}.{number}"
-        if stat.S_ISDIR(os.fstat(part).st_mode):
-            os.mkdir(mount["source"])
-        else:
-            Path(mount["source"]).touch()
-        linux.mount(f"/proc/self/fd/{part}", mount["source"], "", linux.MOUNT_BIND)
-        os.close(part)
-    for mount in content["mounts"]:
-        if "rro" in mount["options"] and not os.path.isdir(mount["source"]):
-            mount["options"].append("ro")
-            mount["options"].remove("rro")  # crun 1.8 can do that only for folders
+    staged = [mount for mount in content["mounts"] if "subpath" in mount or "rro" in mount["options"]]
+    for number, mount in enumerate(staged):
+        _stage(mount, f"{place}.{number}")
+    _make_working_directory(content)
     file.write_text(json.dumps(content))
+
+
+def _make_working_directory(config: dict[str, Any]) -> None:
+    """Create the program's working directory in the root or the bind that has it: crun 0.17 does not."""
+    wanted = PurePosixPath(config["process"]["cwd"])
+    root = {"destination": "/", "type": "bind", "source": config["root"]["path"], "options": []}
+    above = [mount for mount in (root, *config["mounts"]) if wanted.is_relative_to(mount["destination"])]
+    holder = max(reversed(above), key=lambda mount: len(mount["destination"]), default=None)
+    if holder is None or holder["type"] != "bind" or "ro" in holder["options"]:
+        return
+    # If this fails, crun cannot enter the directory, and its error message says why.
+    with contextlib.suppress(OSError), contextlib.ExitStack() as opened:
+        opened.callback(os.close, top := os.open(holder["source"], os.O_PATH | os.O_DIRECTORY))
+        path = PurePosixPath()
+        for name in wanted.relative_to(holder["destination"]).parts:
+            opened.callback(os.close, parent := linux.open_in_root(top, str(path), os.O_PATH))
+            with contextlib.suppress(FileExistsError):
+                os.mkdir(name, 0o755, dir_fd=parent)
+            path /= name
+
+
+def _stage(mount: dict[str, Any], place: str) -> None:
+    """Bind the source of a mount at ``place``, and make that its source.
+
+    A subpath is resolved here, so that no link in a volume leads out of it. The option "rro" is applied here,
+    too: crun before 1.4 ignores it and mounts read-write, and 1.8 applies it only to folders.
+    """
+    is_part = "subpath" in mount
+    with contextlib.ExitStack() as opened:
+        opened.callback(os.close, source := os.open(mount["source"], os.O_PATH))
+        if is_part:
+            opened.callback(os.close, source := linux.open_in_root(source, mount.pop("subpath"), os.O_PATH))
+        is_folder = stat.S_ISDIR(os.fstat(source).st_mode)
+        if is_folder:
+            os.mkdir(place)
+        else:
+            Path(place).touch()
+        flags = linux.MOUNT_BIND | (0 if is_part else linux.MOUNT_RECURSIVE)
+        linux.mount(f"/proc/self/fd/{source}", place, "", flags)
+        if "rro" in mount["options"]:
+            mount["options"] = ["ro" if option == "rro" else option for option in mount["options"]]
+            if is_folder:  # "ro" alone would leave the mounts below it writable
+                opened.callback(os.close, tree := os.open(place, os.O_PATH))
+                _make_read_only(tree, mount["destination"])
+    mount["source"] = place
+
+
+def _make_read_only(tree: int, destination: str) -> None:
+    try:
+        linux.make_read_only(tree)
+    except OSError as error:
+        why = "that needs Linux 5.12" if error.errno == errno.ENOSYS else error.strerror
+        raise OSError(error.errno, f"{destination} cannot be mounted read-only: {why}") from None
 
 
 def unmount_parts(place: str) -> None:

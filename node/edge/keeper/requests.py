@@ -141,9 +141,15 @@ class ProgramRequests:
         self, answer: Answer, streams: list[int], name: str, bundle: str, network: str, terminal: bool
     ) -> None:
         """Start a container; ``bundle`` has its config.json, which complete_config completes."""
-        files.complete_config(f"{bundle}/config.json", self._networks.path(network), f"{PLACE}/{name}.part")
+        parts = f"{PLACE}/{name}.part"
+        files.complete_config(f"{bundle}/config.json", self._networks.path(network), parts)
+
+        def started(said: dict[str, Any], opened: list[int]) -> None:
+            files.unmount_parts(parts)  # else each later container would begin with a copy of these mounts
+            answer(said, opened)
+
         command = ["run", "--no-new-keyring", "--bundle", bundle, name]
-        self._programs.start(name, command, streams, answer, terminal=terminal)
+        self._programs.start(name, command, streams, started, terminal=terminal)
 
     def exec(self, answer: Answer, opened: list[int], name: str, container: str, terminal: bool) -> None:
         """Start a further program in a container; the first open file describes it."""

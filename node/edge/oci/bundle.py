@@ -5,6 +5,7 @@ A pure function of what the user asked for and what the node has prepared.
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -103,7 +104,7 @@ def process(program: ProgramSpec, prepared: Prepared, rights: Confinement) -> di
         "user": user_ids(user),
         "args": [*([INIT, "--"] if prepared.init else []), *program.container.arguments],
         "env": merged([*own, *prepared.tree.environment, *program.environment], user.home),
-        "cwd": spec.working_directory or "/",
+        "cwd": posixpath.normpath(f"/{spec.working_directory.lstrip('/')}"),
         "capabilities": capability_sets(rights.capabilities),
         "rlimits": resource_limits(spec.host_config, prepared.machine),
         "noNewPrivileges": rights.no_new_privileges,
@@ -155,7 +156,7 @@ def _system_mounts(
 
 
 def _tree_mounts(tree: RootTree) -> list[dict[str, Any]]:
-    options = ["rbind", "rro", "nosuid", "nodev"]
+    options = ["rbind", "rro", "nosuid", "nodev"]  # the keeper applies "rro": not every crun knows it
     return [_mount(bind.destination, "bind", str(bind.source), options) for bind in tree.binds]
 
 

@@ -11,7 +11,7 @@ import re
 import struct
 import termios
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -36,6 +36,7 @@ CREATE = (
     "runc create failed: unable to start container process: error during container init: "
 )
 NO_PROGRAM = "executable file not found in $PATH"
+IS_FOLDER = "is a directory: permission denied"
 EXEC_FAILED = "OCI runtime exec failed: exec failed: "
 EXEC = f"{EXEC_FAILED}unable to start container process: "
 
@@ -79,7 +80,7 @@ class KernelTask:
             for each in ours:
                 os.close(each)
             self.ended.cancel()
-            raise _refusal(str(error), self._process["args"][0], EXEC if what == "exec" else CREATE) from None
+            raise _refusal(str(error), self._process, EXEC if what == "exec" else CREATE) from None
         finally:
             for each in theirs:
                 os.close(each)
@@ -210,20 +211,24 @@ def _pipes() -> tuple[list[int], list[int]]:
     return [stdin, stdout, stderr], [feed, out, err]
 
 
-def _refusal(complaint: str, command: str, prefix: str) -> Exception:
-    """Turn crun's words into the engine's."""
-    text = complaint.lower()
-    missing = f"stat {command}: no such file or directory" if "/" in command else NO_PROGRAM
-    for words, reason in (
-        ("not found in $path", missing),
-        ("open executable: operation not permitted", "is a directory: permission denied"),
-        ("permission denied", "permission denied"),
-    ):
-        if "exec" in text and words in text:
-            return NotExecutable(f'{prefix}exec: "{command}": {reason}')
-    if found := re.fullmatch(r"chdir `(.*)`: (No such file or|Not a) directory", complaint):
-        path, exists = found[1], found[2] == "Not a"
+def _refusal(complaint: str, process: Mapping[str, Any], prefix: str) -> Exception:
+    """Turn crun's error message into the engine's, from which the docker command takes its exit code.
+
+    The messages differ between crun 0.17, 1.8 and 1.21.
+    """
+    command, folder = process["args"][0], process["cwd"]
+    if found := re.fullmatch(r"chdir(?: (?:to )?`.*`)?: (No such file or|Not a) directory", complaint):
+        exists = found[1] == "Not a"
         if prefix == CREATE and exists:
-            return Failed(f"Cannot mkdir: {path} is not a directory")
-        return NotExecutable(f"{prefix}{cannot_enter(path, exists=exists)}")
+            return Failed(f"Cannot mkdir: {folder} is not a directory")
+        return NotExecutable(f"{prefix}{cannot_enter(folder, exists=exists)}")
+    missing = f"stat {command}: no such file or directory" if "/" in command else NO_PROGRAM
+    for pattern, reason in (
+        (r"executable file .*not found", missing),
+        (r"open executable: Operation not permitted|the path `.*` is not a regular file", IS_FOLDER),
+        (r"the path `.*` exists but it is not executable", "permission denied"),
+        (rf"(exec.*|cannot open `{re.escape(command)}`): Permission denied", "permission denied"),
+    ):
+        if re.search(pattern, complaint):
+            return NotExecutable(f'{prefix}exec: "{command}": {reason}')
     return Failed(f"{prefix}{complaint}")
