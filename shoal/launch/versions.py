@@ -1,0 +1,58 @@
+"""Asks an installed program for its version."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from pathlib import Path
+
+Version = tuple[int, ...]
+
+TIMEOUT_S = 10.0
+SETTINGS = ("ETCD_", "NODE_OPTIONS")
+"""Variables that the user may have set for another purpose, and that can make even --version fail."""
+
+
+class NoVersion(Exception):
+    """A program does not tell its version. The message names the program and the reason."""
+
+
+def version_of(program: Path | str) -> Version:
+    """Return the version of a program as numbers. Raises NoVersion."""
+    return parsed(version_text(program))
+
+
+def version_text(program: Path | str) -> str:
+    """Run `PROGRAM --version`, and return the first version in its output. Raises NoVersion."""
+    try:
+        done = subprocess.run(  # noqa: S603 - no shell, and a program that Shoal would run anyway
+            [program, "--version"],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            env={name: value for name, value in os.environ.items() if not name.startswith(SETTINGS)},
+            timeout=TIMEOUT_S,
+            check=False,
+        )
+    except subprocess.TimeoutExpired:
+        raise NoVersion(f"{program} --version did not end within {TIMEOUT_S:g} s") from None
+    except OSError as error:
+        raise NoVersion(f"{program} does not start: {error.strerror}") from None
+    if done.returncode:
+        reason = done.stderr.strip().rpartition("\n")[2] or f"exit code {done.returncode}"
+        raise NoVersion(f"{program} --version fails: {reason}")
+    if (found := re.search(r"\d+(\.\d+)+", done.stdout)) is None:
+        raise NoVersion(f"{program} --version prints no version")
+    return found[0]
+
+
+def parsed(text: str) -> Version:
+    """Return the numbers of a version such as "19.03.1"."""
+    return tuple(int(part) for part in text.split("."))
+
+
+def dotted(version: Version) -> str:
+    """Return a version as text, such as "3.5.16"."""
+    return ".".join(map(str, version))
