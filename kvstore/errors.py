@@ -22,7 +22,7 @@ class StoreUnavailable(StoreError):
 
 
 class OutcomeUnknown(StoreError):
-    """The request was sent and no answer came: it may have been applied or not."""
+    """The request was sent, and no answer came or the store was full: it may have been applied or not."""
 
 
 class Compacted(StoreError):

@@ -2,7 +2,7 @@
 
     ask      a read: waits for the connection; if it fails, nothing was changed
     change   is the connection there? --no--> StoreUnavailable: nothing was sent
-                 `--yes--> sent once; no answer: OutcomeUnknown
+                 `--yes--> sent once; no answer, or no space: OutcomeUnknown
 
 Every call has a deadline. No call is repeated here.
 """
@@ -52,6 +52,9 @@ REFUSALS = (
 )
 """The status codes with which etcd refuses a request (etcd: api/v3rpc/rpctypes/error.go)."""
 
+NO_SPACE = "database space exceeded"
+MAKE_SPACE = "compact and defragment it, and disarm its alarm NOSPACE (docs/machines.md)"
+
 SERVER_NAME = "etcd"
 """The DNS name in the certificate of every member. Several addresses have no common name of their own."""
 
@@ -88,7 +91,7 @@ class EtcdConnection:
         return await self._call(method, request, StoreUnavailable, wait_for_ready=True)
 
     async def change(self, method: Callable[..., Any], request: object) -> Any:
-        """Make a call that changes something, and return the answer. Raises OutcomeUnknown if none came."""
+        """Make a call that changes something, and return the answer. Raises OutcomeUnknown if in doubt."""
         if self._channel.get_state() is not grpc.ChannelConnectivity.READY:
             # A small read waits for the connection, so that the change does not have to. If the change
             # waited in gRPC's queue until its deadline, nobody would know whether it was sent.
@@ -133,8 +136,10 @@ class EtcdConnection:
         if code in REFUSALS:
             return Refused(code, f"{self._name} refused: {told(error)}")
         if code is grpc.StatusCode.RESOURCE_EXHAUSTED:
-            # etcd is at a limit (its quota, its queue), and has not accepted this request.
-            return StoreUnavailable(f"{self._name} is full: {told(error)}")
+            # etcd can apply a write and then answer that it has no space (op-guide/maintenance). gRPC has
+            # the same code for an answer that is too long. So this is no refusal.
+            remedy = f"; {MAKE_SPACE}" if NO_SPACE in told(error) else ""
+            return lost(f"{self._name} is full: {told(error)}{remedy}")
         if code is grpc.StatusCode.DEADLINE_EXCEEDED:
             return lost(f"{self._name} did not answer within {self._timeout_s:g} s")
         return lost(f"{self._name} cannot be reached: {told(error)}")

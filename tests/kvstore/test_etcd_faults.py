@@ -17,7 +17,8 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Put, Transaction, absent
-from shoal.launch.etcd import EtcdProcess
+from shoal.launch import etcd as launch
+from shoal.launch.etcd import EtcdProcess, find_binary
 from tests.real_etcd import free_ports, running_etcd
 
 pytestmark = pytest.mark.slow
@@ -201,6 +202,33 @@ async def test_an_etcd_that_dies_as_a_quiet_watch_asks_for_a_word_is_no_bug(
     gc.collect()
     assert told == [], "nobody waits for what a broken watch has read last"
     assert reason.startswith("the watch on etcd broke off: Stream removed")
+
+
+# -- full -----------------------------------------------------------------------------------------
+
+
+async def test_a_write_refused_for_lack_of_space_is_unknown_and_the_documented_commands_help(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    usual = launch.command_line
+    monkeypatch.setattr(
+        launch, "command_line", lambda *given: [*usual(*given), "--quota-backend-bytes=2000000"]
+    )
+    async with running_etcd(tmp_path) as etcd:
+        store = EtcdStore([etcd.member.endpoint], call_timeout_s=PATIENCE_S)
+        try:
+            with pytest.raises(OutcomeUnknown, match=r"is full: .*space exceeded; compact .*NOSPACE"):  # noqa: PT012
+                for _ in range(10_000):
+                    await store.commit(put("a", bytes(100_000)))
+            with pytest.raises(OutcomeUnknown, match="is full"):
+                await store.grant(10)
+            revision = (await store.list("a")).revision  # reads go on
+            for words in (f"compact {revision} --physical", "defrag", "alarm disarm"):
+                command = (find_binary("etcdctl"), f"--endpoints={etcd.member.endpoint}", *words.split())
+                assert await (await asyncio.create_subprocess_exec(*command)).wait() == 0
+            assert (await store.commit(put("b"))).succeeded
+        finally:
+            await store.close()
 
 
 # -- killed under a watch -------------------------------------------------------------------------
