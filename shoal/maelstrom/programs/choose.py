@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
+from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.launcher import NoStart
 
 Language = Literal["python", "javascript", "go", ""]
@@ -59,6 +60,8 @@ def choose(program: str, arguments: Sequence[str], *, trusts: bool = True) -> Ch
     language = _language_of(path.name)
     if language and arguments and Path(arguments[0]).is_file():  # as in `--bin python3 mine.py`
         script, *others = arguments
+        if language == "javascript":
+            node_js.checked_version(str(path.absolute()))
         return Choice(language, str(path.absolute()), (str(Path(script).absolute()), *others))
     if path.suffix == ".go":
         from shoal.maelstrom.programs.go import build
@@ -94,8 +97,7 @@ def _first_line(path: Path) -> str:
 
 def find_interpreter(interpreter: str, language: Language) -> str:
     """Return the path of an interpreter. Raises NoStart."""
-    if found := shutil.which(interpreter or ("node" if language == "javascript" else "python3")):
-        return found
-    if language == "python":
-        return sys.executable  # many machines have python3, but no python
-    raise NoStart("the program needs Node.js, which is not installed: install the package nodejs")
+    if language == "javascript":
+        return node_js.find(interpreter or "node")
+    # Many machines have python3, but no python.
+    return shutil.which(interpreter or "python3") or sys.executable

@@ -13,6 +13,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.programs.launcher import NoStart, Start
 from shoal.maelstrom.settings import Limits
@@ -83,7 +84,7 @@ class Jails:
         """See Execute (launcher.py)."""
         shown = [*needed, *sorted(Path("/etc").glob("java*"))]
         if self._choice.language == "javascript":
-            shown.append(Path(self._choice.interpreter))  # nvm keeps it in the user's home
+            shown += node_js.files(self._choice.interpreter)
         execution = Execution(
             command=self.inside(start.command),
             environment={**self.environment, **environment},

@@ -3,10 +3,13 @@
 //   simulation --[now, lines]--> the program runs until it waits --[now, lines, wake, ends]--> simulation
 //
 // Each message is a line of JSON on a socket. Virtual time stands still while the program computes.
+// It must run on Node.js 12, which Ubuntu 22.04 has (node_js.py).
 'use strict'
 
 const fs = require('fs')
 const crypto = require('crypto')
+const { builtinModules, syncBuiltinESMExports } = require('module')
+const { performance } = require('perf_hooks')
 const { PassThrough } = require('stream')
 
 const START = JSON.parse(process.env.SHOAL_START)
@@ -81,10 +84,12 @@ Object.assign(global, replaced)
 Object.assign(require('timers'), replaced)
 const sleep = (delay, value) => new Promise(resolve => replaced.setTimeout(resolve, delay, value))
 replaced.setTimeout[require('util').promisify.custom] = sleep
-const promised = require('timers/promises')
-promised.setTimeout = sleep
-promised.scheduler.wait = delay => sleep(delay)
-promised.setInterval = async function * (delay, value) { for (;;) yield await sleep(delay, value) }
+if (builtinModules.includes('timers/promises')) {
+  const promised = require('timers/promises')
+  promised.setTimeout = sleep
+  if (promised.scheduler) promised.scheduler.wait = delay => sleep(delay)
+  promised.setInterval = async function * (delay, value) { for (;;) yield await sleep(delay, value) }
+}
 
 // --- chance: mulberry32, from the seed ----------------------------------------------------------
 
@@ -151,7 +156,7 @@ const refuse = (name, file) => {
 fs.readSync = (file, ...others) => { refuse('fs.readSync', file); return real.readSync(file, ...others) }
 const readFileSync = fs.readFileSync
 fs.readFileSync = (file, ...others) => { refuse('fs.readFileSync', file); return readFileSync(file, ...others) }
-require('module').syncBuiltinESMExports()
+syncBuiltinESMExports()
 
 // --- turns --------------------------------------------------------------------------------------
 
@@ -181,7 +186,20 @@ const next = () => {
   }
   return first
 }
-const isBusy = () => process.getActiveResourcesInfo().some(name => BUSY.test(name))
+// Returns what stands in for process.getActiveResourcesInfo before Node.js 16.14.
+const watchResources = () => {
+  const immediates = new Map()
+  require('async_hooks').createHook({
+    init: (id, type, trigger, resource) => { if (type === 'Immediate') immediates.set(id, resource) }
+  }).enable()
+  return () => {
+    // An immediate loses its reference when it begins to run, and when it is cleared.
+    for (const [id, immediate] of immediates) if (!immediate.hasRef()) immediates.delete(id)
+    return [...immediates.values(), ...process._getActiveRequests()].map(resource => resource.constructor.name)
+  }
+}
+const activeResources = process.getActiveResourcesInfo || watchResources()
+const isBusy = () => activeResources().some(name => BUSY.test(name))
 
 // Everything that is ready runs first: promises, immediates, and what reads files.
 const settle = then => real.setImmediate(() => isBusy() ? settle(then) : then())

@@ -1,0 +1,46 @@
+"""Finds Node.js, and refuses one that is too old for the shim and the labs' starter."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+from shoal.launch.versions import NoVersion, Version, dotted, version_of
+from shoal.maelstrom.programs.launcher import NoStart
+from shoal.packages import install_command
+
+OLDEST = (12, 22)
+"""The version of Ubuntu 22.04 and Debian 11."""
+MODERN = (14,)
+"""The first version with the operators ?? and ?., which students' programs may use."""
+NEWER = "get a newer one from https://nodejs.org"
+
+
+def find(command: str = "node") -> str:
+    """Return the path of a Node.js that can run programs. Raises NoStart."""
+    if (path := shutil.which(command)) is None:
+        raise NoStart(f"JavaScript needs Node.js, which is not installed: {install_command('nodejs')}")
+    checked_version(path)
+    return path
+
+
+def checked_version(path: str) -> Version:
+    """Return the version of a Node.js. Raises NoStart if it is too old or does not run."""
+    try:
+        version = version_of(path)
+    except NoVersion as error:
+        again = install_command("nodejs", again=True)
+        raise NoStart(f"this machine's Node.js does not work ({error}): {again}") from None
+    if version < OLDEST:
+        raise NoStart(
+            f"this machine's Node.js is too old: {path} has version {dotted(version)}, and Shoal needs "
+            f"{dotted(OLDEST)} or newer; {NEWER}"
+        )
+    return version
+
+
+def files(path: str) -> list[Path]:
+    """Return what a jail must show, so that this Node.js runs: nvm and conda keep it in the user's home."""
+    libraries = Path(path).resolve().parent.parent / "lib"
+    has_own = not libraries.is_relative_to("/usr") and any(libraries.glob("libnode.so*"))
+    return [Path(path), *([libraries] if has_own else [])]
