@@ -20,6 +20,7 @@ from shoal.course.students import text_of
 from shoal.course.submissions import write_files
 from shoal.maelstrom.programs.jails import ENVIRONMENT
 from shoal.node.edge.http import HttpServer
+from shoal.packages import install_command
 from shoal.sim.kernel.folders import give_to_programs, make_root, remove
 from shoal.sim.kernel.fork_server import Execution, fork_server
 from shoal.sim.kernel.processes import JailedProcess
@@ -41,9 +42,7 @@ _UNITS = {b"ms": 0.001, b"s": 1.0, b"": 1.0, b"m": 60.0, b"h": 3600.0}
 def find_docker() -> Path:
     """Return the docker command. Raises LabError."""
     if (found := shutil.which("docker")) is None:
-        raise LabError(
-            "this lab needs the docker command, but no engine: install the package docker-cli or docker.io"
-        )
+        raise LabError(f"this lab needs the docker command, but no engine: {install_command('docker-cli')}")
     return Path(found).resolve()
 
 

@@ -15,14 +15,14 @@ COLOURS = {"ok": "green", "warning": "yellow", "missing": "red"}
 def command(as_json: bool) -> int:
     """Find out what works on this machine, and how to get what is missing.
 
-    It starts a real program, as a container does, and prepares the built-in images. The exit code is 1 if
-    anything is missing.
+    It starts a real program, as a container does, tries a jail, checks the versions of crun, etcd and
+    Node.js, and prepares the built-in images. The exit code is 1 if anything is missing.
 
     \b
     shoal doctor
     shoal doctor --json | jq '.[] | select(.level != "ok")'
     """
-    from shoal.launch.doctor import CHECKS  # it imports half a node
+    from shoal.cli.doctor import CHECKS  # it imports half a node
 
     found = {}
     for name, check in CHECKS.items():
