@@ -6,6 +6,7 @@ of Debian, whichever this machine runs; they are unpacked there and kept for the
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import shutil
@@ -43,6 +44,47 @@ def tree(suite: str, packages: Sequence[str], say: Say) -> Path:
         finally:
             shutil.rmtree(apt.folder)
     return root
+
+
+def programs(suite: str, packages: Sequence[str], names: Sequence[str], say: Say) -> Path:
+    """A folder for PATH with these programs of a release, which run on this machine. Raises NoPackages.
+
+    A program that needs the libraries of its release is patched. A wrapper script would not do: crun
+    executes itself again.
+    """
+    root = tree(suite, packages, say)
+    folder = root / "runnable/bin"
+    folder.mkdir(parents=True, exist_ok=True)
+    for name in names:
+        if not (folder / name).exists():
+            making = Path(shutil.copy(root / "usr/bin" / name, folder / f"making-{os.getpid()}"))
+            listed = subprocess.run(["ldd", making], capture_output=True, text=True, check=False)
+            if "not found" in listed.stdout + listed.stderr:
+                _use_own_libraries(making, root, say)
+            making.rename(folder / name)
+    return folder
+
+
+def _use_own_libraries(program: Path, root: Path, say: Say) -> None:
+    """Make a program in PREFIX/bin load the libraries of a tree from PREFIX/lib."""
+    own = program.parents[1] / "lib"
+    own.mkdir(exist_ok=True)
+    for library in _libraries(root):
+        with contextlib.suppress(FileExistsError):
+            (own / library.name).hardlink_to(library.resolve())
+    patcher = tree("trixie", ("patchelf",), say)
+    patchelf = [_loader(patcher), "--library-path", _loader(patcher).parent, patcher / "usr/bin/patchelf"]
+    edits = ["--set-interpreter", own / _loader(root).name, "--force-rpath", "--set-rpath", own]
+    subprocess.run([*patchelf, *edits, program], check=True)
+
+
+def _libraries(root: Path) -> list[Path]:
+    found = (*root.glob("lib/*-linux-gnu/*.so.*"), *root.glob("usr/lib/*-linux-gnu/*.so.*"))
+    return [path for path in found if path.resolve().is_relative_to(root.resolve()) and path.is_file()]
+
+
+def _loader(root: Path) -> Path:
+    return next(path for path in _libraries(root) if path.name.startswith("ld-linux"))
 
 
 class Apt:

@@ -1,0 +1,95 @@
+"""Runs tests again with the crun, etcd and Node.js of other releases, first on PATH.
+
+Debian 11 has the crun and the Node.js of Ubuntu 22.04. The packages are downloaded, not installed.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from shoal.launch.cluster import existing
+from shoal.launch.versions import version_of
+from tests import debian
+from tests.patience import wait_until
+
+pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
+
+ROOT = Path(__file__).parents[2]
+
+
+@pytest.fixture
+def first_on_path(monkeypatch):
+    def put(suite, package, name, version):
+        try:
+            folder = debian.programs(suite, (package,), (name,), print)
+        except debian.NoPackages as error:
+            pytest.skip(f"the package {package} of Debian {suite} cannot be downloaded: {error}")
+        assert version_of(folder / name)[: len(version)] == version
+        monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
+        return folder / name
+
+    return put
+
+
+def passes(*arguments):
+    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", *arguments]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert " passed" in done.stdout.splitlines()[-1], done.stdout
+
+
+@pytest.mark.parametrize(("suite", "version"), [("bullseye", (0, 17)), ("trixie", (1, 21))])
+def test_containers_run_with_the_crun_of(suite, version, first_on_path, docker_cli, namespaces):
+    first_on_path(suite, "crun", "crun", version)
+    passes("tests/e2e/test_real_containers.py", "tests/e2e/test_volumes.py")
+
+
+def test_javascript_runs_with_node_js_12(first_on_path):
+    first_on_path("bullseye", "nodejs", "node", (12, 22))
+    passes("tests/maelstrom", "tests/course/test_labs.py", "-k", "javascript or node_js or never_lets")
+
+
+@pytest.mark.parametrize(("suite", "version"), [("bookworm", (3, 4)), ("trixie", (3, 5))])
+def test_the_store_works_with_the_etcd_of(suite, version, first_on_path):
+    first_on_path(suite, "etcd-server", "etcd", version)
+    contract = ("tests/contract/test_store.py", "tests/contract/test_store_watch.py")
+    passes("tests/kvstore", "tests/launch/test_etcd_http.py", *contract, "-k", "etcd")
+
+
+@pytest.mark.parametrize(("suite", "version"), [("bookworm", (3, 4)), ("trixie", (3, 5))])
+def test_a_cluster_bears_the_loss_of_a_member_with_the_etcd_of(
+    suite, version, first_on_path, docker_at, tmp_path, monkeypatch
+):
+    etcd = first_on_path(suite, "etcd-server", "etcd", version)
+    monkeypatch.setenv("SHOAL_HOME", str(tmp_path))
+
+    def shoal(*words):
+        done = subprocess.run([sys.executable, "-m", "shoal", *words], capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def docker(node, *words):
+        return docker_at(existing("default").node(node).config.socket_path, *words)
+
+    try:
+        shoal("up", "-d", "--nodes", "2", "--etcd-members", "3")
+        assert [Path(f"/proc/{member.pid}/exe").readlink() for member in existing("default").etcd] == [
+            etcd
+        ] * 3
+        assert docker("node-1", "network", "create", "-d", "overlay", "before").code == 0
+        shoal("chaos", "store", "lose", "2", "--for", "60s")
+        wait_until(lambda: "after" in docker("node-2", "network", "ls").out or create_after(docker))
+        wait_until(lambda: {"before", "after"} <= {*docker("node-1", "network", "ls").out.split()})
+        assert "/shoal/v1/" in shoal("etcdctl", "get", "--prefix", "--keys-only", "/shoal/v1/")
+    finally:
+        shoal("down")
+
+
+def create_after(docker):
+    """During an election, the outcome of a change may be unknown."""
+    return docker("node-2", "network", "create", "-d", "overlay", "after").code == 0
