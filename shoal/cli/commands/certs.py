@@ -114,12 +114,15 @@ def etcd(name: str, dns_names: tuple[str, ...], **details: Any) -> None:
     shoal certs etcd etcd-1 --address 10.0.0.1
     """
     from shoal.kvstore.etcd_connection import SERVER_NAME
+    from shoal.launch.etcd import HISTORY_REVISIONS
 
     place = _issue(name, "store", dns_names=(SERVER_NAME, "localhost", *dns_names), **details)
     click.echo(f"{place}: copy it only to the machine of this member.")
     next_step(
         f"etcd --client-cert-auth --trusted-ca-file {place}/ca.pem "
-        f"--cert-file {place}/cert.pem --key-file {place}/key.pem ... (see docs/machines.md)"
+        f"--cert-file {place}/cert.pem --key-file {place}/key.pem "
+        f"--auto-compaction-mode revision --auto-compaction-retention {HISTORY_REVISIONS} "
+        "... (see docs/machines.md)"
     )
 
 
