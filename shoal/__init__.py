@@ -32,6 +32,7 @@ def __getattr__(name: str) -> object:
     """Load the interface when somebody uses it. Nodes import this package, too, and do not need it."""
     if name not in __all__:
         raise AttributeError(f"module 'shoal' has no attribute {name!r}")
-    from shoal import swarm
+    from shoal import open_files, swarm
 
+    open_files.raise_limit()  # not at the import: pytest imports this package in every project that has it
     return getattr(swarm, name)

@@ -13,7 +13,6 @@ import asyncio
 import gc
 import os
 import random
-import resource
 import signal
 import sys
 import traceback
@@ -22,6 +21,7 @@ from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import Any
 
+from shoal import open_files
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.sqlite import SqliteStore
@@ -60,8 +60,6 @@ from shoal.node.rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
 from shoal.node.seams import Channel, Telemetry
 from shoal.node.world import Seams
 
-FILES_MAX = 65_536
-"""Files and sockets that a node may have open, if the machine allows it."""
 GARBAGE_THRESHOLDS = (20_000, 20, 20)
 """Makes garbage collection rare (gc.set_threshold): nodes create many records, but few cycles."""
 STOP_S = 4.0
@@ -95,7 +93,7 @@ async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
 
     Raises NodeError, StoreError or OSError if it cannot start.
     """
-    _allow_files()
+    open_files.raise_limit()
     _cancel_at_signals()
     async with AsyncExitStack() as opened:
         clock = SystemClock()
@@ -122,14 +120,6 @@ async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
             telemetry.emit("node.failed_to_start", reason=error)
             raise
     return 0
-
-
-def _allow_files() -> None:
-    """Raise the limit of open files as far as allowed, because every published connection is a socket."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = FILES_MAX if hard == resource.RLIM_INFINITY else min(hard, FILES_MAX)
-    if soft < wanted:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
 async def _start(

@@ -1,0 +1,19 @@
+"""Raises this process's soft limit of open files. Its children inherit it."""
+
+from __future__ import annotations
+
+import resource
+
+FILES_MAX = 65_536
+"""File descriptors that a process of Shoal may have open, if the hard limit allows it."""
+
+
+def raise_limit() -> None:
+    """Raise the soft limit to FILES_MAX, or to the hard limit. A higher one stays.
+
+    The usual 1,024 is too few: each program, jail and published connection takes file descriptors.
+    """
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = min(hard, FILES_MAX)  # Linux allows no unlimited value here
+    if soft < wanted:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
