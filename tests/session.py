@@ -22,6 +22,8 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
+from shoal.linux.crun import PERMITTED
+from shoal.sim.kernel.fork_server import fork_server
 from tests.debian import cache
 
 MARK = "SHOAL_TEST_SESSION"
@@ -67,6 +69,14 @@ def _inherited() -> dict[str, object]:
 def docker_cli() -> str:
     """Path of the real docker command."""
     return _command("docker", "docker-cli (Debian 12 and older, Ubuntu: docker.io)")
+
+
+@pytest.fixture(scope="session")
+def crun() -> str:
+    """Path of the distribution's crun."""
+    if not os.path.exists(PERMITTED):
+        pytest.skip(f"{PERMITTED} is missing: install the package crun")
+    return PERMITTED
 
 
 @pytest.fixture(scope="session")
@@ -126,6 +136,13 @@ def namespaces() -> None:
     done = subprocess.run(attempt, capture_output=True, text=True)
     if done.returncode != 0:
         pytest.skip(f"this machine allows no network namespaces with veth interfaces: {done.stderr.strip()}")
+
+
+@pytest.fixture(scope="session")
+def jails() -> None:
+    """Jails for users' programs. A test of a hostile program must ask for them: it would harm the machine."""
+    if reason := fork_server(sys.executable).missing.get("files"):
+        pytest.skip(f"this machine permits no jails: {reason}")
 
 
 def _command(name: str, package: str, also: str = "") -> str:

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from shoal import system_calls
+from shoal.linux import syscalls
 
 MARKER = "SHOAL_CLUSTER_DIRECTORY"
 """An environment variable of all processes of a cluster, by which they are found without a record."""
@@ -88,7 +88,7 @@ def wait_gone(processes: list[ProcessIdentity], timeout_s: float) -> list[Proces
 def _has_ended(process: ProcessIdentity, deadline: float) -> bool:
     """Wait for the end of a process until a moment of time.monotonic()."""
     try:
-        descriptor = system_calls.pidfd_open(process.pid)
+        descriptor = syscalls.pidfd_open(process.pid)
     except ProcessLookupError:
         return True
     try:

@@ -278,6 +278,12 @@ def node_names(scenario: Scenario) -> tuple[str, ...]:
     return tuple(f"node-{number}" for number in range(1, scenario.nodes + 1))
 
 
+def is_python(program: Program) -> bool:
+    """Return whether a container or service has the built-in image python."""
+    image = catalogue.find(program.image)
+    return image is not None and image.name == "python"
+
+
 def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
     """Yield each part that no simulation can play, with the path to it and a way out (``instead``)."""
     instead = instead or f'use "{suggested("play")}", which starts a real cluster'
@@ -285,13 +291,12 @@ def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
         yield ("compose",), f"a Compose project has real programs: {instead}"
     for key, program in all_programs(scenario):
         image = catalogue.find(program.image)
-        is_python = image is not None and image.name == "python"
-        if image is not None and not image.is_simulated and not is_python:
+        if image is not None and not image.is_simulated and not is_python(program):
             yield (
                 (*key, "image"),
                 f'image "{image.name}" has real programs, a simulation has only Python: {instead}',
             )
-        if program.files and not is_python:
+        if program.files and not is_python(program):
             yield (*key, "files"), f"in a simulation only the image python reads files: {instead}"
         if program.cap_add:
             yield (*key, "cap_add"), f"capabilities have no effect in a simulation: {instead}"

@@ -7,6 +7,6 @@
     the simulation (shoal/sim/kernel)
 
 It runs in the user's own Python, 3.9 or newer, with the user's own packages. So it needs nothing but the
-standard library, and imports nothing of Shoal. Virtual time stands still while a program runs, until all its
-threads wait.
+standard library, and imports nothing of Shoal but shoal/linux. Virtual time stands still while a program
+runs, until all its threads wait.
 """

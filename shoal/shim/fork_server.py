@@ -12,9 +12,14 @@ import array
 import json
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
-from . import executable, futures, jail, linux, replacing, threads
+from . import replacing  # first: it replaces threads, and ctypes imports threading in newer Pythons
+
+# isort: split
+from ..linux import syscalls
+from . import executable, futures, jail, threads
 
 CONTROL = 200
 """The descriptor of the socket to the simulation."""
@@ -25,12 +30,16 @@ DISK_BYTES_MAX, DISK_FILES_MAX = 1 << 30, 200_000
 """For the files of all programs of one simulation."""
 
 
-def main(control: int, folder: str, preloaded: list[str]) -> None:
+def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) -> None:
     """Serve until the simulation closes the socket ``control``.
 
     ``folder`` has two empty ones: "template", for what jails share, and "disk", for the files of programs.
+    If it cannot make jails, it says why and ends. Without ``has_jails``, programs get none.
     """
     link = real.socket(real.AF_UNIX, real.SOCK_SEQPACKET, 0, control)
+    if has_jails:
+        with _refusal_sent(link):
+            jail.unshare()  # before the imports, which take long
     threads.Threads.main.ident = 1  # not earlier: half imported modules hold locks by the old number
     replacing.install()
     import site
@@ -44,14 +53,14 @@ def main(control: int, folder: str, preloaded: list[str]) -> None:
 
     gc.collect()
     gc.freeze()  # the programs then share these objects with this process
-    template = jail.prepare(f"{folder}/template", jail.interpreter_paths())
-    if "files" not in template.missing:
-        jail.make_disk(f"{folder}/disk", DISK_BYTES_MAX, DISK_FILES_MAX, os.geteuid())
-    hidden = [*template.paths, *template.links]
-    try:
-        link.send(json.dumps({"missing": dict(template.missing), "hidden": hidden}).encode())
-    except BrokenPipeError:
-        os._exit(0)  # the simulation has ended meanwhile
+    syscalls.use_one_arena()
+    os.umask(0o022)  # as in Docker's containers, whatever the user's is
+    template = jail.Template(f"{folder}/template", missing=dict.fromkeys(jail.PARTS, "no namespaces"))
+    if has_jails:
+        with _refusal_sent(link):
+            template = jail.prepare(template.place, jail.interpreter_paths())
+            jail.make_disk(f"{folder}/disk", DISK_BYTES_MAX, DISK_FILES_MAX, os.geteuid())
+    _greet(link, missing=dict(template.missing), hidden=[*template.paths, *template.links])
     # Each program begins with the same memory, whatever has run before: so this process only forks.
     while _ends_well(helper := os.fork()):
         if helper == 0:
@@ -59,6 +68,24 @@ def main(control: int, folder: str, preloaded: list[str]) -> None:
     if os.getpid() != 1:  # with process 1 all others end, also one that hangs
         _reap()
     os._exit(0)
+
+
+@contextmanager
+def _refusal_sent(link: real.socket) -> Iterator[None]:
+    """End this process after an OSError of the block, and send that to the simulation."""
+    try:
+        yield
+    except OSError as error:
+        refusal = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
+        _greet(link, refusal=refusal)
+        os._exit(0)
+
+
+def _greet(link: real.socket, **fields: object) -> None:
+    try:
+        link.send(json.dumps(fields).encode())
+    except BrokenPipeError:
+        os._exit(0)  # the simulation has ended meanwhile
 
 
 def _ends_well(helper: int) -> bool:
@@ -87,7 +114,7 @@ def _start_program(link: real.socket, template: jail.Template, become: Callable[
         if "command" in description:
             executable.run(description, connection, files)
         become(description, connection)
-    process = linux.open_process(child)
+    process = syscalls.pidfd_open(child)
     link.sendmsg([b"started"], [(real.SOL_SOCKET, real.SCM_RIGHTS, array.array("i", [process]))])
     return 0
 
@@ -115,4 +142,4 @@ def begin() -> None:
     given = int(sys.argv[1])
     os.dup2(given, CONTROL)  # or the numbers of all later files would depend on the simulation's open files
     os.close(given)
-    main(CONTROL, sys.argv[2], sys.argv[3:])
+    main(CONTROL, sys.argv[2], sys.argv[4:], has_jails=sys.argv[3] == "jails")

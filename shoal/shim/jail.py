@@ -1,6 +1,6 @@
 """Puts a program into a jail: it sees its container's files, no other process, and no network.
 
-    fork server:  prepare --> Template: what all programs see of this machine, and what it does not permit
+    fork server:  unshare, prepare --> Template: what all programs see of this machine, and what it forbids
                   fork ---> the child: process 1 of its own numbers
     the child:    enter(template, jail): files, host name, user without rights, limits
 
@@ -10,14 +10,17 @@ user_namespaces(7), pivot_root(2); crun and runc do the same for containers.
 
 from __future__ import annotations
 
+import errno
 import os
 import stat
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import limits, linux, shared_files
+from ..linux import namespaces, syscalls
+from . import limits, seccomp
 from .limits import Limits
 
 _fork = os.fork
@@ -31,7 +34,8 @@ DEVICES = ("null", "zero", "full", "random", "urandom")
 DEVICE_LINKS = {"fd": "fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}
 NOBODY = 65534
 PARTS = ("files", "processes", "network", "disk")
-PROC_FLAGS = linux.NO_SETUID | linux.NO_DEVICES | linux.NO_EXECUTION
+OWN_NAMESPACES = syscalls.NEW_MOUNT | syscalls.NEW_NETWORK | syscalls.NEW_IPC | syscalls.NEW_UTS
+PROC_FLAGS = syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV | syscalls.MOUNT_NOEXEC
 
 
 @dataclass(frozen=True)
@@ -90,52 +94,46 @@ def interpreter_paths() -> list[str]:
     return [sys.base_prefix, sys.prefix, *(path for path in sys.path if os.path.isabs(path))]
 
 
+def unshare() -> None:
+    """Move this process, which must have one thread, into the namespaces that `prepare` needs.
+
+    Root with SYS_ADMIN needs no user namespace for them. Raises OSError, after which it must end.
+    """
+    if os.geteuid() == 0:
+        if namespaces.attempt(_leave_root, _fork):
+            raise OSError(errno.EPERM, "root cannot become another user here", namespaces.IDS_STEP)
+        with suppress(PermissionError):
+            namespaces.unshare(OWN_NAMESPACES)
+            return
+    namespaces.enter_new_user(namespaces.own_ids() if os.geteuid() else namespaces.all_ids())
+    syscalls.set_dumpable()
+    namespaces.unshare(OWN_NAMESPACES)
+
+
 def prepare(place: str, paths: Iterable[str]) -> Template:
-    """Prepare jails for the children of this process, which must have only one thread.
+    """Prepare jails for the children of this process, after `unshare`. Raises OSError.
 
     ``place`` is an empty folder. What is mounted there, only this process and its children see. Programs can
     read ``paths``. This function returns in a new process, with which all programs end. The old one waits for
     it, and ends with the same code.
     """
-    linux.use_one_arena()
-    os.umask(0o022)  # as in Docker's containers, whatever the user's is
-    try:
-        _become_able()
-        _become_first()
-        linux.leave_keys()
-        linux.mount("", "/", flags=linux.RECURSIVE | linux.PRIVATE)
-        linux.mount("tmpfs", place, "tmpfs", linux.NO_SETUID, "size=16m,mode=0755")
-        links = {path: os.readlink(path) for path in FOLDERS if os.path.islink(path)}
-        shown = _outermost(path for path in (*FOLDERS, *SETTINGS, *paths) if path not in links)
-        for number, path in enumerate(shown):
-            _show(path, f"{place}/{number}")
-        _make_devices(f"{place}/{len(shown)}")
-        numbers = os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
-    except OSError as error:
-        reason = f"{error.filename or 'namespaces'}: {error.strerror}"
-        return Template(place, missing=dict.fromkeys(PARTS, reason))
+    _become_first()
+    syscalls.leave_keys()
+    syscalls.mount("", "/", flags=syscalls.MOUNT_RECURSIVE | syscalls.MOUNT_PRIVATE)
+    syscalls.mount("tmpfs", place, "tmpfs", syscalls.MOUNT_NOSUID, "size=16m,mode=0755")
+    links = {path: os.readlink(path) for path in FOLDERS if os.path.islink(path)}
+    shown = _outermost(path for path in (*FOLDERS, *SETTINGS, *paths) if path not in links)
+    for number, path in enumerate(shown):
+        _show(path, f"{place}/{number}")
+    _make_devices(f"{place}/{len(shown)}")
+    numbers = os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
     template = Template(place, (*shown, "/dev"), links, numbers)
     return Template(place, template.paths, links, numbers, _find_missing(template))
 
 
-def _become_able() -> None:
-    """Get the right to make namespaces: root has it, others in a user namespace of their own."""
-    user, group = os.geteuid(), os.getegid()
-    if user:
-        try:
-            linux.unshare(linux.NEW_USER)
-        except OSError as error:
-            raise OSError(error.errno, error.strerror, "user namespaces") from None
-        proc = os.open("/proc", os.O_PATH | os.O_CLOEXEC)
-        _write_ids(proc, (user, user), (group, group))
-        os.close(proc)
-        linux.set_dumpable()
-    linux.unshare(linux.NEW_MOUNT | linux.NEW_NETWORK | linux.NEW_IPC | linux.NEW_UTS)
-
-
 def _become_first() -> None:
-    """Continue as process 1 of new numbers: only who owns its numbers may give its children others."""
-    linux.unshare(linux.NEW_PID)
+    """Continue as PID 1 of a new PID namespace: `fork` must return to a namespace that this user owns."""
+    namespaces.unshare(syscalls.NEW_PID)
     child = _fork()
     if child == 0:
         return
@@ -148,19 +146,8 @@ def _become_first() -> None:
             continue  # the child decides
 
 
-def _write_ids(proc: int, user: tuple[int, int], group: tuple[int, int]) -> None:
-    """Say who the user and group of this new user namespace are: (inside, outside). ``proc`` is /proc."""
-    _write(proc, "self/setgroups", "deny")
-    _write(proc, "self/uid_map", f"{user[0]} {user[1]} 1")
-    _write(proc, "self/gid_map", f"{group[0]} {group[1]} 1")
-
-
-def _write(folder: int, path: str, text: str) -> None:
-    file = os.open(path, os.O_WRONLY | os.O_CLOEXEC, dir_fd=folder)
-    try:
-        os.write(file, text.encode())
-    finally:
-        os.close(file)
+def _leave_root() -> None:
+    os.setresuid(NOBODY, NOBODY, NOBODY)
 
 
 def _outermost(paths: Iterable[str]) -> list[str]:
@@ -180,8 +167,8 @@ def _show(path: str, target: str) -> None:
         with open(path, "rb") as original, open(target, "wb") as copy:
             copy.write(original.read())
         path = target
-    linux.mount(path, target, flags=linux.BIND | linux.RECURSIVE)
-    linux.make_read_only(target)
+    syscalls.mount(path, target, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
+    _make_read_only(target)
 
 
 def _make_devices(folder: str) -> None:
@@ -189,40 +176,31 @@ def _make_devices(folder: str) -> None:
     os.mkdir(folder)
     for name in DEVICES:
         _make_target(f"{folder}/{name}", is_folder=False)
-        linux.mount(f"/dev/{name}", f"{folder}/{name}", flags=linux.BIND)
+        syscalls.mount(f"/dev/{name}", f"{folder}/{name}", flags=syscalls.MOUNT_BIND)
     for name, target in DEVICE_LINKS.items():
         os.symlink(f"/proc/self/{target}", f"{folder}/{name}")
-    linux.mount(folder, folder, flags=linux.BIND | linux.RECURSIVE)
-    linux.make_read_only(folder)
+    syscalls.mount(folder, folder, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
+    _make_read_only(folder)
 
 
 def _find_missing(template: Template) -> dict[str, str]:
     """Try what some machines forbid although they permit the rest."""
 
     def mount_proc() -> None:
-        linux.unshare(linux.NEW_MOUNT)
-        linux.mount("proc", "/proc", "proc", PROC_FLAGS)
+        syscalls.unshare(syscalls.NEW_MOUNT)
+        syscalls.mount("proc", "/proc", "proc", PROC_FLAGS)
 
     def divide_users() -> None:
+        proc = os.open("/proc", os.O_PATH | os.O_CLOEXEC)
         if os.geteuid() == 0:
-            os.setresuid(NOBODY, NOBODY, NOBODY)
-        linux.unshare(linux.NEW_USER)
+            _change_user(NOBODY, NOBODY)
+        namespaces.enter_new_user(namespaces.own_ids((0, 0)), proc)
 
-    tried = {"proc": _try(template, mount_proc), "users": _try(template, divide_users)}
-    return {name: reason for name, reason in tried.items() if reason}
-
-
-def _try(template: Template, step: Callable[[], None]) -> str:
-    """Why a step fails in a child process; "" if it does not."""
-    child = fork(template)
-    if child:
-        number = os.waitpid(child, 0)[1] >> 8
-        return os.strerror(number) if number else ""
-    try:
-        step()
-    except OSError as error:
-        os._exit(error.errno or 1)
-    os._exit(0)
+    tried = {
+        name: namespaces.attempt(action, lambda: fork(template))
+        for name, action in (("proc", mount_proc), ("users", divide_users))
+    }
+    return {name: os.strerror(number) for name, number in tried.items() if number}
 
 
 def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
@@ -231,7 +209,7 @@ def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
     Other processes of the same user find it at /proc/PROCESS/root/FOLDER.
     """
     options = f"size={bytes_max},nr_inodes={files_max},mode=0755,uid={owner},gid={owner}"
-    linux.mount("tmpfs", folder, "tmpfs", linux.NO_SETUID | linux.NO_DEVICES, options)
+    syscalls.mount("tmpfs", folder, "tmpfs", syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV, options)
 
 
 # --- for each program ---------------------------------------------------------------------------------------
@@ -241,13 +219,13 @@ def fork(template: Template) -> int:
     """Fork, as os.fork does. The child is process 1, and sees no others."""
     if template.numbers < 0:
         return _fork()
-    linux.unshare(linux.NEW_PID)
+    syscalls.unshare(syscalls.NEW_PID)
     child = -1
     try:
         child = _fork()
     finally:
         if child:
-            linux.enter(template.numbers, linux.NEW_PID)
+            syscalls.setns(template.numbers, syscalls.NEW_PID)
     return child
 
 
@@ -267,18 +245,19 @@ def enter(template: Template, jail: Jail, keep: Iterable[int] = ()) -> None:
             raise ValueError(
                 f"{jail.root} belongs to root: give it to another user, as whom the program runs"
             )
-        linux.unshare(linux.NEW_MOUNT | linux.NEW_NETWORK | linux.NEW_IPC | linux.NEW_UTS)
-        linux.set_host_name(jail.hostname)
+        syscalls.unshare(OWN_NAMESPACES)
+        syscalls.set_host_name(jail.hostname)
         proc = os.open("/proc", os.O_PATH | os.O_CLOEXEC)
-        _write(proc, "self/oom_score_adj", "1000")  # a machine without memory ends programs first
+        namespaces.write("self/oom_score_adj", "1000", proc)  # a machine without memory ends programs first
         _change_root(template, jail, (owner.st_uid, owner.st_gid))
         _become(proc, owner.st_uid, owner.st_gid, is_divided="users" not in template.missing)
         os.close(proc)
-    limits.apply(jail.limits)
-    linux.drop_capabilities()
-    linux.forbid_new_privileges()
+    # Without a jail, the kernel would count all processes of the user against the limit.
+    limits.apply(jail.limits, counts_processes="files" not in template.missing)
+    syscalls.drop_capabilities()
+    syscalls.forbid_new_privileges()
     if not jail.has_locks:
-        shared_files.silence()
+        seccomp.hide_locks()
 
 
 def _close_all_but(keep: Iterable[int]) -> None:
@@ -296,21 +275,25 @@ def _change_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None
     leaves the machine, before it follows any of them: then they lead nowhere else. /proc comes last, because
     through it a link could lead to the open files of this process.
     """
-    taken = [(linux.take(f"{template.place}/{number}"), path) for number, path in enumerate(template.paths)]
-    mounts = [(linux.take(os.path.realpath(one.source)) if one.source else -1, one) for one in jail.mounts]
+    taken = [
+        (syscalls.open_tree(f"{template.place}/{number}"), path) for number, path in enumerate(template.paths)
+    ]
+    mounts = [
+        (syscalls.open_tree(os.path.realpath(one.source)) if one.source else -1, one) for one in jail.mounts
+    ]
     if "proc" not in template.missing:
-        linux.mount("proc", "/proc", "proc", PROC_FLAGS)
-        mounts.append((linux.take("/proc"), Mount("/proc", "/proc")))
+        syscalls.mount("proc", "/proc", "proc", PROC_FLAGS)
+        mounts.append((syscalls.open_tree("/proc"), Mount("/proc", "/proc")))
     for number, mount in mounts:
         if mount.source and mount.is_read_only:
-            linux.make_taken_read_only(number)
+            syscalls.make_read_only(number)
     machine = os.open("/", os.O_PATH | os.O_DIRECTORY)
-    linux.mount(jail.root, jail.root, flags=linux.BIND | linux.RECURSIVE)
+    syscalls.mount(jail.root, jail.root, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
     os.chdir(jail.root)
-    linux.pivot_root_here()
+    syscalls.pivot_root_here()
     os.fchdir(machine)
     os.close(machine)
-    linux.unmount_here()
+    syscalls.unmount(".")
     os.chdir("/")
     for path, target in template.links.items():
         _make_link(path, target)
@@ -322,15 +305,17 @@ def _change_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None
         else:
             _make_target(mount.target, is_folder=True, owner=owner)
             options = f"size={mount.bytes_max},mode=1777"
-            linux.mount("tmpfs", mount.target, "tmpfs", linux.NO_SETUID | linux.NO_DEVICES, options)
+            syscalls.mount(
+                "tmpfs", mount.target, "tmpfs", syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV, options
+            )
             if mount.is_read_only:
-                linux.make_read_only(mount.target)
+                _make_read_only(mount.target)
 
 
 def _put(taken: int, path: str, owner: tuple[int, int]) -> None:
     """Mount what was taken from the machine, and make a place for it at the first start."""
     _make_target(path, is_folder=stat.S_ISDIR(os.fstat(taken).st_mode), owner=owner)
-    linux.put(taken, path)
+    syscalls.move_mount(taken, path)
     os.close(taken)
 
 
@@ -360,13 +345,31 @@ def _make_target(path: str, *, is_folder: bool, owner: tuple[int, int] | None = 
 
 
 def _become(proc: int, user: int, group: int, *, is_divided: bool) -> None:
-    """Become the owner of the files. Inside, that is root, who has no rights over anything else."""
+    """Become the owner of the files. Inside, that is root, who has no rights over anything else.
+
+    In a further user namespace, the program would have capabilities again. So it can make none.
+    """
     if os.geteuid() == 0:
-        os.setgroups([])
-        os.setresgid(group, group, group)
-        os.setresuid(user, user, user)
-        linux.set_dumpable()
+        _change_user(user, group)
+    syscalls.forbid_new_privileges()
     if is_divided:
-        linux.unshare(linux.NEW_USER)
-        _write_ids(proc, (0, user), (0, group))
-        _write(proc, "sys/user/max_user_namespaces", "0")  # in a new one, it would be root again
+        namespaces.enter_new_user(namespaces.own_ids((0, 0)), proc)
+        with suppress(OSError):  # Docker mounts /proc/sys read-only
+            namespaces.write("sys/user/max_user_namespaces", "0", proc)
+            return
+    seccomp.forbid_user_namespaces()
+
+
+def _change_user(user: int, group: int) -> None:
+    os.setgroups([])
+    os.setresgid(group, group, group)
+    os.setresuid(user, user, user)
+    syscalls.set_dumpable()
+
+
+def _make_read_only(target: str) -> None:
+    mounted = os.open(target, os.O_PATH | os.O_CLOEXEC)
+    try:
+        syscalls.make_read_only(mounted)
+    finally:
+        os.close(mounted)

@@ -39,7 +39,7 @@ def _address_bytes() -> int:
         os.close(file)
 
 
-def apply(limits: Limits) -> None:
+def apply(limits: Limits, *, counts_processes: bool) -> None:
     """Limit this process and its children, for ever. A lower limit that it has already stays."""
     memory = (resource.RLIMIT_DATA, limits.memory_bytes)
     if limits.counts_addresses:
@@ -48,7 +48,7 @@ def apply(limits: Limits) -> None:
         memory,
         (resource.RLIMIT_FSIZE, limits.file_bytes),
         (resource.RLIMIT_NOFILE, limits.open_files),
-        (resource.RLIMIT_NPROC, limits.processes),
+        *([(resource.RLIMIT_NPROC, limits.processes)] if counts_processes else []),
         (resource.RLIMIT_CPU, limits.cpu_s),
         (resource.RLIMIT_CORE, 0),
     ):

@@ -1,6 +1,7 @@
-"""Begins the fork server: python -S -s start.py SOCKET FOLDER MODULE ...
+"""Begins the fork server: python -S -s start.py SOCKET FOLDER jails|plain MODULE ...
 
-It runs in the user's Python, where Shoal is unknown. So it gives this folder a name that no other module has.
+It runs in the user's Python, where Shoal is unknown. So it gives Shoal's folder a name of its own, for shim/
+and linux/.
 """
 
 from __future__ import annotations
@@ -30,9 +31,9 @@ def _fix_addresses() -> None:
 
 if __name__ == "__main__":
     _fix_addresses()
-    package = type(sys)("_shoal_shim")
-    package.__path__ = [sys.path.pop(0)]
-    sys.modules["_shoal_shim"] = package
-    import _shoal_shim.fork_server  # type: ignore[import-not-found]
+    package = type(sys)("_shoal")
+    package.__path__ = [os.path.dirname(sys.path.pop(0))]
+    sys.modules["_shoal"] = package
+    import _shoal.shim.fork_server  # type: ignore[import-not-found]
 
-    _shoal_shim.fork_server.begin()
+    _shoal.shim.fork_server.begin()

@@ -370,6 +370,8 @@ def join_all() -> None:
 
 def install() -> None:
     """Replace the functions of _thread. Nothing that uses them may be imported before."""
+    if "threading" in sys.modules:
+        raise RuntimeError("threading was imported before the shim: its threads would run on real time")
     _thread.allocate_lock = _thread.allocate = _thread.LockType = Lock  # type: ignore[assignment,misc]
     _thread.RLock = RLock  # type: ignore[misc,assignment]
     _thread.start_new_thread = _thread.start_new = start_new_thread

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+import sys
 import zlib
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
@@ -21,8 +22,9 @@ from shoal.scenario.exchanges import Exchange, describe_exchange
 from shoal.scenario.model import AnyStep, Scenario
 from shoal.scenario.result import Failure, Line, Message, Result
 from shoal.scenario.stage import NotHere
-from shoal.scenario.validation import live_only
+from shoal.scenario.validation import all_programs, is_python, live_only
 from shoal.sim import loop
+from shoal.sim.kernel.runtime import require_jails
 from shoal.sim.messages import MessageLog
 from shoal.sim.stage import SimStage
 from shoal.sim.timing import timing_of
@@ -71,16 +73,25 @@ def play(
     """Play a scenario to its end, or until a moment. In that case, the result has the messages before it.
 
     ``at_end`` gets the stage while the world still exists.
-    Raises NotHere if it needs a live cluster, and ConfigError for a wrong setting.
+    Raises NotHere if it needs a live cluster, Unavailable if this machine has no jails for its programs, and
+    ConfigError for a wrong setting.
     """
-    for _, reason in live_only(scenario):
-        raise NotHere(reason)
+    check_playable(scenario)
     way = _Way(emit, trace, until + ROUNDING_S, at_end)
     return loop.run(_play(drawn(scenario, seed), seed, way))
 
 
+def check_playable(scenario: Scenario) -> None:
+    """Raise NotHere if no simulation can play a scenario, and Unavailable if this machine lacks its jails."""
+    for _, reason in live_only(scenario):
+        raise NotHere(reason)
+    if any(is_python(program) for _, program in all_programs(scenario)):
+        require_jails(str(scenario.settings.get("python") or sys.executable))
+
+
 def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
-    """Play a scenario that a simulation can play. ``watch`` runs beside it, and is cancelled at its end."""
+    """Play a scenario. ``watch`` runs beside it, and is cancelled at its end. Raises as `play` does."""
+    check_playable(scenario)
     return loop.run(_play(drawn(scenario, seed), seed, _Way(ignore, False, math.inf, None, watch))).result
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import sys
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -24,7 +25,8 @@ from shoal.scenario.model import AnyStep
 from shoal.scenario.printed import printed_lines
 from shoal.scenario.stage import NotHere, Stage
 from shoal.scenario.user import User, complaint
-from shoal.scenario.validation import all_programs, live_only, nodes_of
+from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
+from shoal.sim.kernel.runtime import require_jails
 from shoal.swarm.logs import LogLine
 
 __tracebackhide__ = True
@@ -49,8 +51,10 @@ class Refused(Exception):
 class Session:
     """Runs steps, requests and coroutines on a stage. ``deeds`` are the last ones, in words."""
 
-    def __init__(self, stage: Stage, runner: asyncio.Runner) -> None:
+    def __init__(self, stage: Stage, runner: asyncio.Runner, python: str = sys.executable) -> None:
+        """``python`` is the interpreter of simulated containers."""
         self.stage = stage
+        self._python = python
         self.user = User(stage)
         self.deeds: deque[LogLine] = deque(maxlen=DEEDS_MAX)
         self._runner = runner
@@ -118,10 +122,10 @@ class Session:
 
     def do(self, action: str, options: dict[str, Any]) -> str:
         """Do a step of scenario files. ``options`` are its fields. Raises Refused and ValueError."""
-        step = self._checked(_step(action, options))
-        self._steps += 1
-        self.note(describe(step), is_step=True)
         try:
+            step = self._checked(_step(action, options))
+            self._steps += 1
+            self.note(describe(step), is_step=True)
             return self.wait_for(self._actions.do(self._steps, step))
         except (Problem, NotHere, NodeError) as problem:
             raise Refused(str(problem)) from None
@@ -139,6 +143,8 @@ class Session:
         for _, program in all_programs(alone):
             if not Path(program.files).is_dir():
                 raise ValueError(f'there is no folder "{program.files}" in {Path.cwd()}')
+            if self.stage.world == "simulated" and is_python(program):
+                require_jails(self._python)
         if isinstance(step, model.StartStep) and step.node in self._living:
             raise Refused(f"{step.node} runs already")
         if (

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -59,7 +60,7 @@ def simulated(
             await world.__aenter__()
             await world.clock.sleep(FORM_S)
             stage.begin()
-            return world, Session(stage, runner)
+            return world, Session(stage, runner, str((settings or {}).get("python") or sys.executable))
 
         async def end() -> None:
             await session.close()

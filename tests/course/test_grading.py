@@ -20,6 +20,7 @@ from shoal.course.load import find, load
 from shoal.course.students import seed_of
 from shoal.course.submissions import write_files
 from tests.course.handing_in import GRADE, answer, contents, grade, hand_in
+from tests.machines import on
 
 pytestmark = pytest.mark.slow
 
@@ -116,20 +117,7 @@ def test_without_jails_nothing_is_graded_unless_it_is_trusted(
     tmp_path: Path, docker_cli: str, namespaces: None
 ) -> None:
     hand_in(tmp_path, {"ada": answer("1", "ada")})
-    forbid = 'echo 0 >/proc/sys/user/max_user_namespaces; exec "$@"'
-    command = [
-        "unshare",
-        "--map-user=7",
-        "--map-group=7",
-        "--keep-caps",
-        "sh",
-        "-c",
-        forbid,
-        "sh",
-        *GRADE,
-        "1",
-        "class",
-    ]
+    command = on("no-namespaces", *GRADE, "1", "class")
     refused = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert refused.returncode == 1
     assert (

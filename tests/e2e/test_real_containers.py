@@ -86,7 +86,7 @@ def test_devices_are_refused_in_words(real: Docker) -> None:
 
 def test_a_fork_bomb_leaves_the_others_working(real: Docker) -> None:
     real("node-1", "run", "-d", "--name", "e2e-calm", "host", "sleep", "1000")
-    bomb = "while :; do sleep 1000 & done"
+    bomb = "for n in {1..1000}; do sleep 1000 & done; wait"  # it ends also if no limit holds
     real("node-1", "run", "-d", "--name", "e2e-bomb", "--pids-limit", "100", "host", "bash", "-c", bomb)
     wait_until(lambda: "fork" in real("node-1", "logs", "e2e-bomb").err)
     assert real("node-1", "exec", "e2e-calm", "sh", "-c", "echo $(echo works)").out == "works\n"

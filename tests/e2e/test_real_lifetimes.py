@@ -15,7 +15,7 @@ import pytest
 from shoal.launch.cluster import Cluster, existing
 from shoal.launch.layout import ClusterOptions
 from shoal.launch.lifecycle import do_to_node, restart, start, stop
-from shoal.node.edge.keeper.linux import leave_keys
+from shoal.linux.syscalls import leave_keys
 from tests.e2e.conftest import Docker, Done
 from tests.patience import wait_until
 

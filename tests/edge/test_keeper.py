@@ -3,30 +3,25 @@
 from __future__ import annotations
 
 import os
-import platform
 import shutil
 import subprocess
 import sys
-import tempfile
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from shoal.node.edge.keeper.user_ids import find
 from shoal.node.edge.oci.keeper_start import Failure, explained
+from shoal.packages import install_command
+from tests.machines import NOBODY, on
 from tests.patience import PATIENCE_S
 
 ROOT = Path(__file__).parents[2]
-PYTHON = shutil.which("python3", path="/usr/bin") or sys.executable
-"""An interpreter that every user can start."""
-NOBODY = 54_321
-"""An ordinary user without an account."""
+AS_NOBODY = ("unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}")
 
 TRY = """
 import asyncio, pathlib, sys
 sys.path.append(sys.argv[1])
-sys.executable = sys.argv[3]
 from shoal.node.edge.oci.keeper_client import KeeperClient
 from shoal.node.errors import NodeError
 
@@ -60,97 +55,56 @@ asyncio.run(main())
 """
 """Starts a keeper, and makes a network with an interface."""
 
-DENY = """\
-#!{python}
-# Refuses unshare(2) to Python, but not to crun, as the profiles of Ubuntu 24.04 do.
-import ctypes, os, struct, sys
-if sys.argv[-1]:
-    rules = [(0x20, 0, 0, 0), (0x15, 0, 1, {unshare}), (6, 0, 0, 0x50001), (6, 0, 0, 0x7FFF0000)]
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
-    program = struct.pack("HxxxxxxP", len(rules), ctypes.addressof(code))
-    libc = ctypes.CDLL(None)
-    assert libc.prctl(38, 1, 0, 0, 0) == 0 and libc.prctl(22, 2, program, 0, 0) == 0
-os.execv("{python}", ["{python}", *sys.argv[1:]])
-"""
-UNSHARE = {"x86_64": 272, "aarch64": 97}
-"""The number of the system call."""
 
-
-@pytest.fixture
-def place() -> Iterator[Path]:
-    """A folder that every user can enter; only root can enter pytest's own."""
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-        path = Path(folder)
-        path.chmod(0o755)
-        (path / "node").mkdir()
-        yield path
-
-
-def attempt(
-    directory: Path, *, within: str = "", path: str = "", python: str = "", root: bool = False
-) -> str:
-    """What an attempt to start a keeper prints.
-
-    It runs as an ordinary user; with ``root`` as root of a user namespace. ``within`` is a shell command that
-    prepares its mount namespace. ``python`` starts the keeper.
-    """
-    is_root = os.geteuid() == 0
-    command = [PYTHON, "-c", TRY, str(ROOT), str(directory), python or PYTHON]
-    if is_root and not root:
-        os.chown(directory, NOBODY, NOBODY)
-        command = ["setpriv", "--reuid", str(NOBODY), "--regid", str(NOBODY), "--clear-groups", *command]
-    if within:
-        user = ["--map-root-user"] if root or not is_root else []
-        command = ["unshare", *user, "--mount", "sh", "-c", f'{within} && exec "$@"', "sh", *command]
-    environment = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1", **({"PATH": path} if path else {})}
-    done = subprocess.run(
-        [shutil.which(command[0]) or command[0], *command[1:]],
-        capture_output=True,
-        text=True,
-        cwd="/",
-        env=environment,
-        timeout=PATIENCE_S,
-    )
+def attempt(directory: Path, *before: str, path: str = "") -> str:
+    """What an attempt to start a keeper prints. ``before`` is a command that starts the attempt."""
+    with_path = ("env", f"PATH={path}") if path else ()
+    command = [*before, *with_path, sys.executable, "-c", TRY, str(ROOT), str(directory)]
+    done = subprocess.run(command, capture_output=True, text=True, cwd="/", timeout=PATIENCE_S)
     return done.stdout + done.stderr
 
 
-def test_an_ordinary_user_without_further_ids_gets_networks(place: Path, namespaces: None) -> None:
-    said = attempt(place / "node")
+def test_an_ordinary_user_without_further_ids_gets_networks(
+    tmp_path: Path, namespaces: None, crun: str
+) -> None:
+    said = attempt(tmp_path, *AS_NOBODY)
     assert "made: 2 2 lacking: sudo usermod --add-subuids " in said
     assert "others wait: False" in said
     assert "left: ['keeper.log']" in said
 
 
-def test_crun_makes_the_namespaces_where_only_it_may(place: Path, needs_root: None) -> None:
-    python = place / "python"
-    python.write_text(DENY.format(python=PYTHON, unshare=UNSHARE[platform.machine()]))
-    python.chmod(0o755)
-    # crun stops at the control groups of older systems.
-    said = attempt(place / "node", within="mount -t tmpfs none /sys/fs/cgroup", python=str(python))
+def test_crun_makes_the_namespaces_where_only_it_may(tmp_path: Path, namespaces: None, crun: str) -> None:
+    said = attempt(tmp_path, *on("ubuntu-24.04"))
     assert "made: 2 2" in said
     assert "left: ['keeper.log']" in said
 
 
-def test_a_system_that_forbids_user_namespaces_says_how_to_allow_them(place: Path, namespaces: None) -> None:
-    said = attempt(place / "node", within="echo 0 >/proc/sys/user/max_user_namespaces", root=True)
+def test_the_error_of_crun_is_passed_on(tmp_path: Path, namespaces: None, crun: str) -> None:
+    (tmp_path / "crun").write_text("#!/bin/sh\necho cgroups in hybrid mode not supported >&2; exit 1")
+    (tmp_path / "crun").chmod(0o755)
+    broken = ("unshare", "-rm", "sh", "-c", f'mount --bind {tmp_path}/crun {crun} && exec "$@"', "sh")
+    said = attempt(tmp_path, *broken, *on("ubuntu-24.04"))
+    assert "through crun: cgroups in hybrid mode not supported" in said
+
+
+def test_a_system_that_forbids_user_namespaces_says_how_to_allow_them(
+    tmp_path: Path, namespaces: None, crun: str
+) -> None:
+    said = attempt(tmp_path, *on("no-namespaces"))
     assert said == (
         "refused: this system forbids user namespaces: sudo sysctl user.max_user_namespaces=15000\n"
     )
 
 
-@pytest.mark.parametrize(
-    ("missing", "expected"),
-    [
-        ("crun", "refused: the command crun is missing: sudo apt install crun uidmap iproute2\n"),
-        ("ip", "refused: the command ip is missing: sudo apt install crun uidmap iproute2\n"),
-    ],
-)
-def test_a_missing_command_is_named(missing: str, expected: str, place: Path, namespaces: None) -> None:
-    commands = place / "bin"
+@pytest.mark.parametrize("missing", ["crun", "ip"])
+def test_a_missing_command_is_named(missing: str, tmp_path: Path, namespaces: None, crun: str) -> None:
+    commands = tmp_path / "bin"
     commands.mkdir()
-    for name in {"crun", "ip", "setpriv"} - {missing}:
+    for name in {"crun", "ip"} - {missing}:
         (commands / name).symlink_to(shutil.which(name) or "/missing")
-    assert attempt(place / "node", path=str(commands)) == expected
+    remedy = install_command("crun", "uidmap", "iproute2")
+    said = attempt(tmp_path, *AS_NOBODY, path=str(commands))
+    assert said == f"refused: the command {missing} is missing: {remedy}\n"
 
 
 @pytest.mark.parametrize(

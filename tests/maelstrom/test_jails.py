@@ -13,7 +13,7 @@ from shoal.maelstrom.programs.launcher import NoStart
 from shoal.maelstrom.settings import Limits
 from tests.maelstrom.runs import PROGRAMS, run
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 SMALL = Limits(memory_bytes=300 << 20, processes=32, patience_s=5.0)
 
 SPY = """#!/bin/bash

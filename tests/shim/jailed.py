@@ -1,8 +1,8 @@
 """Runs a piece of Python in a jail, as the fork server does: jailed.py DESCRIPTION.
 
-It prints what the machine does not permit, then what the program prints, and its exit status. DESCRIPTION is
-JSON: jail, place, code; user, if it is to give up root first; disk_bytes, if the root folder has a limited
-size; is_forbidden, if there are to be no namespaces.
+It prints what the machine does not permit, then what the program prints, and its exit status. If it cannot
+make a jail, it runs nothing, says why, and ends with NO_JAIL. DESCRIPTION is JSON: jail, place, code; user,
+if it is to give up root first; disk_bytes, if the root folder has a limited size.
 """
 
 from __future__ import annotations
@@ -16,18 +16,10 @@ import sys
 import threading  # noqa: F401
 import traceback
 
-from shim import jail, linux
+from copied.linux import syscalls
+from copied.shim import jail
 
-
-def forbid_namespaces() -> None:
-    """Make this machine one that permits no user namespaces, as far as this process can see."""
-    user, group = os.geteuid(), os.getegid()
-    linux.unshare(linux.NEW_USER)
-    proc = os.open("/proc", os.O_PATH)
-    jail._write_ids(proc, (user, user), (group, group))
-    jail._write(proc, "sys/user/max_user_namespaces", "0")
-    os.close(proc)
-    linux.drop_capabilities()
+NO_JAIL = 77
 
 
 def main() -> None:
@@ -37,13 +29,17 @@ def main() -> None:
         os.setgroups([])
         os.setresgid(user, user, user)
         os.setresuid(user, user, user)
-        linux.set_dumpable()
-    if wish["is_forbidden"]:
-        forbid_namespaces()
+        syscalls.set_dumpable()
     paths = [path for path in jail.interpreter_paths() if os.access(path, os.R_OK)]
     if replaced := wish["replaced"]:
         vars(jail)["SETTINGS"] += (replaced,)
-    template = jail.prepare(wish["place"], paths)
+    os.umask(0o022)
+    try:
+        jail.unshare()
+        template = jail.prepare(wish["place"], paths)
+    except OSError as error:
+        print(error, file=sys.stderr)
+        sys.exit(NO_JAIL)
     if replaced:
         os.replace(f"{replaced}~", replaced)
     print(json.dumps(dict(template.missing)), flush=True)

@@ -12,15 +12,21 @@ import subprocess
 import sys
 import tempfile
 import textwrap
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
+
+from shoal.linux import crun
+from tests.machines import on
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 PROGRAM_USER = 61_000
+NO_JAIL = 77
+"""See jailed.py."""
 Run = Callable[..., "Outcome"]
 
 
@@ -40,18 +46,18 @@ def is_root(request: pytest.FixtureRequest) -> bool:
 
 
 @pytest.fixture
-def container(tmp_path: Path, is_root: bool) -> Path:
-    """The root folder of a container."""
-    for folder in (tmp_path, *tmp_path.parents):
-        if folder == Path(tempfile.gettempdir()):
-            break
+def container(is_root: bool) -> Iterator[Path]:
+    """The root folder of a container. Every user can reach it, unlike pytest's own folders."""
+    with tempfile.TemporaryDirectory(prefix="shoal-jail-") as name:
+        folder = Path(name)
         folder.chmod(0o755)
-    for name in ("root", "place"):
-        (tmp_path / name).mkdir()
-        if os.geteuid() == 0:
-            os.chown(tmp_path / name, PROGRAM_USER, PROGRAM_USER)
-    shutil.copytree(ROOT / "shoal" / "shim", tmp_path / "library" / "shim")
-    return tmp_path / "root"
+        for part in ("root", "place"):
+            (folder / part).mkdir()
+            if os.geteuid() == 0:
+                os.chown(folder / part, PROGRAM_USER, PROGRAM_USER)
+        for package in ("shim", "linux"):
+            shutil.copytree(ROOT / "shoal" / package, folder / "library" / "copied" / package)
+        yield folder / "root"
 
 
 @pytest.fixture
@@ -59,24 +65,30 @@ def run(container: Path, is_root: bool) -> Run:
     """run(code, mounts=..., limits=..., disk_bytes=...) runs a program there."""
 
     def go(
-        code: str, *, disk_bytes: int = 0, is_forbidden: bool = False, replaced: str = "", **more: object
+        code: str, *, disk_bytes: int = 0, machine: str = "", replaced: str = "", **more: object
     ) -> Outcome:
         wish = {
             "jail": {"root": str(container), "hostname": "c1", **more},
             "place": str(container.parent / "place"),
             "code": textwrap.dedent(code),
-            "user": 0 if is_root or os.geteuid() else PROGRAM_USER,
+            "user": 0 if is_root or machine or os.geteuid() else PROGRAM_USER,
             "disk_bytes": disk_bytes,
-            "is_forbidden": is_forbidden,
             "replaced": replaced,
         }
-        done = subprocess.run(
-            [sys.executable, ROOT / "tests" / "shim" / "jailed.py", json.dumps(wish)],
-            env={"PYTHONPATH": str(container.parent / "library"), "PYTHONDONTWRITEBYTECODE": "1"},
-            capture_output=True,
-            text=True,
-            timeout=60,
-        )
+        command = [sys.executable, str(ROOT / "tests" / "shim" / "jailed.py"), json.dumps(wish)]
+        environment = {
+            "PATH": os.environ["PATH"],
+            "PYTHONPATH": str(container.parent / "library"),
+            "PYTHONDONTWRITEBYTECODE": "1",
+        }
+        start = partial(subprocess.run, env=environment, capture_output=True, text=True, timeout=60)
+        done = start(on(machine, *command) if machine else command)
+        if done.returncode == NO_JAIL:
+            refusal = done.stderr
+            if shutil.which("crun") and not machine:  # as on Ubuntu 24.04
+                done = start(crun.as_user(container.parent / "bundle", command, environment, 2))
+            if done.returncode:
+                pytest.skip(f"this machine permits no jails: {refusal}")
         assert (done.returncode, done.stderr) == (0, "")
         missing, _, text = done.stdout.partition("\n")
         text, _, status = text.rpartition("status ")
@@ -134,6 +146,13 @@ def test_mounts_are_there_and_read_only_ones_stay_as_they_are(run: Run, containe
 def test_it_sees_no_files_of_others(run: Run, container: Path) -> None:
     secret = container.parent / "secret"
     secret.write_text("nobody may know")
+    others = [
+        "/var/log",
+        "/run/lock",
+        "/boot",
+        "/etc/passwd",
+        *map(str, (ROOT / "README.md", *Path.home().glob(".*rc"))),
+    ]
     outcome = run(f"""
         import os
         for path in ({str(secret)!r}, "/../" * 20 + {str(secret)[1:]!r}, "/proc/1/root" + {str(secret)!r}):
@@ -142,12 +161,9 @@ def test_it_sees_no_files_of_others(run: Run, container: Path) -> None:
             os.open({str(secret)[1:]!r}, os.O_RDONLY, dir_fd=outside)
         except OSError as error:
             print(error.strerror)
-        print(sorted(set(os.listdir("/")) - {{"lib32", "libx32"}}))
+        print([path for path in {others!r} if os.path.exists(path)])
     """)
-    first, *rest = outcome.text.splitlines()[2:]
-    assert (outcome.text.splitlines()[:2], first) == (["False", "False"], "False")
-    assert rest[0] == "Bad file descriptor"
-    assert not {"home", "var", "run", "boot"} & set(rest[1].strip("[]").replace("'", "").split(", "))
+    assert outcome.text.splitlines() == ["False", "False", "False", "Bad file descriptor", "[]"]
 
 
 def test_it_reaches_no_process_and_no_network_of_the_machine(run: Run, container: Path) -> None:
@@ -189,7 +205,8 @@ def test_it_gets_no_rights_back(run: Run) -> None:
         tried(libc.sethostname(b"x", 1))
         for path in ("sys/kernel/core_pattern", "sys/user/max_user_namespaces"):
             try:
-                open(f"/proc/{path}", "w").write("1")
+                os.close(os.open(f"/proc/{path}", os.O_WRONLY))  # it writes nothing, should the jail be open
+                print("opened")
             except OSError as error:
                 print(error.strerror)
     """)
@@ -267,12 +284,37 @@ def test_links_that_a_program_leaves_lead_nowhere(run: Run, container: Path, abo
     assert list(victim.iterdir()) == []
 
 
-@pytest.mark.parametrize("is_root", [False])  # root needs no user namespaces
-def test_what_a_machine_does_not_permit_is_told(run: Run, container: Path, is_root: bool) -> None:
-    outcome = run("import os; print(os.getcwd())", is_forbidden=True)
-    reason = "user namespaces: No space left on device"
-    assert outcome.missing == dict.fromkeys(("files", "processes", "network", "disk"), reason)
-    assert outcome.text == f"{container}\n"
+@pytest.mark.parametrize("is_root", [False])
+def test_these_tests_run_nothing_without_a_jail(run: Run, container: Path, namespaces: None) -> None:
+    mark = container.parent / "mark"
+    with pytest.raises(pytest.skip.Exception, match="permits no jails"):
+        run(f"open({str(mark)!r}, 'w')", machine="no-namespaces")
+    assert not mark.exists()
+
+
+@pytest.mark.parametrize("is_root", [True])
+def test_root_without_sys_admin_makes_jails_that_give_no_rights_back(run: Run, needs_root: None) -> None:
+    outcome = run(
+        """
+        import ctypes, os, threading
+        libc = ctypes.CDLL(None, use_errno=True)
+        for call in (lambda: libc.unshare(0x10000000), lambda: libc.umount2(b"/usr", 2)):
+            print(call(), os.strerror(ctypes.get_errno()))
+        clone = {"x86_64": 56, "aarch64": 220}[os.uname().machine]
+        print(libc.syscall(clone, 0x10000011, 0, 0, 0, 0), os.strerror(ctypes.get_errno()))
+        thread = threading.Thread(target=print, args=(os.getpid(), os.getuid(), os.path.exists("/boot")))
+        thread.start()
+        thread.join()
+        """,
+        machine="container",
+    )
+    assert [*outcome.missing] == ["proc"], "Docker hides parts of /proc, and so no other one can be mounted"
+    assert outcome.text.splitlines() == [
+        "-1 No space left on device",
+        "-1 Operation not permitted",
+        "-1 No space left on device",
+        "1 0 False",
+    ]
 
 
 def test_a_link_does_not_lead_out_through_the_open_files_of_the_next_start(run: Run, container: Path) -> None:

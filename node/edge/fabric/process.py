@@ -24,8 +24,9 @@ from typing import Any
 
 import msgspec
 
+from shoal.linux import crun, namespaces, syscalls
 from shoal.node.edge.fabric.pairs import Pairs, Statement, agreed, ends
-from shoal.node.edge.keeper import linux, messages, namespaces, user_ids
+from shoal.node.edge.keeper import messages, user_ids
 from shoal.node.edge.keeper.nftables import Nftables
 
 SOCKET = "fabric.sock"
@@ -145,6 +146,26 @@ def _try_out(packet_filter: Nftables) -> None:
     packet_filter.run(f"delete chain {_TABLE} p{socket.if_nametoindex('lo')}")
 
 
+def _enter_namespaces(maps: namespaces.IdMaps) -> None:
+    """Move this process into a new user and a new network namespace. Raises OSError with the remedy."""
+
+    def by_itself() -> None:
+        namespaces.enter_new_user(maps)
+        namespaces.unshare(syscalls.NEW_NETWORK)
+
+    if refusal := namespaces.attempt(by_itself):
+        try:
+            made = crun.open_user_namespace(maps)
+        except OSError as error:
+            raise OSError(namespaces.why_forbidden(os.strerror(refusal), str(error.strerror))) from None
+        namespaces.join_user(made)
+        os.close(made)
+        namespaces.unshare(syscalls.NEW_NETWORK)
+    else:
+        by_itself()
+    namespaces.become_root()
+
+
 class Door:
     """Takes nodes in, and hands their messages to the fabric. The first node lets it be made."""
 
@@ -192,8 +213,7 @@ class Door:
         if self._fabric is None and not self._obstacle:
             try:
                 ids = user_ids.find()
-                namespaces.enter_new_user({"uid": ids.users, "gid": ids.groups})
-                linux.unshare(linux.NEW_NETWORK)
+                _enter_namespaces(ids.maps)
                 self._fabric = Fabric(ids.lacking)
             except OSError as error:
                 self._obstacle = error.strerror or str(error)

@@ -13,7 +13,8 @@ import stat
 import sys
 from typing import IO, Any
 
-from shoal.node.edge.keeper import files, linux
+from shoal.linux import syscalls
+from shoal.node.edge.keeper import files
 
 
 def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str, str, bool]]) -> None:
@@ -24,7 +25,7 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
     """
     root = f"/proc/{process}/root"
     if not process:
-        linux.unshare(linux.NEW_MOUNT)
+        syscalls.unshare(syscalls.NEW_MOUNT)
         files.mount_root(directory, layers)
         root = f"{directory}/root"
         opened = os.open(root, os.O_PATH | os.O_DIRECTORY)
@@ -32,9 +33,11 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
             if not os.path.exists(source):
                 os.makedirs(source)  # as the first start would
             target = _open_place(opened, destination, is_folder=os.path.isdir(source))
-            linux.mount(source, f"/proc/self/fd/{target}", flags=linux.MOUNT_BIND | linux.MOUNT_RECURSIVE)
+            syscalls.mount(
+                source, f"/proc/self/fd/{target}", flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE
+            )
             if is_read_only:
-                linux.make_read_only(linux.open_in_root(opened, destination, os.O_PATH))
+                syscalls.make_read_only(syscalls.open_in_root(opened, destination, os.O_PATH))
     confine(root)
 
 
@@ -53,7 +56,7 @@ def confine(root: str) -> None:
 def _open_place(root: int, path: str, *, is_folder: bool) -> int:
     """Open a path below a root directory; create it if the container has not been started yet."""
     with contextlib.suppress(FileNotFoundError):
-        return linux.open_in_root(root, path, os.O_PATH)
+        return syscalls.open_in_root(root, path, os.O_PATH)
     above = _open_place(root, os.path.dirname(path), is_folder=True)
     try:
         if is_folder:
@@ -62,7 +65,7 @@ def _open_place(root: int, path: str, *, is_folder: bool) -> int:
             os.mknod(os.path.basename(path), dir_fd=above)
     finally:
         os.close(above)
-    return linux.open_in_root(root, path, os.O_PATH)
+    return syscalls.open_in_root(root, path, os.O_PATH)
 
 
 def describe(path: str) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from shoal.node.edge.keeper import linux
+from shoal.linux import syscalls
 
 PLACE = "/dev/shm"  # noqa: S108 - the keeper has mounted it for itself alone
 """Short paths, and gone with the keeper."""
@@ -43,7 +43,7 @@ def mount_root(directory: str, layers: list[str]) -> dict[str, Any]:
             opened.callback(os.close, number := os.open(layer, os.O_PATH | os.O_DIRECTORY))
             short.append(f"/proc/self/fd/{number}")
         own = f"upperdir={directory}/upper,workdir={directory}/work"
-        linux.mount(
+        syscalls.mount(
             "overlay", root, "overlay", options=f"userxattr,volatile,lowerdir={':'.join(short)},{own}"
         )
     return read_users(directory)
@@ -54,7 +54,7 @@ def try_out(directory: str) -> None:
     try:
         os.makedirs(f"{directory}/layer")
         mount_root(directory, [f"{directory}/layer"])
-        linux.unmount(f"{directory}/root")
+        syscalls.unmount_if_mounted(f"{directory}/root")
     except OSError as error:
         raise OSError(error.errno, error.strerror, "overlay") from None
     finally:
@@ -70,7 +70,7 @@ def read(root: str, path: str) -> str:
     """Read a text file of a container; "" if there is none, or something else at its place."""
     folder = os.open(root, os.O_PATH | os.O_DIRECTORY)
     try:
-        opened = linux.open_in_root(folder, path, os.O_RDONLY | os.O_NONBLOCK)  # a pipe would block for ever
+        opened = syscalls.open_in_root(folder, path, os.O_RDONLY | os.O_NONBLOCK)  # a pipe would block
     except OSError:
         return ""
     finally:
@@ -106,7 +106,7 @@ def copy_up(root: str, path: str, volume: str) -> None:
     """Copy what a container has at a path into a volume, if that is empty."""
     opened = os.open(root, os.O_PATH | os.O_DIRECTORY)
     try:
-        source = linux.open_in_root(opened, path, os.O_PATH | os.O_DIRECTORY)
+        source = syscalls.open_in_root(opened, path, os.O_PATH | os.O_DIRECTORY)
     except (FileNotFoundError, NotADirectoryError):
         return
     finally:
@@ -172,7 +172,7 @@ def _make_working_directory(config: dict[str, Any]) -> None:
         opened.callback(os.close, top := os.open(holder["source"], os.O_PATH | os.O_DIRECTORY))
         path = PurePosixPath()
         for name in wanted.relative_to(holder["destination"]).parts:
-            opened.callback(os.close, parent := linux.open_in_root(top, str(path), os.O_PATH))
+            opened.callback(os.close, parent := syscalls.open_in_root(top, str(path), os.O_PATH))
             with contextlib.suppress(FileExistsError):
                 os.mkdir(name, 0o755, dir_fd=parent)
             path /= name
@@ -188,14 +188,16 @@ def _stage(mount: dict[str, Any], place: str) -> None:
     with contextlib.ExitStack() as opened:
         opened.callback(os.close, source := os.open(mount["source"], os.O_PATH))
         if is_part:
-            opened.callback(os.close, source := linux.open_in_root(source, mount.pop("subpath"), os.O_PATH))
+            opened.callback(
+                os.close, source := syscalls.open_in_root(source, mount.pop("subpath"), os.O_PATH)
+            )
         is_folder = stat.S_ISDIR(os.fstat(source).st_mode)
         if is_folder:
             os.mkdir(place)
         else:
             Path(place).touch()
-        flags = linux.MOUNT_BIND | (0 if is_part else linux.MOUNT_RECURSIVE)
-        linux.mount(f"/proc/self/fd/{source}", place, "", flags)
+        flags = syscalls.MOUNT_BIND | (0 if is_part else syscalls.MOUNT_RECURSIVE)
+        syscalls.mount(f"/proc/self/fd/{source}", place, "", flags)
         if "rro" in mount["options"]:
             mount["options"] = ["ro" if option == "rro" else option for option in mount["options"]]
             if is_folder:  # "ro" alone would leave the mounts below it writable
@@ -206,7 +208,7 @@ def _stage(mount: dict[str, Any], place: str) -> None:
 
 def _make_read_only(tree: int, destination: str) -> None:
     try:
-        linux.make_read_only(tree)
+        syscalls.make_read_only(tree)
     except OSError as error:
         why = "that needs Linux 5.12" if error.errno == errno.ENOSYS else error.strerror
         raise OSError(error.errno, f"{destination} cannot be mounted read-only: {why}") from None
@@ -216,6 +218,6 @@ def unmount_parts(place: str) -> None:
     """Unmount what complete_config has mounted."""
     number = 0
     while os.path.exists(path := f"{place}.{number}"):
-        linux.unmount(path)
+        syscalls.unmount_if_mounted(path)
         (os.rmdir if os.path.isdir(path) else os.unlink)(path)
         number += 1

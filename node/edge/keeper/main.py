@@ -6,7 +6,6 @@ containers end with it.
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import json
 import os
@@ -15,7 +14,8 @@ import signal
 import socket
 from typing import Any
 
-from shoal.node.edge.keeper import files, linux, messages, namespaces
+from shoal.linux import syscalls
+from shoal.node.edge.keeper import files, messages, namespaces
 from shoal.node.edge.keeper.layer_requests import LayerRequests
 from shoal.node.edge.keeper.networks import Networks
 from shoal.node.edge.keeper.programs import Programs
@@ -98,15 +98,14 @@ def main(directory: str, place: str) -> None:
     try:
         node = 1
         if not place:
-            namespaces.enter_machine()
+            namespaces.complete()
         elif "node" in (found := json.loads(place)):
             node = found["node"]
             namespaces.join(found["user"], found["network"])
         else:
             namespaces.make(found)
         namespaces.mount_own()
-        with contextlib.suppress(PermissionError):  # then containers cannot use keys, either
-            linux.leave_keys()
+        syscalls.leave_keys()
         files.try_out(f"{directory}/keeper")
         keeper = Keeper(connection, node)
     except OSError as error:

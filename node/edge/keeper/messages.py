@@ -11,7 +11,7 @@ import socket
 from collections.abc import Sequence
 from typing import Any
 
-from shoal import system_calls
+from shoal.linux import syscalls
 
 PACKET_BYTES_MAX = 65_536
 FILES_MAX = 64
@@ -32,7 +32,7 @@ def send(connection: socket.socket, message: dict[str, Any], opened: Sequence[in
     if len(data) <= PACKET_BYTES_MAX:
         socket.send_fds(connection, [data], opened)
         return
-    with os.fdopen(system_calls.memfd_create("message"), "wb") as file:
+    with os.fdopen(syscalls.memfd_create("message"), "wb") as file:
         file.write(data)
         file.flush()
         socket.send_fds(connection, [_IN_FILE], [file.fileno(), *opened])

@@ -18,8 +18,8 @@ import struct
 from dataclasses import dataclass, field
 from typing import Any
 
+from shoal.linux import syscalls
 from shoal.node.edge.keeper import interfaces as devices
-from shoal.node.edge.keeper import linux
 from shoal.node.edge.keeper.nftables import Nftables
 
 NAME_SERVER = "127.0.0.11"
@@ -84,11 +84,11 @@ class Networks:
 
     @contextlib.contextmanager
     def _inside(self, network: Network):  # type: ignore[no-untyped-def]
-        linux.enter_network(network.namespace)
+        syscalls.setns(network.namespace, syscalls.NEW_NETWORK)
         try:
             yield
         finally:
-            linux.enter_network(self._home)
+            syscalls.setns(self._home, syscalls.NEW_NETWORK)
 
     def exists(self, name: str) -> bool:
         """Whether a network has been made."""
@@ -96,14 +96,14 @@ class Networks:
 
     def create(self, name: str) -> list[int]:
         """Make a network with the interface lo; returns a UDP and a TCP socket for its name server."""
-        linux.unshare(linux.NEW_NETWORK)
+        syscalls.unshare(syscalls.NEW_NETWORK)
         try:
             self._networks[name] = Network(os.open("/proc/self/ns/net", os.O_RDONLY))
             devices.set_up("lo")
             devices.apply_settings({**SETTINGS, "ipv4/ping_group_range": f"0 {self._last_group}"})
             return self._name_sockets()
         finally:
-            linux.enter_network(self._home)
+            syscalls.setns(self._home, syscalls.NEW_NETWORK)
 
     def _name_sockets(self) -> list[int]:
         number = 53 if self._filter is None else 0

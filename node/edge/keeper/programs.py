@@ -19,7 +19,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from shoal import system_calls
+from shoal.linux import syscalls
 from shoal.node.edge.keeper import control_groups, messages
 from shoal.node.edge.keeper.files import PLACE
 
@@ -100,7 +100,7 @@ class Programs:
 
     def fork(self, work: Callable[[], dict[str, Any]], answer: Answer) -> None:
         """Do work in a process of its own, and answer with what it returns. It may raise OSError."""
-        results = system_calls.memfd_create("results")
+        results = syscalls.memfd_create("results")
         process = os.fork()
         if process:
             self._working[process] = results, answer
@@ -235,10 +235,10 @@ def sealed_copy(program: str) -> str:
 
     crun runs only from such a copy, and would make a new one at each start.
     """
-    copy = system_calls.memfd_create(program)
+    copy = syscalls.memfd_create(program)
     with open(shutil.which(program) or program, "rb") as original, open(copy, "wb", closefd=False) as file:
         shutil.copyfileobj(original, file)
-    system_calls.seal(copy)
+    syscalls.seal(copy)
     return f"/proc/{os.getpid()}/fd/{copy}"
 
 

@@ -7,7 +7,8 @@ import os
 import time
 from typing import Any
 
-from shoal.node.edge.keeper import archives, control_groups, files, linux
+from shoal.linux import syscalls
+from shoal.node.edge.keeper import archives, control_groups, files
 from shoal.node.edge.keeper.files import PLACE
 from shoal.node.edge.keeper.interfaces import open_packet_sockets
 from shoal.node.edge.keeper.networks import Networks
@@ -187,7 +188,7 @@ class ProgramRequests:
     def clean_up(self, answer: Answer, _: list[int], name: str, directory: str) -> None:
         """A container has ended: unmount its files, and forget it."""
         end_left(f"{directory}/root")
-        linux.unmount(f"{directory}/root")
+        syscalls.unmount_if_mounted(f"{directory}/root")
         files.unmount_parts(f"{PLACE}/{name}.part")
         files.remove_private(name)
         self._programs.forget(name)

@@ -13,6 +13,9 @@ import shutil
 from dataclasses import dataclass
 from pathlib import Path
 
+from shoal.linux.namespaces import IdMaps
+from shoal.packages import install_command
+
 IDS = 65_536
 """How many users and groups a container can have."""
 FIRST_ID = 300_001
@@ -31,6 +34,11 @@ class UserIds:
     lacking: str = ""
     """What to do so that containers have more users than root; "" if they have."""
 
+    @property
+    def maps(self) -> IdMaps:
+        """Both maps, as shoal.linux takes them."""
+        return {"uid": self.users, "gid": self.groups}
+
 
 def find(folder: Path = Path("/etc")) -> UserIds:
     """Find the ids for containers of the user who runs this program."""
@@ -46,7 +54,7 @@ def find(folder: Path = Path("/etc")) -> UserIds:
         ids = f"{free}-{free + IDS - 1}"
         lacking = f"sudo usermod --add-subuids {ids} --add-subgids {ids} {name}"
     elif user and shutil.which("newuidmap") is None:
-        lacking = "sudo apt install uidmap"
+        lacking = install_command("uidmap")
     else:
         return UserIds(((0, user, 1), (1, users, IDS - 1)), ((0, group, 1), (1, groups, IDS - 1)))
     return UserIds(((0, user, 1),), ((0, group, 1),), lacking)

@@ -9,7 +9,6 @@ What a machine lacks is found out by trying. The first step that failed chooses 
 from __future__ import annotations
 
 import asyncio
-import errno
 import json
 import os
 import shutil
@@ -21,11 +20,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from shoal.linux import crun, namespaces
 from shoal.node.edge.keeper import user_ids
 from shoal.node.edge.keeper.control_groups import PLACE, UNIT
 from shoal.node.edge.keeper.user_ids import UserIds
-from shoal.node.edge.oci.keeper_bundle import write_bundle
 from shoal.node.errors import Unavailable
+from shoal.packages import install_command
 
 if TYPE_CHECKING:
     from shoal.node.edge.oci.direct import FabricConnection
@@ -39,21 +39,9 @@ sys.path.append(sys.argv[1])
 from shoal.node.edge.keeper.main import main
 main(*sys.argv[2:])
 """
-INSTALL = "sudo apt install crun uidmap iproute2"
-_SWITCHES = (
-    ("user/max_user_namespaces", "0", "sudo sysctl user.max_user_namespaces=15000"),
-    ("kernel/unprivileged_userns_clone", "0", "sudo sysctl kernel.unprivileged_userns_clone=1"),
-    (
-        "kernel/apparmor_restrict_unprivileged_userns",
-        "1",
-        "only /usr/bin/crun may make them, and it could not: sudo apt install --reinstall crun uidmap",
-    ),
-)
-"""Settings that forbid user namespaces: name, the value that does so, and what helps."""
-_CONTAINER = (
-    "If it is a container, start it with --security-opt seccomp=unconfined --security-opt "
-    "apparmor=unconfined --security-opt systempaths=unconfined"
-)
+PACKAGES = ("crun", "uidmap", "iproute2")
+_STEPS_INSIDE = ("ip", "veth", "overlay")
+"""If one of them fails, the namespaces are there."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,10 +58,10 @@ def is_keeper_of(directory: Path, arguments: Sequence[str]) -> bool:
     return _PROGRAM in arguments and str(directory) in arguments
 
 
-def explained(failure: Failure, kernel: Path) -> str:
+def explained(failure: Failure, kernel: Path, crun_error: str = "") -> str:
     """Say what the machine lacks, and how to get it. ``kernel`` is /proc/sys: it tells what is forbidden."""
     if failure.step == "ip":
-        return f"the command ip is missing: {INSTALL}"
+        return f"the command ip is missing: {install_command(*PACKAGES)}"
     if failure.step == "veth":
         return f"the kernel makes no veth interfaces ({failure.words}): sudo modprobe veth"
     if failure.step == "overlay":
@@ -81,12 +69,9 @@ def explained(failure: Failure, kernel: Path) -> str:
             f"the kernel cannot mount layers of files here ({failure.words}): that needs Linux 5.11, and a "
             "directory for clusters (SHOAL_HOME) that is not in an overlay file system itself"
         )
-    if failure.errno not in (errno.EPERM, errno.EACCES, errno.ENOSPC, errno.EINVAL):
+    if failure.errno not in namespaces.FORBIDDEN:
         return f"the keeper did not start: {failure.words}"
-    for name, forbidding, mending in _SWITCHES:
-        if user_ids.read(kernel / name).strip() == forbidding:
-            return f"this system forbids user namespaces: {mending}"
-    return f"this system forbids user namespaces ({failure.words}). {_CONTAINER}"
+    return namespaces.why_forbidden(failure.words, crun_error, str(kernel))
 
 
 async def join(directory: Path, fabric: FabricConnection) -> socket.socket | None:
@@ -103,24 +88,26 @@ async def start(directory: Path) -> tuple[socket.socket, str]:
     Raises Unavailable with a sentence that says what is missing, and how to get it.
     """
     if shutil.which("crun") is None:
-        raise Unavailable(f"the command crun is missing: {INSTALL}")
+        raise Unavailable(f"the command crun is missing: {install_command(*PACKAGES)}")
     ids = user_ids.find()
-    found = await _start_by_python(directory, {"uid": ids.users, "gid": ids.groups})
-    if isinstance(found, Failure) and found.step == "ids":
+    found = await _start_by_python(directory, ids.maps)
+    if isinstance(found, Failure) and found.step == namespaces.IDS_STEP:
         ids = replace(
             ids,
             users=ids.users[:1],
             groups=ids.groups[:1],
-            lacking=f"sudo apt install --reinstall uidmap ({found.words})",
+            lacking=f"{install_command('uidmap', again=True)} ({found.words})",
         )
-        found = await _start_by_python(directory, {"uid": ids.users, "gid": ids.groups})
+        found = await _start_by_python(directory, ids.maps)
     if isinstance(found, socket.socket):
         return found, ids.lacking
-    if found.step not in ("ip", "veth", "overlay"):
+    crun_error = ""
+    if found.step not in _STEPS_INSIDE:
         second = await _start_by_crun(directory, ids)
         if isinstance(second, socket.socket):
             return second, ids.lacking
-    raise Unavailable(explained(found, Path("/proc/sys")))
+        found, crun_error = second if second.step in _STEPS_INSIDE else found, second.words
+    raise Unavailable(explained(found, Path("/proc/sys"), crun_error))
 
 
 async def _start_by_python(
@@ -151,16 +138,16 @@ def _scope() -> Sequence[str]:
 
 async def _start_by_crun(directory: Path, ids: UserIds) -> socket.socket | Failure:
     bundle = directory / "keeper-bundle"
-    state = str(bundle / "state")
-    flags = ["--cgroup-manager=disabled", "--root", state]
-    name = f"keeper-{os.getpid()}"
     try:
-        await asyncio.to_thread(write_bundle, bundle, _command(directory, ""), ids)
-        return await _greeted_in_scope(
-            ["crun", *flags, "run", "--detach", "--no-new-keyring", "--bundle", str(bundle), name], directory
+        command = await asyncio.to_thread(
+            crun.as_root, bundle, _command(directory, ""), ids.maps, os.environ, detach=True
         )
+        found = await _greeted_in_scope(command, directory)
     finally:
         await asyncio.to_thread(shutil.rmtree, bundle, ignore_errors=True)
+    if isinstance(found, Failure) and not found.errno:  # it is crun that has failed
+        return replace(found, words=crun.error_message((directory / "keeper.log").read_bytes()))
+    return found
 
 
 def _command(directory: Path, place: str) -> list[str]:

@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from shoal import system_calls
+from shoal.linux import syscalls
 from shoal.node.edge.oci.bundle import capability_sets, merged, user_ids
 from shoal.node.edge.oci.confinement import allowed
 from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
@@ -184,7 +184,7 @@ class KernelTask:
             process["capabilities"] = capability_sets(allowed({"Privileged": True}, Machine.current()))
         name = f"{self._name}-{time.monotonic_ns():x}"
         task = KernelTask(self._keeper, name, self._directory, process, user)
-        described = system_calls.memfd_create(name)  # a file on the disk would need room there
+        described = syscalls.memfd_create(name)  # a file on the disk would need room there
         try:
             with os.fdopen(os.dup(described), "w") as file:
                 json.dump(process, file)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 import shutil
@@ -43,7 +44,12 @@ def _is_left(folder: Path) -> bool:
 def give_to_programs(folder: Path) -> None:
     """Let programs write into a folder of this process."""
     if os.geteuid() == 0:
-        os.chown(folder, PROGRAM_USER, PROGRAM_USER)
+        try:
+            os.chown(folder, PROGRAM_USER, PROGRAM_USER)
+        except OSError as error:
+            # This root has no other users. Then there are no jails, and programs run as root.
+            if error.errno not in (errno.EINVAL, errno.EPERM):
+                raise
 
 
 def make_root(folder: Path) -> None:

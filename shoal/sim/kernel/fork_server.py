@@ -8,7 +8,6 @@ import select
 import signal
 import socket
 import struct
-import subprocess
 import sys
 import tempfile
 from collections.abc import Mapping, Sequence
@@ -17,13 +16,11 @@ from pathlib import Path
 
 import msgspec
 
-from shoal import system_calls
+from shoal.linux import syscalls
 from shoal.node.errors import Failed
+from shoal.sim.kernel import fork_server_start
 from shoal.sim.kernel.folders import new_folder, remove
 
-START = Path(__file__).parents[2] / "shim" / "start.py"
-BEGIN_S_MAX = 60
-"""How long the imports may take."""
 END_S_MAX = 10
 """How long a killed process may take to end."""
 BUFFER_BYTES = 1 << 20
@@ -40,11 +37,7 @@ PRELOADED = (
 )
 """Modules that many programs import. They cost nothing when a program starts."""
 
-
-WITHOUT_JAIL = (
-    "shoal: programs in containers can reach the files, processes and network of this machine, because it "
-    "permits no namespaces"
-)
+WITHOUT_JAIL = "shoal: programs run without jails, and can reach your files, processes and network"
 
 
 class Description(msgspec.Struct, frozen=True, kw_only=True):
@@ -89,7 +82,7 @@ class ProgramProcess:
     def signal(self, number: int) -> None:
         """Send a real signal. Harmless if the process has ended."""
         with suppress(ProcessLookupError):
-            system_calls.pidfd_send_signal(self._pidfd, number)
+            syscalls.pidfd_send_signal(self._pidfd, number)
 
     def signal_group(self, number: int) -> None:
         """Send a real signal to the process and its children. Harmless if it has ended."""
@@ -124,13 +117,6 @@ def _wait(opened: int, timeout_s: float) -> None:
     ready.poll(timeout_s * 1000)
 
 
-class _Begun(msgspec.Struct, frozen=True):
-    """The first message of the warm Python."""
-
-    missing: dict[str, str]
-    hidden: list[str]
-
-
 class ForkServer:
     """The warm Python. ``python`` is the user's own interpreter."""
 
@@ -142,30 +128,19 @@ class ForkServer:
         With ``debugs``, `breakpoint()` in a program opens a debugger on this terminal.
         """
         self._debugs = debugs
-        self._link, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._has_warned = False
         self._folder = new_folder()
-        self._process: subprocess.Popen[bytes] | None = None
-        begun, reason = b"", "is it Python 3.9 or newer?"
         try:
-            with theirs:
-                self._process = _begin(python, theirs.fileno(), self._folder, preloaded, debugs=debugs)
-            self._link.settimeout(BEGIN_S_MAX)
-            begun = self._link.recv(65_536)
-        except OSError as error:
-            reason = error.strerror or f"it takes more than {BEGIN_S_MAX} s"
-        if not begun or self._process is None:
-            if self._process is not None:
-                self._process.kill()
-            self.close()
-            raise Failed(f"{python} does not begin: {reason}")
-        told = msgspec.json.decode(begun, type=_Begun)
-        self.missing: Mapping[str, str] = told.missing
+            started = fork_server_start.start(python, self._folder, preloaded, debugs=debugs)
+        except BaseException:
+            remove(self._folder)
+            raise
+        self._link, self._process = started.link, started.process
+        self.missing: Mapping[str, str] = started.missing
         """What this machine does not permit, with the reasons (shoal/shim/jail.py)."""
-        if reason := told.missing.get("files", ""):
-            print(f"{WITHOUT_JAIL} ({reason}).", file=sys.stderr)
-        self.hidden: Sequence[str] = told.hidden
+        self.hidden: Sequence[str] = started.hidden
         """Paths at which programs see files of this machine."""
-        self._view = f"/proc/{self._process.pid}/root" if "files" not in told.missing else ""
+        self._view = f"/proc/{started.pid}/root" if "files" not in self.missing else ""
         """Where this process finds the files that the warm Python finds at the root."""
         self.disk = Path(f"{self._view}{self._folder}/disk")
         """For the files of all programs. It has a limited size, and ends with the warm Python."""
@@ -177,6 +152,9 @@ class ForkServer:
 
         ``files`` are the open files for the numbers of an Execution.
         """
+        if "files" in self.missing and not self._has_warned:
+            self._has_warned = True
+            print(f"{WITHOUT_JAIL}: {self.missing['files']}", file=sys.stderr)
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         errors, its_errors = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
         try:
@@ -215,30 +193,8 @@ class ForkServer:
     def close(self) -> None:
         """End the warm Python, and all programs that still run. Their files are removed."""
         self._link.close()
-        if self._process is not None:
-            self._process.wait()
+        self._process.wait()
         remove(self._folder)
-
-
-def _begin(
-    python: str, link: int, folder: Path, preloaded: Sequence[str], *, debugs: bool
-) -> subprocess.Popen[bytes]:
-    """Start the warm Python. ``link`` is its end of the socket. Raises OSError."""
-    for name in ("template", "disk"):
-        (folder / name).mkdir()
-    return subprocess.Popen(  # noqa: S603 - the interpreter is the user's choice, and the rest ours
-        # Arguments have the same length in each run: it decides which addresses objects get.
-        [python, "-S", "-s", str(START), f"{link:07}", str(folder), *preloaded],
-        pass_fds=[link],
-        env={
-            "PATH": os.environ.get("PATH", ""),
-            "PYTHONHASHSEED": "0",
-            "PYTHONDONTWRITEBYTECODE": "1",
-        },
-        stdin=None if debugs else subprocess.DEVNULL,
-        # Ctrl-C is for the simulation; this process ends with the link. A debugger shares the terminal.
-        process_group=None if debugs else 0,
-    )
 
 
 _fork_servers: dict[str, ForkServer] = {}

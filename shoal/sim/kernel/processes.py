@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
-from shoal import system_calls
+from shoal.linux import syscalls
 from shoal.sim.kernel.fork_server import END_S_MAX, Execution, ForkServer
 
 
@@ -53,7 +53,7 @@ class PlainProcess:
             start_new_session=True,
         )
         self.pid = self._process.pid
-        self._pidfd = system_calls.pidfd_open(self.pid)
+        self._pidfd = syscalls.pidfd_open(self.pid)
 
     def fileno(self) -> int:
         """See ChildProcess."""

@@ -13,7 +13,7 @@ from pathlib import Path
 from weakref import WeakKeyDictionary
 
 from shoal.node.datapath.counters import Counters
-from shoal.node.errors import InvalidParameter
+from shoal.node.errors import InvalidParameter, Unavailable
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.mount import MountPoint
 from shoal.node.programs.archive import SimulatedFiles
@@ -57,6 +57,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         """See Runtime."""
         if image.name != IMAGE:
             return await super().obstacle(image, mounts)
+        require_jails(self._interpreter)
         _check_sources(mounts)
         return ""
 
@@ -101,6 +102,17 @@ class VirtualTimeRuntime(SimulatedRuntime):
             is_disk_full=disk_fault().is_full,
         )
         return await Guest(process, server.start(description, PATIENCE_S), disk_fault).run()
+
+
+def require_jails(python: str) -> None:
+    """Raise Unavailable if this machine permits no jails, and Failed if the interpreter does not start.
+
+    Without a jail, a program would read and write the machine's files in place of its container's.
+    """
+    if reason := fork_server(python).missing.get("files"):
+        raise Unavailable(
+            f"Python programs in a simulation need jails, and this machine permits none: {reason}"
+        )
 
 
 def _check_sources(mounts: Sequence[MountPoint]) -> None:

@@ -44,7 +44,7 @@ Play = Callable[..., object]
 
 
 @pytest.fixture
-def play_programs() -> Play:
+def play_programs(jails: None) -> Play:
     """Play a coroutine function in a new world: play_programs(story, seed=7)."""
 
     def run(story: Callable[[Computers], Awaitable[object]], seed: int = 1) -> object:

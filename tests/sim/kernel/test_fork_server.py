@@ -34,21 +34,12 @@ def test_what_is_no_python_is_told(python: str) -> None:
     assert _open_files_and_folders() == before
 
 
-def test_who_runs_programs_without_a_jail_is_told(needs_root: None) -> None:
-    program = BUSY.replace("while True: pass", "print(1)")
-    bounded = ["setpriv", "--bounding-set=-sys_admin", "--inh-caps=-sys_admin"]  # as root in many containers
-    done = subprocess.run([*bounded, sys.executable, "-c", program], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
-    assert done.stderr.startswith("shoal: programs in containers can reach the files, processes and network")
-    assert subprocess.run([sys.executable, "-c", program], capture_output=True, text=True).stderr == ""
-
-
 def _open_files_and_folders() -> tuple[int, list[Path]]:
     """What this process has open, and its folders in memory."""
     return len(os.listdir("/proc/self/fd")), sorted(Path("/dev/shm").glob(f"shoal-sim-{os.getpid():07}-*"))
 
 
-def test_no_program_outlives_a_simulation_that_is_killed() -> None:
+def test_no_program_outlives_a_simulation_that_is_killed(jails: None) -> None:
     with subprocess.Popen([sys.executable, "-c", BUSY]) as simulation:
 
         def processes() -> int:

@@ -9,7 +9,7 @@ from tests.sim.play import Outcome
 
 SPEAKS_BY_ITSELF = """
     import json, random, sys
-    from _shoal_shim import simulation
+    from _shoal.shim import simulation
 
     chance = random.Random(int(sys.argv[1]))
     numbers = [*range(-1, 9), 2**31, 2**63 - 1, -2**63]
@@ -54,7 +54,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
     [
         (
             """
-            from _shoal_shim import simulation
+            from _shoal.shim import simulation
 
             while True:
                 simulation._write(simulation.connection, b'[[],["local_address",1]]')
@@ -63,7 +63,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
         ),
         (
             """
-            from _shoal_shim import simulation
+            from _shoal.shim import simulation
 
             simulation._write(simulation.connection, b'[[["wait",null]],["exit",0]]')
             simulation._read_into(simulation.connection, [bytearray(100)])

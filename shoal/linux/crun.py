@@ -1,0 +1,174 @@
+"""Lets crun make namespaces where this process may not.
+
+    crun --> new namespaces, with the machine's files at /machine --> `_inside` --exec--> the command
+
+AppArmor on Ubuntu 24.04 gives a program no capabilities in a new user namespace, unless it has a profile that
+says so. /usr/bin/crun has one, and the programs that it starts inherit it.
+"""
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from . import namespaces, syscalls
+from .namespaces import IdMaps
+
+PERMITTED = "/usr/bin/crun"
+"""The path that the profile names. Another crun may come first on PATH."""
+START_S = 10.0
+_MACHINE = "/machine"
+_INSIDE = """\
+import sys
+sys.path.append(sys.argv[1])
+from shoal.linux.crun import _inside
+_inside(*sys.argv[2:])
+"""
+_SEND_NAMESPACE = (
+    "import os, socket; socket.send_fds(socket.socket(fileno=0), [b'.'], [os.open('/proc/self/ns/user', 0)])"
+)
+_CAPABILITIES = (
+    "AUDIT_CONTROL", "AUDIT_READ", "AUDIT_WRITE", "BLOCK_SUSPEND", "BPF", "CHECKPOINT_RESTORE", "CHOWN",
+    "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "IPC_LOCK", "IPC_OWNER", "KILL", "LEASE",
+    "LINUX_IMMUTABLE", "MAC_ADMIN", "MAC_OVERRIDE", "MKNOD", "NET_ADMIN", "NET_BIND_SERVICE",
+    "NET_BROADCAST", "NET_RAW", "PERFMON", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYSLOG",
+    "SYS_ADMIN", "SYS_BOOT", "SYS_CHROOT", "SYS_MODULE", "SYS_NICE", "SYS_PACCT", "SYS_PTRACE",
+    "SYS_RAWIO", "SYS_RESOURCE", "SYS_TIME", "SYS_TTY_CONFIG", "WAKE_ALARM",
+)  # fmt: skip
+"""All of them: they count only for what belongs to the new namespaces."""
+
+
+def as_root(
+    bundle: Path,
+    command: Sequence[str],
+    maps: IdMaps,
+    environment: Mapping[str, str],
+    *,
+    detach: bool = False,
+) -> list[str]:
+    """Return a command line that runs a command as root and PID 1 of new namespaces, on the machine's files.
+
+    It needs the folder ``bundle``, which is written here, and which the caller removes. With ``detach``, crun
+    ends when the command has started. Raises OSError if crun is missing.
+    """
+    _write_bundle(bundle, _entered(command, user=0, group=0), maps, environment)
+    return _run(bundle, ["--detach"] if detach else [])
+
+
+def as_user(bundle: Path, command: Sequence[str], environment: Mapping[str, str], last_fd: int) -> list[str]:
+    """Return a command line that runs a command as the present user, who may then make namespaces.
+
+    The command inherits the file descriptors up to ``last_fd``. For the rest, see `as_root`.
+    """
+    user, group = os.geteuid(), os.getegid()
+    maps = namespaces.own_ids((0, 0)) if user else namespaces.all_ids()
+    _write_bundle(bundle, _entered(command, user=user, group=group), maps, environment)
+    return _run(bundle, [f"--preserve-fds={max(0, last_fd - 2)}"])
+
+
+def open_user_namespace(maps: IdMaps) -> int:
+    """Make a user namespace, and return a file descriptor for `namespaces.join_user`. Raises OSError."""
+    sender = [sys.executable, "-SI", "-c", _SEND_NAMESPACE]
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with ours, theirs, tempfile.TemporaryDirectory(prefix="shoal-crun-") as folder:
+        command = as_root(Path(folder, "bundle"), sender, maps, {})
+        try:
+            done = subprocess.run(  # noqa: S603 - a fixed command
+                command, stdin=theirs.fileno(), capture_output=True, timeout=START_S, check=False
+            )
+        except subprocess.TimeoutExpired:
+            raise OSError(errno.ETIMEDOUT, f"crun did not end within {START_S:g} s") from None
+        if done.returncode:
+            raise OSError(errno.EPERM, error_message(done.stderr))
+        ours.setblocking(False)  # it has been sent
+        return socket.recv_fds(ours, 1, 1)[1][0]
+
+
+def error_message(printed: bytes) -> str:
+    """Return the last line that a failed crun, or its command, has printed."""
+    return printed.decode(errors="replace").strip().rpartition("\n")[2] or "it ended without a message"
+
+
+def _run(bundle: Path, options: Sequence[str]) -> list[str]:
+    crun = shutil.which(PERMITTED) or shutil.which("crun")
+    if crun is None:
+        raise OSError(errno.ENOENT, "the command crun is missing")
+    flags = ["--cgroup-manager=disabled", "--root", str(bundle / "state")]
+    return [
+        crun,
+        *flags,
+        "run",
+        *options,
+        "--no-new-keyring",
+        "--bundle",
+        str(bundle),
+        f"shoal-{os.getpid()}",
+    ]
+
+
+def _entered(command: Sequence[str], *, user: int, group: int) -> list[str]:
+    """Return the command line that calls `_inside`."""
+    root = str(Path(__file__).parents[2])  # the folder that holds the package shoal
+    return [sys.executable, "-S", "-E", "-P", "-c", _INSIDE, root, str(user), str(group), *command]
+
+
+def _inside(user: str, group: str, *command: str) -> None:
+    """Make the machine's root directory the root again, and become the command."""
+    given = Path("/proc/self/environ").read_bytes()  # Python has added to os.environ
+    environment = dict(entry.split(b"=", 1) for entry in given.split(b"\0") if b"=" in entry)
+    os.chdir(_MACHINE)
+    syscalls.pivot_root_here()
+    syscalls.unmount(".")
+    os.chdir("/")
+    if int(user):
+        namespaces.enter_new_user(namespaces.own_ids((int(user), int(group))))
+    os.execvpe(command[0], command, environment)  # noqa: S606 - the caller's own command
+
+
+def _write_bundle(bundle: Path, command: Sequence[str], maps: IdMaps, environment: Mapping[str, str]) -> None:
+    """Write a bundle (opencontainers/runtime-spec) in which all paths of the machine lead to /machine."""
+    shutil.rmtree(bundle, ignore_errors=True)
+    root = bundle / "root"
+    own = ("proc", "dev", _MACHINE.removeprefix("/"))
+    for name in own:
+        (root / name).mkdir(parents=True)
+    bundle.chmod(0o700)  # it holds the environment
+    for path in Path("/").iterdir():
+        if path.name not in own:
+            (root / path.name).symlink_to(f"{_MACHINE}/{path.name}".removeprefix("/"))
+    capabilities = [f"CAP_{name}" for name in _CAPABILITIES]
+    mappings = {
+        f"{kind}Mappings": [
+            {"containerID": inside, "hostID": outside, "size": count} for inside, outside, count in lines
+        ]
+        for kind, lines in maps.items()
+    }
+    config = {
+        "ociVersion": "1.0.2",
+        "root": {"path": str(root)},
+        "process": {
+            "user": {"uid": 0, "gid": 0},
+            "args": list(command),
+            "env": [f"{name}={value}" for name, value in environment.items()],
+            "cwd": "/",
+            "capabilities": dict.fromkeys(("bounding", "effective", "permitted"), capabilities),
+        },
+        "mounts": [
+            {"destination": "/proc", "type": "proc", "source": "proc"},
+            {"destination": "/dev", "type": "tmpfs", "source": "tmpfs"},
+            {"destination": _MACHINE, "type": "bind", "source": "/", "options": ["rbind"]},
+        ],
+        "linux": {
+            "namespaces": [{"type": kind} for kind in ("user", "pid", "mount", "network", "ipc", "uts")],
+            **mappings,
+        },
+    }
+    (bundle / "config.json").write_text(json.dumps(config))

@@ -1,0 +1,196 @@
+"""Makes namespaces, and says why a machine forbids them. Sources: namespaces(7), user_namespaces(7).
+
+    this process -- new user namespace <--(id maps)-- itself, or a child that stayed outside
+         '-- new mount, network, ... namespaces
+
+An OSError of this module has the step that failed as its filename. Where only crun may make a user namespace,
+see crun.py.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+
+from . import syscalls
+
+IdMaps = Mapping[str, Sequence[Sequence[int]]]
+"""The lines of uid_map and gid_map, by "uid" and "gid": first id inside, first id outside, count."""
+
+USER_STEP, IDS_STEP, OTHERS_STEP = "user namespace", "ids", "namespaces"
+FORBIDDEN = (errno.EPERM, errno.EACCES, errno.ENOSPC, errno.EINVAL)
+"""The errors of a machine that forbids namespaces."""
+
+_MAPPED = "mapped"
+_SWITCHES = (
+    ("user/max_user_namespaces", "0", "sudo sysctl user.max_user_namespaces=15000"),
+    ("kernel/unprivileged_userns_clone", "0", "sudo sysctl kernel.unprivileged_userns_clone=1"),
+)
+"""Settings that forbid user namespaces to all programs: name, the value that does so, and the remedy."""
+_APPARMOR = "kernel/apparmor_restrict_unprivileged_userns"
+_CONTAINER = (
+    "If it is a container, start it with --security-opt seccomp=unconfined --security-opt "
+    "apparmor=unconfined --security-opt systempaths=unconfined"
+)
+
+
+@contextmanager
+def step(name: str) -> Iterator[None]:
+    """Give an OSError of the block this name as its filename."""
+    try:
+        yield
+    except OSError as error:
+        raise OSError(error.errno, error.strerror, name) from None
+
+
+def unshare(kinds: int) -> None:
+    """Move this process into new namespaces other than a user namespace. Raises OSError."""
+    with step(OTHERS_STEP):
+        syscalls.unshare(kinds)
+
+
+def own_ids(inside: tuple[int, int] | None = None) -> IdMaps:
+    """Return maps with only the user and group of this process. ``inside`` are other numbers for them."""
+    user, group = os.geteuid(), os.getegid()
+    user_inside, group_inside = inside or (user, group)
+    return {"uid": [(user_inside, user, 1)], "gid": [(group_inside, group, 1)]}
+
+
+def all_ids() -> IdMaps:
+    """Return maps in which each id of the present user namespace keeps its number. Only root can use them."""
+    maps = {}
+    for kind in ("uid", "gid"):
+        with open(f"/proc/self/{kind}_map") as file:
+            maps[kind] = [(int(first), int(first), int(count)) for first, _, count in map(str.split, file)]
+    return maps
+
+
+def enter_new_user(maps: IdMaps, proc: int | None = None) -> None:
+    """Move this process, which must have one thread, into a new user namespace. Raises OSError.
+
+    ``proc`` is a file descriptor of /proc, for a process that has changed its root directory.
+    """
+    if all(len(lines) == 1 and lines[0][2] == 1 for lines in maps.values()):
+        with step(USER_STEP):
+            syscalls.unshare(syscalls.NEW_USER)
+            _write_maps("/proc/self" if proc is None else "self", maps, proc)
+        return
+    # Only a process outside the namespace may map further ids.
+    ready, go = os.pipe()
+    answer, done = os.pipe()
+    target = os.getpid()
+    child = os.fork()
+    if child == 0:
+        try:
+            os.close(go)
+            if os.read(ready, 1):
+                os.write(done, (_map_from_outside(target, maps) or _MAPPED).encode())
+        finally:
+            os._exit(0)
+    os.close(ready)
+    os.close(done)
+    try:
+        with step(USER_STEP):
+            syscalls.unshare(syscalls.NEW_USER)
+        os.write(go, b"1")
+        said = os.read(answer, 4096).decode()
+    finally:
+        os.close(go)
+        os.close(answer)
+        os.waitpid(child, 0)
+    if said != _MAPPED:
+        raise OSError(errno.EPERM, said, IDS_STEP)
+
+
+def join_user(namespace: int) -> None:
+    """Move this process into the user namespace of a file descriptor. Its user must have made it."""
+    with step(USER_STEP):
+        syscalls.setns(namespace, syscalls.NEW_USER)
+
+
+def become_root() -> None:
+    """Become root of the present user namespace, without other groups if it permits that. Raises OSError."""
+    with step(OTHERS_STEP):
+        os.setresgid(0, 0, 0)
+        if read("/proc/self/setgroups") == "allow":
+            os.setgroups([])
+        os.setresuid(0, 0, 0)
+
+
+def _write_maps(process: str, maps: IdMaps, proc: int | None = None) -> None:
+    """Write the maps of a new user namespace. ``process`` is the folder of its process in /proc."""
+    if sum(count for _, _, count in maps["gid"]) == 1:
+        write(f"{process}/setgroups", "deny", proc)
+    for kind, lines in maps.items():
+        write(f"{process}/{kind}_map", "".join(f"{a} {b} {count}\n" for a, b, count in lines), proc)
+
+
+def _map_from_outside(process: int, maps: IdMaps) -> str:
+    """Give a process's new user namespace its ids. Return an error message, or ""."""
+    try:
+        if os.geteuid() == 0:
+            _write_maps(f"/proc/{process}", maps)
+            return ""
+        import subprocess  # not earlier: the shim has yet to replace the modules that it imports
+
+        for kind, lines in maps.items():
+            command = [f"new{kind}map", str(process), *(str(number) for line in lines for number in line)]
+            done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+            if done.returncode:
+                return done.stderr.strip() or f"{command[0]} failed"
+    except OSError as error:
+        return f"{error.strerror}: {error.filename or 'id maps'}"
+    return ""
+
+
+def write(path: str, text: str, folder: int | None = None) -> None:
+    """Write a file of /proc in one call. ``folder`` is the file descriptor to which the path is relative."""
+    file = os.open(path, os.O_WRONLY | os.O_CLOEXEC, dir_fd=folder)
+    try:
+        os.write(file, text.encode())
+    finally:
+        os.close(file)
+
+
+def read(path: str) -> str:
+    """Read a file of /proc, without the blanks around its text; "" if this kernel lacks it."""
+    with suppress(OSError), open(path) as file:
+        return file.read().strip()
+    return ""
+
+
+def attempt(action: Callable[[], None], fork: Callable[[], int] = os.fork) -> int:
+    """Run an action in a child process. Return the errno of its OSError, or 0.
+
+    A process cannot leave a user namespace again, also not one in which AppArmor denies it everything.
+    """
+    child = fork()
+    if child:
+        return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+    number = errno.EPERM
+    try:
+        action()
+        number = 0
+    except OSError as error:
+        number = error.errno or number
+    finally:
+        os._exit(number)
+
+
+def why_forbidden(error: str, crun_error: str, settings: str = "/proc/sys") -> str:
+    """Say what forbids namespaces on this machine, and name the remedy.
+
+    ``error`` is the message of Shoal's own attempt, and ``crun_error`` that of the attempt through crun.
+    """
+    for name, forbidding, remedy in _SWITCHES:
+        if read(f"{settings}/{name}") == forbidding:
+            return f"this system forbids user namespaces: {remedy}"
+    if read(f"{settings}/{_APPARMOR}") == "1":
+        return (
+            f"AppArmor lets /usr/bin/crun make user namespaces for Shoal, and that failed ({crun_error}): "
+            "sudo apt install --reinstall crun uidmap. Or lift the rule for all programs: "
+            f"sudo sysctl {_APPARMOR.replace('/', '.')}=0"
+        )
+    return f"this system forbids user namespaces ({error}; through crun: {crun_error}). {_CONTAINER}"

@@ -1,0 +1,186 @@
+"""System calls that the standard library lacks, in some versions or builds of Python. All raise OSError."""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import fcntl
+import os
+import struct
+
+NEW_MOUNT, NEW_UTS, NEW_IPC = 0x0002_0000, 0x0400_0000, 0x0800_0000
+NEW_USER, NEW_PID, NEW_NETWORK = 0x1000_0000, 0x2000_0000, 0x4000_0000
+NEW_CONTROL_GROUP = 0x0200_0000
+"""Kinds of namespaces (clone(2))."""
+
+MOUNT_NOSUID, MOUNT_NODEV, MOUNT_NOEXEC = 2, 4, 8
+MOUNT_BIND, MOUNT_RECURSIVE, MOUNT_PRIVATE = 0x1000, 0x4000, 0x4_0000
+"""Flags of mount(2)."""
+
+# These calls have the same number on every architecture.
+_PIDFD_SEND_SIGNAL, _OPEN_TREE, _MOVE_MOUNT, _PIDFD_OPEN = 424, 428, 429, 434
+_OPENAT2, _MOUNT_SETATTR = 437, 442
+_KEYCTL = 250 if os.uname().machine == "x86_64" else 219
+
+_AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = -100, 0x1000, 0x8000
+_OPEN_TREE_CLONE = 1
+_MOVE_MOUNT_F_EMPTY_PATH, _MOVE_MOUNT_T_SYMLINKS = 4, 0x10
+_MOUNT_ATTR_RDONLY = 1
+_MNT_DETACH = 2
+_RESOLVE_IN_ROOT = 0x10
+_PR_SET_DUMPABLE, _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS = 4, 22, 38
+_SECCOMP_MODE_FILTER = 2
+_LINUX_CAPABILITY_VERSION_3 = 0x2008_0522
+_KEYCTL_JOIN_SESSION_KEYRING = 1
+_MFD_CLOEXEC, _MFD_ALLOW_SEALING = 1, 2
+_F_ADD_SEALS, _ALL_SEALS = 1033, 0b1111
+_M_ARENA_MAX = -8
+
+_libc = ctypes.CDLL(None, use_errno=True)
+for _name in ("mount", "umount2", "pivot_root", "sethostname", "prctl", "capset", "syscall"):
+    getattr(_libc, _name)  # looked up once here, and not again in each fork
+
+
+def _check(result: int, *names: str) -> int:
+    if result < 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number), *names)
+    return result
+
+
+# --- namespaces ---------------------------------------------------------------------------------------------
+
+
+def unshare(kinds: int) -> None:
+    """Move this process into new namespaces; with NEW_PID, its children (unshare(2))."""
+    _check(_libc.unshare(kinds))
+
+
+def setns(namespace: int, kind: int) -> None:
+    """Move this process into the namespace of a file descriptor; with NEW_PID, its children (setns(2))."""
+    _check(_libc.setns(namespace, kind))
+
+
+def set_host_name(name: str) -> None:
+    """Name the host, in this UTS namespace."""
+    data = name.encode()
+    _check(_libc.sethostname(data, ctypes.c_size_t(len(data))))
+
+
+# --- mounts and files ---------------------------------------------------------------------------------------
+
+
+def mount(source: str, target: str, kind: str = "", flags: int = 0, options: str = "") -> None:
+    """Mount a file system, bind a file or folder, or change a mount (mount(2))."""
+    texts = (os.fsencode(source), os.fsencode(target), kind.encode())
+    _check(_libc.mount(*texts, ctypes.c_ulong(flags), os.fsencode(options)), target)
+
+
+def unmount(target: str) -> None:
+    """Detach a mount and all below it; it ends when nobody uses it (umount2(2))."""
+    _check(_libc.umount2(os.fsencode(target), _MNT_DETACH), target)
+
+
+def unmount_if_mounted(target: str) -> None:
+    """Unmount, if something is mounted there."""
+    try:
+        unmount(target)
+    except OSError as error:
+        if error.errno != errno.EINVAL:
+            raise
+
+
+def open_tree(source: str) -> int:
+    """Return a detached bind mount of a path and all mounts below it (open_tree(2), Linux 5.2)."""
+    flags = ctypes.c_uint(_OPEN_TREE_CLONE | os.O_CLOEXEC | _AT_RECURSIVE)
+    return _check(_libc.syscall(_OPEN_TREE, _AT_FDCWD, os.fsencode(source), flags), source)
+
+
+def move_mount(tree: int, target: str) -> None:
+    """Attach a mount that `open_tree` has returned (move_mount(2))."""
+    flags = ctypes.c_uint(_MOVE_MOUNT_F_EMPTY_PATH | _MOVE_MOUNT_T_SYMLINKS)
+    _check(_libc.syscall(_MOVE_MOUNT, tree, b"", _AT_FDCWD, os.fsencode(target), flags), target)
+
+
+def make_read_only(mounted: int) -> None:
+    """Make the mount of a file descriptor read-only, and all below it (mount_setattr(2), Linux 5.12)."""
+    attributes = struct.pack("=QQQQ", _MOUNT_ATTR_RDONLY, 0, 0, 0)
+    flags, size = _AT_EMPTY_PATH | _AT_RECURSIVE, ctypes.c_size_t(len(attributes))
+    _check(_libc.syscall(_MOUNT_SETATTR, mounted, b"", flags, attributes, size))
+
+
+def pivot_root_here() -> None:
+    """Make the working directory the root. The old one stays mounted on top of it (pivot_root(2), NOTES)."""
+    _check(_libc.pivot_root(b".", b"."))
+
+
+def open_in_root(root: int, path: str, flags: int = os.O_RDONLY) -> int:
+    """Open a path as a program with this root directory would: no link leads out of it (openat2(2))."""
+    how = struct.pack("=QQQ", flags | os.O_CLOEXEC, 0, _RESOLVE_IN_ROOT)
+    return _check(_libc.syscall(_OPENAT2, root, os.fsencode(path), how, ctypes.c_size_t(len(how))), path)
+
+
+def memfd_create(name: str) -> int:
+    """Open a new file that is only in memory, and can be sealed (memfd_create(2))."""
+    return _check(_libc.memfd_create(os.fsencode(name), _MFD_CLOEXEC | _MFD_ALLOW_SEALING))
+
+
+def seal(memfd: int) -> None:
+    """Forbid all changes of such a file, for ever (fcntl(2))."""
+    fcntl.fcntl(memfd, _F_ADD_SEALS, _ALL_SEALS)
+
+
+# --- processes ----------------------------------------------------------------------------------------------
+
+
+def pidfd_open(process: int) -> int:
+    """Return a file descriptor for a process. It becomes readable when the process ends (pidfd_open(2))."""
+    return _check(_libc.syscall(_PIDFD_OPEN, process, 0))
+
+
+def pidfd_send_signal(pidfd: int, signal: int) -> None:
+    """Send a signal to the process of such a file descriptor (pidfd_send_signal(2))."""
+    _check(_libc.syscall(_PIDFD_SEND_SIGNAL, pidfd, signal, None, 0))
+
+
+def _prctl(option: int, value: int) -> None:
+    zero = ctypes.c_ulong(0)
+    _check(_libc.prctl(option, ctypes.c_ulong(value), zero, zero, zero))
+
+
+def set_dumpable() -> None:
+    """Let the owner of this process use its files in /proc again, after it has changed its user."""
+    _prctl(_PR_SET_DUMPABLE, 1)
+
+
+def forbid_new_privileges() -> None:
+    """Keep all programs that this process starts from gaining privileges (prctl(2), PR_SET_NO_NEW_PRIVS)."""
+    _prctl(_PR_SET_NO_NEW_PRIVS, 1)
+
+
+def filter_calls(program: bytes) -> None:
+    """Pass each system call through a BPF program from now on (seccomp(2))."""
+    kept = ctypes.create_string_buffer(program)
+    described = struct.pack("HP", len(program) // 8, ctypes.addressof(kept))
+    _check(_libc.prctl(_PR_SET_SECCOMP, ctypes.c_ulong(_SECCOMP_MODE_FILTER), described))
+
+
+def drop_capabilities() -> None:
+    """Give up all capabilities (capset(2))."""
+    _check(_libc.capset(struct.pack("=Ii", _LINUX_CAPABILITY_VERSION_3, 0), bytes(24)))
+
+
+def leave_keys() -> None:
+    """Forget the session's keys, such as those to encrypted folders (session-keyring(7))."""
+    try:
+        _check(_libc.syscall(_KEYCTL, _KEYCTL_JOIN_SESSION_KEYRING, None))
+    except OSError as error:
+        # Docker's seccomp profile refuses keyctl, and some kernels lack it. Then no child can use keys.
+        if error.errno not in (errno.EPERM, errno.ENOSYS):
+            raise
+
+
+def use_one_arena() -> None:
+    """Let all threads allocate from one arena. Else glibc reserves 64 MiB of addresses for each."""
+    if hasattr(_libc, "mallopt"):
+        _libc.mallopt(_M_ARENA_MAX, 1)
