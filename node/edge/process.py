@@ -216,6 +216,7 @@ def _runtime(config: NodeConfig, telemetry: Telemetry) -> CrunRuntime:
         lambda: telemetry.emit("keeper.crashed", log=log),
         lambda reason: telemetry.emit("fabric.away", reason=reason),
     )
+    runtime.trees.downloads = config.internet
     if _is_open_to_all(config):
         runtime.forbid(OPEN_TO_ALL)
     return runtime

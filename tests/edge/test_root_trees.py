@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from shoal.node.edge.oci.root_trees import RootTree, root_tree
-from shoal.node.edge.oci.trees.programs import find as find_program
+from shoal.node.edge.oci.trees import programs, small_images, tools
 from shoal.node.errors import Failed, Unavailable
 from shoal.node.runtime import catalogue
 from tests.patience import PATIENCE_S
@@ -46,10 +46,28 @@ def folder(tmp_path: Path, namespaces: None) -> Path:
     return path
 
 
-async def tree_of(name: str, cache: Path, python: Path | None = None) -> RootTree:
+BUSYBOX = {"busybox": "busybox-static"}
+NEEDED = {
+    **dict.fromkeys(("alpine", "busybox", "hello-world", "nicolaka/netshoot"), BUSYBOX),
+    "networkstatic/iperf3": BUSYBOX | {"iperf3": "iperf3"},
+    "nginx": BUSYBOX | {"nginx": "nginx"},
+    "redis": BUSYBOX | {"redis-cli": "redis-tools"},
+}
+"""The programs, with their packages, that an image needs to be made without a download."""
+
+
+def need(packages: dict[str, str]) -> None:
+    for program, package in packages.items():
+        if not programs.installed(program):
+            pytest.skip(f"the command {program} is missing: install the package {package}")
+
+
+async def tree_of(name: str, cache: Path, python: Path | None = None, *, downloads: bool = False) -> RootTree:
     image = catalogue.find(name)
     assert image is not None
-    tree = await root_tree(image, cache, python)
+    if not downloads:
+        need(NEEDED.get(name, {}))
+    tree = await root_tree(image, cache, python, downloads=downloads)
     return replace(tree, environment=(*tree.environment, *image.environment))
 
 
@@ -77,6 +95,30 @@ async def test_every_image_says_that_it_is_not_the_original(image: str, cache: P
     assert said == f"Shoal's own small image {image}\n"
 
 
+OF_PACKAGES = {
+    "busybox": ("alpine", "wget --help 2>&1", "BusyBox"),
+    "nginx": ("nginx", "nginx -t 2>&1", "test is successful"),
+    "iperf3": (
+        "networkstatic/iperf3",
+        "iperf3 -s -1 -D; until iperf3 -c 127.0.0.1 -n 1M; do sleep 0.1; done",
+        "iperf Done.",
+    ),
+    "redis-cli": (
+        "redis",
+        "docker-entrypoint.sh --save '' & until redis-cli ping 2>&1; do sleep 0.1; done; "
+        "redis-cli config get protected-mode",
+        "protected-mode\nno",
+    ),
+    "ping": ("nicolaka/netshoot", "ping -c 1 127.0.0.1", "1 received"),
+    "nc": (
+        "nicolaka/netshoot",
+        "nc -l 90 & until nc -zv 127.0.0.1 90 2>&1; do sleep 0.1; done",
+        "succeeded",
+    ),
+}
+"""Image, script and output, by the program that is installed or else downloaded."""
+
+
 @pytest.mark.parametrize(
     ("image", "script", "expected"),
     [
@@ -88,28 +130,43 @@ async def test_every_image_says_that_it_is_not_the_original(image: str, cache: P
         ("debian", "bash -c 'echo $BASH_VERSION'", "5."),
         ("ubuntu", "apt update 2>&1 || true", "pull the original image"),
         ("ubuntu", "apt install vim-nox 2>&1 || true", "Unable to locate package"),
-        ("alpine", "wget --help 2>&1", "BusyBox"),
         ("hello-world", "/hello", "Hello from Shoal!"),
-        (
-            "networkstatic/iperf3",
-            "iperf3 -s -1 -D; until iperf3 -c 127.0.0.1 -n 1M; do sleep 0.1; done",
-            "iperf Done.",
-        ),
-        (
-            "redis",
-            "docker-entrypoint.sh --save '' & until redis-cli ping 2>&1; do sleep 0.1; done; "
-            "redis-cli config get protected-mode",
-            "protected-mode\nno",
-        ),
-        ("nicolaka/netshoot", "ping -c 1 127.0.0.1", "1 received"),
         ("nicolaka/netshoot", "traceroute 127.0.0.1", "127.0.0.1"),
-        ("nicolaka/netshoot", "nc -l 90 & until nc -zv 127.0.0.1 90 2>&1; do sleep 0.1; done", "succeeded"),
     ],
 )
 async def test_its_programs_are_real(
     image: str, script: str, expected: str, cache: Path, folder: Path
 ) -> None:
     assert expected in run(await tree_of(image, cache), folder, script)
+
+
+@pytest.mark.parametrize("program", OF_PACKAGES)
+async def test_installed_programs_work(program: str, cache: Path, folder: Path) -> None:
+    image, script, expected = OF_PACKAGES[program]
+    if program in tools.NETWORK_TOOLS:
+        need({program: tools.NETWORK_TOOLS[program]})
+    assert expected in run(await tree_of(image, cache), folder, script)
+
+
+def hide(monkeypatch: pytest.MonkeyPatch, *prefixes: str) -> None:
+    """Let the machine lack the programs whose names begin so."""
+    real = programs.installed
+    for module in (programs, small_images, tools):
+        monkeypatch.setattr(
+            module, "installed", lambda name: None if name.startswith(prefixes) else real(name)
+        )
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("program", OF_PACKAGES)
+async def test_downloaded_programs_work(
+    program: str, tmp_path: Path, folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    image, script, expected = OF_PACKAGES[program]
+    hide(monkeypatch, program.removesuffix("-cli"))
+    tree = await tree_of(image, tmp_path / "cache", downloads=True)
+    assert list((tmp_path / "cache").glob("package-*"))
+    assert expected in run(tree, folder, script)
 
 
 async def test_a_container_sees_programs_of_the_machine_but_nothing_of_its_people(
@@ -139,6 +196,7 @@ async def test_nginx_serves_its_folder_and_tells_who_asked(cache: Path, folder: 
 
 
 async def test_whoami_shows_names_and_the_request(cache: Path, folder: Path) -> None:
+    need(BUSYBOX)
     script = """
         /whoami --name one &
         until busybox wget -qO- --header 'X-Mine: 1' http://127.0.0.1/where; do sleep 0.1; done
@@ -244,24 +302,3 @@ async def test_a_cache_that_cannot_be_written_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(Failed, match=r"cannot write the image to .*/file/alpine-\w+: File exists"):
         await tree_of("alpine", tmp_path / "file")
-
-
-def test_a_program_that_cannot_be_had_is_named_with_its_package(tmp_path: Path) -> None:
-    with pytest.raises(Unavailable, match=r"needs no-such-program, .*: sudo apt install no-such-pack"):
-        find_program("no-such-program", "no-such-package", tmp_path)
-
-
-def test_tools_that_were_out_of_reach_come_later(tmp_path: Path, needs_root: None) -> None:
-    program = f"""
-from pathlib import Path
-from shoal.node.edge.oci import root_trees
-from shoal.node.edge.oci.trees import tools
-from shoal.node.runtime.catalogue import find
-import asyncio
-tools.NETWORK_TOOLS = {{"a program that no machine has": "hello"}}
-tree = asyncio.run(root_trees.root_tree(find("nicolaka/netshoot"), Path({str(tmp_path)!r}), None))
-print((tree.layers[0] / "tools/bin/hello").exists())
-"""
-    command = [sys.executable, "-c", program]
-    assert subprocess.check_output(["unshare", "--net", *command], text=True) == "False\n"
-    assert subprocess.check_output(command, text=True) == "True\n"

@@ -6,7 +6,7 @@
     alpine, busybox, hello-world  BusyBox
     nginx, redis and iperf3       BusyBox, with copies of the program and its libraries
 
-None needs a registry or root.
+None needs a registry or root. A program that the machine lacks is downloaded with apt, if that is allowed.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from shoal.node.edge.oci.trees import machine, small_images
 from shoal.node.edge.oci.trees.commands import SYSTEM_PATH
 from shoal.node.edge.oci.trees.interpreter import Interpreter, interpreter
 from shoal.node.edge.oci.trees.layers import digest, made_once, write_skeleton
-from shoal.node.edge.oci.trees.programs import find_init
+from shoal.node.edge.oci.trees.programs import Packages, find_init
 from shoal.node.edge.oci.trees.tools import (
     network_packages,
     network_packages_in_reach,
@@ -65,11 +65,15 @@ class RootTrees:
         self._cache, self._python = cache, python
         self.find_layer: Callable[[str], Path] = cache.joinpath
         """Returns the folder of a layer. The store of layers sets it."""
+        self.downloads = True
+        """Whether apt may download a missing program. A node without the internet turns it off."""
 
     async def of_files(self, files: ImageFiles) -> RootTree:
         """The layers of an image, on its built-in base if it has one."""
         base = catalogue.find(files.base)
-        below = await root_tree(base, self._cache, self._python) if base else RootTree((), ())
+        below = RootTree((), ())
+        if base:
+            below = await root_tree(base, self._cache, self._python, downloads=self.downloads)
         # The kernel takes no folder twice. Of two equal layers, the upper one hides the other.
         own = [self.find_layer(layer) for layer in dict.fromkeys(reversed(files.layers))]
         if not all(folder.is_dir() for folder in own):
@@ -93,25 +97,27 @@ def _write_places(folder: Path) -> None:
     (folder / "etc/mtab").symlink_to("/proc/mounts")
 
 
-async def root_tree(image: Image, cache: Path, python: Path | None) -> RootTree:
+async def root_tree(image: Image, cache: Path, python: Path | None, *, downloads: bool = True) -> RootTree:
     """Make the files of an image, unless they are there.
 
     ``cache`` is a folder for all nodes of the user. ``python`` is the interpreter of the image python; None
-    means the one that runs Shoal. Raises Failed and Unavailable with a sentence that says what to do.
+    means the one that runs Shoal. Without ``downloads``, it uses only what the machine or the cache has.
+    Raises Failed and Unavailable with a sentence that says what to do.
     """
-    return await asyncio.to_thread(_root_tree, image, cache, python)
+    return await asyncio.to_thread(_root_tree, image, Packages(cache, downloads), python)
 
 
-def prepare_all(cache: Path) -> list[str]:
+def prepare_all(cache: Path, *, downloads: bool = True) -> list[str]:
     """Make all built-in images, and find the program of `--init`. After that, none needs the internet.
 
     Returns a sentence for each that cannot be had.
     """
+    packages = Packages(cache, downloads)
     parts: dict[str, Callable[[], object]] = {
-        image.name: partial(_root_tree, image, cache, None) for image in catalogue.IMAGES
+        image.name: partial(_root_tree, image, packages, None) for image in catalogue.IMAGES
     }
-    parts["network tools"] = partial(network_packages, cache)
-    parts["docker run --init"] = partial(find_init, cache)
+    parts["network tools"] = partial(network_packages, packages)
+    parts["docker run --init"] = partial(find_init, cache, downloads=downloads)
     lacking = []
     for name, prepare in parts.items():
         try:
@@ -121,10 +127,11 @@ def prepare_all(cache: Path) -> list[str]:
     return lacking
 
 
-def _root_tree(image: Image, cache: Path, python: Path | None) -> RootTree:
+def _root_tree(image: Image, packages: Packages, python: Path | None) -> RootTree:
+    cache = packages.cache
     if write := small_images.WRITERS.get(image.name):
         folder = _folder(cache, image, digest())
-        return RootTree((made_once(folder, lambda new: write(image, cache, new)),), ())
+        return RootTree((made_once(folder, lambda new: write(image, packages, new)),), ())
     if image.name == "python":
         found = interpreter(python or Path(sys.executable))
         tree = _machine_tree(image, cache, lambda new: write_python_names(new, found), found.folders, found)
@@ -133,9 +140,9 @@ def _root_tree(image: Image, cache: Path, python: Path | None) -> RootTree:
         found = interpreter(Path(sys.executable).resolve())  # it needs no packages
         return _machine_tree(image, cache, lambda new: write_whoami(new, found), found.folders, found)
     if image.name == "nicolaka/netshoot":
-        tools = network_packages_in_reach(cache)
+        tools = network_packages_in_reach(packages)
         made_of = tools.name if tools else ""
-        return _machine_tree(image, cache, lambda new: write_network_tools(new, cache, tools), (), made_of)
+        return _machine_tree(image, cache, lambda new: write_network_tools(new, packages, tools), (), made_of)
     return _machine_tree(image, cache, lambda _: None)
 
 

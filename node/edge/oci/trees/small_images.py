@@ -7,12 +7,13 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from shoal.node.edge.oci.trees.layers import write_program, write_skeleton
-from shoal.node.edge.oci.trees.programs import applets, copy_program, find, installed
+from shoal.node.edge.oci.trees.programs import Packages, applets, copy_program, find, installed
 from shoal.node.errors import Unavailable
 from shoal.node.runtime.catalogue import Image
+from shoal.packages import install_command
 
-Writer = Callable[[Image, Path, Path], None]
-"""Takes the image, the cache, and the folder to write."""
+Writer = Callable[[Image, Packages, Path], None]
+"""Takes the image, the packages, and the folder to write."""
 
 LINKS = {"bin": "usr/bin", "sbin": "usr/bin", "usr/sbin": "bin", "lib": "usr/lib", "lib64": "usr/lib64"}
 
@@ -94,7 +95,7 @@ exec "$@"
 """As in the original image: options alone start the server, and other containers may use it."""
 
 
-def write_busybox(image: Image, cache: Path, folder: Path) -> None:
+def write_busybox(image: Image, packages: Packages, folder: Path) -> None:
     """Write an image that has BusyBox only."""
     write_skeleton(folder, image)
     for name in ("usr/bin", "usr/lib", "usr/lib64"):
@@ -102,31 +103,31 @@ def write_busybox(image: Image, cache: Path, folder: Path) -> None:
     for name, target in LINKS.items():
         (folder / name).symlink_to(target)
     shutil.copy("/etc/ld.so.cache", folder / "etc")
-    busybox = find("busybox", "busybox-static", cache)
+    busybox = find("busybox", "busybox-static", packages)
     copy_program(busybox, folder)
     for name in applets(busybox):
         (folder / "usr/bin" / name).symlink_to("busybox")
 
 
-def _write_alpine(image: Image, cache: Path, folder: Path) -> None:
-    write_busybox(image, cache, folder)
+def _write_alpine(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
     said = "The built-in alpine has no packages. Get the original: docker pull alpine"
     write_program(folder / "usr/bin/apk", f"#!/bin/sh\necho '{said}' >&2\nexit 1\n")
 
 
-def _write_hello(image: Image, cache: Path, folder: Path) -> None:
-    write_busybox(image, cache, folder)
+def _write_hello(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
     write_program(folder / "hello", HELLO)
 
 
-def _write_iperf3(image: Image, cache: Path, folder: Path) -> None:
-    write_busybox(image, cache, folder)
-    copy_program(find("iperf3", "iperf3", cache), folder)
+def _write_iperf3(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
+    copy_program(find("iperf3", "iperf3", packages), folder)
 
 
-def _write_nginx(image: Image, cache: Path, folder: Path) -> None:
-    write_busybox(image, cache, folder)
-    nginx = find("nginx", "nginx", cache)
+def _write_nginx(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
+    nginx = find("nginx", "nginx", packages)
     copy_program(nginx, folder)
     for name in ("bash", "curl"):  # people use them to look into the container, and in health checks
         if program := installed(name):
@@ -135,7 +136,7 @@ def _write_nginx(image: Image, cache: Path, folder: Path) -> None:
         (folder / name).mkdir(parents=True)
     types = [path for root in (nginx.root, Path("/")) if (path := root / "etc/nginx/mime.types").is_file()]
     if not types:
-        raise Unavailable("nginx lacks its file /etc/nginx/mime.types: sudo apt install nginx-common")
+        raise Unavailable(f"nginx lacks its file /etc/nginx/mime.types: {install_command('nginx-common')}")
     shutil.copy(types[0], folder / "etc/nginx")
     (folder / "etc/nginx/nginx.conf").write_text(NGINX_CONF)
     (folder / "etc/nginx/conf.d/default.conf").write_text(NGINX_SITE)
@@ -144,10 +145,13 @@ def _write_nginx(image: Image, cache: Path, folder: Path) -> None:
     write_program(folder / "docker-entrypoint.sh", '#!/bin/sh\nexec "$@"\n')
 
 
-def _write_redis(image: Image, cache: Path, folder: Path) -> None:
-    write_busybox(image, cache, folder)
-    for name in ("redis-server", "redis-cli"):
-        copy_program(find(name, "redis-server", cache), folder)
+def _write_redis(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
+    # Debian's redis-server is a link to redis-check-rdb of redis-tools, a package that starts no service.
+    server = installed("redis-server") or installed("redis-check-rdb")
+    server = server or find("redis-server", "redis-server", packages, advice="redis-tools")
+    copy_program(server, folder, "redis-server")
+    copy_program(find("redis-cli", "redis-server", packages, advice="redis-tools"), folder)
     (folder / "data").mkdir(exist_ok=True)
     write_program(folder / "usr/bin/docker-entrypoint.sh", REDIS_ENTRYPOINT)
 

@@ -9,8 +9,9 @@ from pathlib import Path
 
 from shoal.node.edge.oci.trees.interpreter import Interpreter
 from shoal.node.edge.oci.trees.layers import write_program
-from shoal.node.edge.oci.trees.programs import applets, copy_program, find, installed, unpacked
+from shoal.node.edge.oci.trees.programs import Packages, applets, copy_program, find, installed
 from shoal.node.errors import Unavailable
+from shoal.packages import install_command
 
 NETWORK_TOOLS = {
     "ip": "iproute2",
@@ -24,37 +25,40 @@ NETWORK_TOOLS = {
     "tcpdump": "tcpdump",
 }
 """What the image nicolaka/netshoot must have, and the package of each."""
-_out_of_reach: set[Path] = set()
+_out_of_reach: set[Packages] = set()
 
 
-def network_packages(cache: Path) -> Path | None:
+def network_packages(packages: Packages) -> Path | None:
     """Unpack the network tools that this machine lacks; None if it has all. Raises Unavailable."""
     lacking = [package for name, package in NETWORK_TOOLS.items() if not installed(name)]
-    return unpacked(lacking, cache) if lacking else None
+    try:
+        return packages.unpacked(lacking) if lacking else None
+    except Unavailable as error:
+        raise Unavailable(f"cannot download them ({error}): {install_command(*lacking)}") from None
 
 
-def network_packages_in_reach(cache: Path) -> Path | None:
+def network_packages_in_reach(packages: Packages) -> Path | None:
     """The same, but None without the internet. A process fails only once, because that takes seconds."""
-    if cache not in _out_of_reach:
+    if packages not in _out_of_reach:
         with contextlib.suppress(Unavailable):
-            return network_packages(cache)
-        _out_of_reach.add(cache)
+            return network_packages(packages)
+        _out_of_reach.add(packages)
     return None
 
 
-def write_network_tools(new: Path, cache: Path, packages: Path | None) -> None:
-    """Write into /tools/bin the programs of these unpacked packages, and BusyBox for all others."""
+def write_network_tools(new: Path, packages: Packages, unpacked: Path | None) -> None:
+    """Write into /tools/bin the programs of the folder ``unpacked``, and BusyBox for all others."""
     tools = new / "tools"
     for name in ("bin", "usr/bin"):
         (tools / name).mkdir(parents=True)
-    if packages is not None:
-        shutil.copytree(packages, tools / "packages", symlinks=True)
+    if unpacked is not None:
+        shutil.copytree(unpacked, tools / "packages", symlinks=True)
     folders = sorted({f"/{path.parent.relative_to(new)}" for path in tools.glob("packages/**/*.so*")})
     for program in tools.glob("packages/**/*bin/*"):
         command = f'LD_LIBRARY_PATH={":".join(folders)} exec /{program.relative_to(new)} "$@"'
         name = program.name.removesuffix(".openbsd")  # installed, nc would be a link to nc.openbsd
         write_program(tools / "bin" / name, f"#!/bin/sh\n{command}\n")
-    busybox = find("busybox", "busybox-static", cache)
+    busybox = find("busybox", "busybox-static", packages)
     copy_program(busybox, tools)
     for name in applets(busybox):
         if not (tools / "bin" / name).exists():
