@@ -19,6 +19,8 @@ from shoal.suggestions import DEFAULT_CLUSTER, extending_path, is_on_path, point
 
 CLUSTER = "demo"
 LASTS_S = 20
+OFFLINE = {"internet": "false", "registry_mirror": ""}
+"""The tour asks for unknown names and addresses on purpose. None of that may leave the machine."""
 
 
 @click.command()
@@ -27,7 +29,8 @@ LASTS_S = 20
 def command(step: bool, keep: bool) -> None:
     """Take the guided tour: start three hosts, connect containers, break the network, and lose a host.
 
-    The tour takes about 20 seconds and uses its own cluster. The exit code is 1 if a check fails.
+    The tour takes about 20 seconds and uses its own cluster, which has no internet. The exit code is 1 if a
+    check fails.
     """
     if step and not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise click.UsageError("--step waits for keys, but this is not a terminal")
@@ -65,7 +68,7 @@ def _play(tour: Tour) -> None:
     """Start the hosts, and play all parts. Raises Ended, EngineError, ClusterError."""
     progress, begun = StartProgress(), time.monotonic()
     try:
-        tour.cluster = start(ClusterOptions(name=CLUSTER), progress.show)
+        tour.cluster = start(ClusterOptions(name=CLUSTER, settings=OFFLINE), progress.show)
     finally:
         progress.clear()
     tour.check("etcd and three hosts are running", True, f"{time.monotonic() - begun:.1f} s")
@@ -81,7 +84,9 @@ def _what_now(tour: Tour, *, kept: bool) -> None:
         tour.title("The docker command is not installed. docs/install.md explains how to install it")
     if kept:
         tour.title(
-            "The hosts are still running. Try them", f"$ {pointing_docker('node-1', CLUSTER)}", "$ docker ps"
+            "The hosts are still running, without the internet. Try them",
+            f"$ {pointing_docker('node-1', CLUSTER)}",
+            "$ docker ps",
         )
         tour.title("Stop them", f"$ {suggested('down', CLUSTER)}")
     else:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from http.client import HTTPException
-from urllib.request import urlopen
+from urllib.request import ProxyHandler, build_opener
 
 from shoal.cli.tour.guide import Tour
 
@@ -46,8 +46,9 @@ def published_port(tour: Tour) -> None:
 
 def read_page(url: str) -> str:
     """Read a page; return its text, or the error."""
+    direct = build_opener(ProxyHandler({}))  # urllib would send even a request for 127.0.0.2 to http_proxy
     try:
-        with urlopen(url, timeout=TIMEOUT_S) as answer:  # noqa: S310 - our own node's
+        with direct.open(url, timeout=TIMEOUT_S) as answer:
             return str(answer.read().decode())
     except (OSError, HTTPException) as error:
         return str(error)

@@ -20,6 +20,7 @@ from shoal.launch.engine import EngineError
 from shoal.launch.lifecycle import do_to_node, restart
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.containers.runtimes import NO_REAL_PROGRAMS
 from shoal.node.datapath.drops import EXPLANATIONS
 
 NODES = ("node-1", "node-2", "node-3")
@@ -62,6 +63,18 @@ def programs(tour: Tour) -> None:
         return
     tour.show(text)
     tour.check("it is the Python that runs this tour", text.split()[-1:] == [platform.python_version()])
+    for image in ("alpine", "nginx"):
+        _tell_if_simulated(tour, image)
+
+
+def _tell_if_simulated(tour: Tour, image: str) -> None:
+    """Name the package that an image of the tour lacks. The tour downloads none."""
+    engine = tour.engine("node-1")
+    created = engine.call("POST", "/containers/create", {"Image": image}, timeout_s=None)
+    engine.call("DELETE", f"/containers/{created['Id']}")
+    for warning in created["Warnings"] or ():
+        if warning.startswith(NO_REAL_PROGRAMS):
+            tour.say(f"The image {image} is simulated in this tour{warning.removeprefix(NO_REAL_PROGRAMS)}")
 
 
 def overlay(tour: Tour) -> None:
