@@ -255,13 +255,23 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
 def new(folder: Path, like: str) -> None:
     """Make the folder of a lab of your own, for teachers."""
     from shoal.course.load import LABS, find
+    from shoal.course.verify import SOLUTION
 
     if folder.exists():
         raise click.UsageError(f"{folder} exists already: choose another name")
     with errors_told():
         shutil.copytree(find(like) if like else LABS / "template", folder)
-    click.echo(f"{folder} has a lab that works. Change lab.yaml and text.md.", err=True)
-    next_step(suggested(f"lab verify {shlex.quote(str(folder))}"))
+    verify = suggested(f"lab verify {shlex.quote(str(folder))}")
+    if any(folder.glob(f"{SOLUTION}/*")):
+        click.echo(f"{folder} has a lab that works. Change lab.yaml and text.md.", err=True)
+        next_step(verify)
+        return
+    click.echo(
+        f"{folder} has a copy of the lab, but no solution: Shoal's own solutions are only in its repository. "
+        f"Change lab.yaml and text.md, and put your solution into {folder / SOLUTION}.",
+        err=True,
+    )
+    next_step(verify, "when the solution is there")
 
 
 @command.command("verify")
