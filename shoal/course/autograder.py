@@ -1,6 +1,6 @@
 """Makes the zip file of an autograder for Gradescope (gradescope/autograder_samples, docs/specs.md).
 
-It has the lab and this very Shoal, so that grades there are the same as here.
+It has the lab and this very Shoal with its locked dependencies, so that grades there are the same as here.
 """
 
 from __future__ import annotations
@@ -9,28 +9,19 @@ import os
 import shlex
 import zipfile
 from collections.abc import Sequence
-from importlib.metadata import distribution, version
+from importlib.metadata import version
 from pathlib import Path
 
 from shoal.course.load import FILE, LabFile
 
 SHOAL = Path(__file__).parents[1]
-SETUP = """#!/bin/bash
-set -eu
-cd "$(dirname "$0")"
-apt-get update
-apt-get install --yes --no-install-recommends docker.io nodejs python3-venv
-python=python3
-if ! python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
-    apt-get install --yes python3.11-venv
-    python=python3.11
-fi
-$python -m venv venv
-venv/bin/pip install --requirement requirements.txt
-"""
+SETUP = Path(__file__).with_name("autograder_setup.sh")
+LOCKS = (SHOAL / "course/runtime.lock", SHOAL.parent / "requirements/runtime.lock")
+"""The versions and hashes of Shoal's dependencies: where setup.py installs them, and in the repository."""
 RUN = """#!/bin/bash
 set -eu
 cd "$(dirname "$0")/source"
+export PATH="/usr/local/bin:$PATH"
 rm -rf grades
 venv/bin/python -m shoal {words}
 cp grades/*/results.json ../results/results.json
@@ -39,13 +30,13 @@ cp grades/*/results.json ../results/results.json
 
 def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
     """Write the zip file. ``options`` are those of `shoal grade`. Raises OSError."""
-    needed = [line for line in distribution("shoal").requires or () if "extra ==" not in line]
+    lock = next((one for one in LOCKS if one.is_file()), LOCKS[0])
     texts = {
-        "setup.sh": SETUP,
+        "setup.sh": SETUP.read_text(),
         "run_autograder": RUN.format(
             words=shlex.join(["grade", f"lab/{file.name}", "..", "--out", "grades", *options])
         ),
-        "requirements.txt": "\n".join(needed) + "\n",
+        "requirements.txt": lock.read_text(),
         "shoal.dist-info/METADATA": f"Metadata-Version: 2.1\nName: shoal\nVersion: {version('shoal')}\n",
         f"lab/{file.name}/{FILE}": file.text,
     }

@@ -9,11 +9,12 @@ import subprocess
 import sys
 import sysconfig
 import venv
+import zipfile
 from pathlib import Path
 
 import pytest
 
-from tests.sources import copy_sources
+from tests.sources import ROOT, copy_sources
 
 SCRIPT = """
 import shoal
@@ -35,7 +36,7 @@ class Installed:
         self._programs = environment / "bin"
         self._home = home
 
-    def run(self, program: str, *arguments: str) -> str:
+    def run(self, program: str, *arguments: str, stream: str = "stdout") -> str:
         """What a program of the environment prints, called in the student's folder."""
         ran = subprocess.run(
             [self._programs / program, *arguments],
@@ -50,7 +51,7 @@ class Installed:
             timeout=100,
         )
         assert ran.returncode == 0, ran.stdout + ran.stderr
-        return ran.stdout
+        return getattr(ran, stream)
 
 
 @pytest.fixture(scope="module")
@@ -105,3 +106,18 @@ def test_labs_come_without_their_solutions(installed: Installed) -> None:
         "from shoal.course.load import LABS; print(*[path.parent.name for path in LABS.glob('*/solution')])"
     )
     assert installed.run("python", "-c", look) == "template\n"
+
+
+def test_the_copy_of_a_lab_is_said_to_lack_its_solution(installed: Installed) -> None:
+    said = installed.run("shoal", "lab", "new", "copy", "--like", "10", stream="stderr")
+    assert "no solution" in said
+    assert "put your solution into copy/solution" in said
+    assert "a lab that works" not in said
+    assert "a lab that works" in installed.run("shoal", "lab", "new", "plain", stream="stderr")
+
+
+def test_its_autograder_has_the_locked_versions(installed: Installed) -> None:
+    installed.run("shoal", "grade", "9", "--autograder", "grader.zip")
+    with zipfile.ZipFile(installed.folder / "grader.zip") as archive:
+        assert archive.read("requirements.txt") == (ROOT / "requirements/runtime.lock").read_bytes()
+        assert "shoal/node/config.py" in archive.namelist()
