@@ -40,9 +40,7 @@ class Machine:
     def current(cls) -> Machine:
         """The machine that this process runs on."""
         system = os.uname()
-        highest = {
-            name: resource.getrlimit(getattr(resource, f"RLIMIT_{name.upper()}"))[1] for name in ULIMITS
-        }
+        highest = {name: _hard_limit(name) for name in ULIMITS}
         return cls(
             has_root=os.geteuid() == 0,
             architecture=system.machine,
@@ -56,3 +54,10 @@ class Machine:
         """Of what containers can have a limit."""
         found = set(self.controllers) | ({"pids"} if self.kernel >= PROCESS_LIMIT_KERNEL else set())
         return [limit for limit in LIMITS if limit in found]
+
+
+def _hard_limit(name: str) -> int:
+    """Return a hard limit of this process; unlimited, the kernel's default, if Python cannot ask for it."""
+    # A Python that was built against an old C library lacks RLIMIT_RTTIME, as conda-forge's 3.11.0 does.
+    number = getattr(resource, f"RLIMIT_{name.upper()}", None)
+    return resource.RLIM_INFINITY if number is None else resource.getrlimit(number)[1]
