@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-KEY = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=grading -keyout dask.pem -out dask.pem"
+KEY = "openssl req -x509 -newkey ed25519 -nodes -days 365 -subj /CN=grading -keyout dask.pem -out dask.pem"
 SETTINGS = ("CA_FILE", "SCHEDULER__CERT", "WORKER__CERT", "CLIENT__CERT")
 DASK = (sys.executable, "-m", "dask")
 

@@ -1,0 +1,45 @@
+"""Every documented way to run etcd compacts its history. Otherwise it fills up and refuses changes."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from shoal.launch.etcd import EtcdMember, command_line
+
+ROOT = Path(__file__).parents[2]
+COMMAND = re.compile(r"(?:^|[\s`/])etcd +(--(?:.*\\\n)*.*)", re.MULTILINE)
+
+
+def compacts(settings: str) -> bool:
+    """Whether flags or variables turn compaction on. Without the mode, the number would mean hours."""
+    text = settings.lower().replace("_", "-")
+    mode = re.search(r"auto-compaction-mode[= ](revision|periodic)", text)
+    return bool(mode and re.search(r"auto-compaction-retention[= ][1-9]", text))
+
+
+def test_shoal_up_compacts() -> None:
+    member = EtcdMember("etcd-1", Path("etcd"), 2379, 2380)
+    assert compacts(" ".join(command_line(Path("etcd"), member, [member])))
+
+
+def test_every_command_in_the_documentation_compacts() -> None:
+    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("deploy/**/*.md")]
+    texts = {page: page.read_text() for page in (*pages, *ROOT.glob("deploy/*.service"))}
+    commands = [(page, flags) for page, text in texts.items() for flags in COMMAND.findall(text)]
+    servers = [(page, flags) for page, flags in commands if not flags.startswith("--version")]
+    assert ROOT / "docs/machines.md" in dict(servers)
+    assert [page.name for page, flags in servers if not compacts(flags)] == []
+
+
+@pytest.mark.slow
+def test_the_command_that_shoal_certs_prints_compacts(tmp_path: Path) -> None:
+    for words in (["authority"], ["etcd", "etcd-1", "--address", "127.0.0.1"]):
+        command = [sys.executable, "-m", "shoal", "certs", *words]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
+    (flags,) = COMMAND.findall(done.stdout + done.stderr)
+    assert compacts(flags)
