@@ -21,6 +21,8 @@ x-etcd: &etcd
     ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
     ETCD_INITIAL_CLUSTER: etcd-1=http://etcd-1:2380,etcd-2=http://etcd-2:2380,etcd-3=http://etcd-3:2380
     ETCD_INITIAL_CLUSTER_TOKEN: shoal
+    ETCD_AUTO_COMPACTION_MODE: revision # without compaction, the history fills the quota and writes fail
+    ETCD_AUTO_COMPACTION_RETENTION: "10000"
     ETCD_LOG_LEVEL: warn
     ETCD_ENABLE_GRPC_GATEWAY: "false" # so that web pages in a browser cannot read or write data
     ETCD_CORS: http://etcd:2379
