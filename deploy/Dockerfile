@@ -19,8 +19,8 @@ FROM ${BASE}
 RUN useradd --uid 1000 --no-create-home shoal && install --directory --owner shoal --mode 0700 /var/lib/shoal
 COPY --from=packages /opt/packages /opt/packages
 COPY shoal /opt/shoal/shoal
-COPY kvstore /opt/shoal/kvstore
-COPY node /opt/shoal/node
+COPY kvstore /opt/shoal/shoal/kvstore
+COPY node /opt/shoal/shoal/node
 ENV PYTHONPATH=/opt/shoal:/opt/packages PYTHONUNBUFFERED=1
 # Python can only save compiled files now: when the container runs, its file system is read-only.
 RUN python3 -m compileall -q /opt/shoal && python3 -c "import shoal.node.__main__, urllib.request"
