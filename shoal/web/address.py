@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import os
+import re
 import secrets
 import socket
 import subprocess
@@ -12,6 +14,9 @@ from shoal.launch.cluster import Cluster, ClusterError
 from shoal.launch.processes import MARKER
 
 TOKEN_VARIABLE = "SHOAL_WEB_TOKEN"  # noqa: S105 - only its name. Other users can read arguments
+PORTS_VARIABLE = "SHOAL_WEB_PORTS"
+"""The ports from which a page takes a free one. In a container, these are the published ones."""
+PORTS_MAX = 1000
 _WAIT = """
 import os, select, sys
 if os.fork() == 0:
@@ -22,12 +27,37 @@ if os.fork() == 0:
 
 def open_port(port: int = 0, address: str = "127.0.0.1") -> tuple[socket.socket, str, str]:
     """Return a listening socket, a new token, and the address of the page. Raises ClusterError."""
-    try:
-        listening = socket.create_server((address, port))
-    except OSError as error:
-        raise ClusterError(f"the page cannot have port {port}: {os.strerror(error.errno or 0)}") from None
+    listening = _listen(address, range(0) if port else port_range(PORTS_VARIABLE), port)
     token = secrets.token_urlsafe(16)
     return listening, token, f"http://127.0.0.1:{listening.getsockname()[1]}/?token={token}"
+
+
+def _listen(address: str, choices: range, port: int) -> socket.socket:
+    """Listen on the first free port of ``choices``, or without choices on ``port``. Raises ClusterError."""
+    for one in choices or (port,):
+        try:
+            return socket.create_server((address, one))
+        except OSError as error:
+            if not choices or error.errno != errno.EADDRINUSE:
+                reason = os.strerror(error.errno or 0)
+                raise ClusterError(f"the page cannot have port {one}: {reason}") from None
+    raise ClusterError(
+        f"the page has no free port in {PORTS_VARIABLE}={os.environ[PORTS_VARIABLE]}: "
+        "end another page or cluster, or name more ports"
+    )
+
+
+def port_range(variable: str) -> range:
+    """Read "8080" or "8080-8089" from an environment variable; empty if it is unset. Raises ClusterError."""
+    if not (text := os.environ.get(variable, "")):
+        return range(0)
+    if found := re.fullmatch(r"([0-9]{1,5})(?:-([0-9]{1,5}))?", text):
+        ports = range(int(found[1]), int(found[2] or found[1]) + 1)
+        if 0 < len(ports) <= PORTS_MAX and ports[0] >= 1 and ports[-1] <= 65535:
+            return ports
+    raise ClusterError(
+        f'{variable}: expected a port, or a range of at most {PORTS_MAX} such as 8080-8089, got "{text}"'
+    )
 
 
 def serve_later(cluster: Cluster) -> str:
