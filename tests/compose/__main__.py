@@ -1,6 +1,7 @@
-"""`make compose-test`: deploy/compose.yaml on a real Docker engine, and deploy/stack.yaml on a real swarm.
+"""`make compose-test`: the Compose files of deploy/ on a real Docker engine, and stack.yaml on a real swarm.
 
     dockerd in namespaces of its own --> images, without a registry --> docker compose up --> the story
+                                                   |--> the same in deploy/whole --> its story
                                                    '--> three engines --> docker stack deploy --> its story
 
 Exit code 0: all is as it should be; 1: something is not; 2: there is no engine to try it on. What takes
@@ -17,12 +18,13 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
 from tests import debian
-from tests.compose import images, stack
+from tests.compose import clone, images, mirror, stack, whole
 from tests.compose.project import Failed, Project
 from tests.compose.story import SCENES
 from tests.differential import hosts, packages
@@ -36,15 +38,18 @@ LOOKS = (
 )
 """What a failure is understood by."""
 STACK_LOOKS = (("stack", "ps", "--no-trunc", "shoal"), ("service", "logs", "--tail", "20", "shoal_node"))
-KINDS = ("compose", "stack")
+WHOLE_LOOKS = (("ps", "--all"), ("logs", "--tail", "20"))
+KINDS = ("compose", "stack", "whole")
 
 
 def main() -> int:
     """The exit code."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     parser = argparse.ArgumentParser(prog="make compose-test", description=__doc__.split("\n")[0])
-    parser.add_argument("kinds", nargs="*", default=KINDS, help="only compose or stack")
+    parser.add_argument("kinds", nargs="*", default=KINDS, help="only compose, stack or whole")
     kinds = parser.parse_args().kinds
+    if unknown := set(kinds) - set(KINDS):
+        parser.error(f"there is no part {min(unknown)}: choose from {', '.join(KINDS)}")
     begun = time.monotonic()
 
     def say(text: str) -> None:
@@ -54,10 +59,11 @@ def main() -> int:
         print("A real Docker engine needs root: sudo make compose-test", file=sys.stderr)
         return 2
     try:
-        with _project(say) as project:
-            failed = "compose" in kinds and _play(project, say)
-            if "stack" in kinds:
-                failed |= _play_stack(project, say)
+        _download(kinds, say)
+        with _engine(say) as (host, deploy):
+            failed = ("compose" in kinds or "stack" in kinds) and _play(host, deploy, kinds, say)
+            if "whole" in kinds:
+                failed |= _play_whole(host, deploy, say)
             return int(failed)
     except (packages.NoEngine, debian.NoPackages) as trouble:
         print(f"There is no engine to try it on: {trouble}", file=sys.stderr)
@@ -67,24 +73,46 @@ def main() -> int:
         return 130
 
 
+def _download(kinds: Sequence[str], say: debian.Say) -> None:
+    """Fill the cache with several downloads at a time: most of them wait. Raises NoEngine, NoPackages."""
+    with ThreadPoolExecutor() as pool:
+        jobs: list[Future[object]] = [pool.submit(images.wheels, say)]
+        if "whole" in kinds:
+            jobs.append(pool.submit(mirror.prepare, say))
+        packages.find(say)
+        for job in jobs:
+            job.result()
+
+
 @contextlib.contextmanager
-def _project(say: debian.Say) -> Iterator[Project]:
-    """A running engine that has the images which cannot be pulled. Raises NoEngine, NoPackages."""
+def _engine(say: debian.Say) -> Iterator[tuple[hosts.Host, Path]]:
+    """A running engine, and the folder deploy/ of a clone as on Windows. Raises NoEngine."""
     tree = packages.find(say)
-    buildx = debian.tree("sid", ("docker-buildx",), say) / BUILDX
-    with _kept(say) as data, hosts.folder("home") as home, hosts.engine(tree, data) as host:
+    with _kept(say) as data, hosts.engine(tree, data) as host:
         say(f"Docker engine {tree.version} runs in namespaces of its own")
-        images.load(["docker", "--host", f"unix://{host.socket}"], say)
-        project = Project(host, home, buildx)
+        yield host, clone.beside(host) / "deploy"
+
+
+@contextlib.contextmanager
+def _project(host: hosts.Host, folder: Path, needed: Iterable[str], say: debian.Say) -> Iterator[Project]:
+    """The project of a folder. The engine gets the images that it cannot pull. Raises NoPackages."""
+    buildx = debian.tree("sid", ("docker-buildx",), say) / BUILDX
+    images.load(["docker", "--host", f"unix://{host.socket}"], needed, say)
+    with hosts.folder("home") as home:
+        project = Project(host, home, buildx, folder)
         project.compose("down", "--volumes", "--timeout", "0")  # what a run that was killed has left
-        with images.index(host, say):
-            project.compose("build")
-        project.docker("image", "prune", "--force")
-        size, base = (
-            int(project.docker("image", "inspect", "-f", "{{.Size}}", n)) for n in ("shoal", images.BASE)
-        )
-        say(f"the image is built: {(size - base) / 1e6:.0f} MB on top of Python's {base / 1e6:.0f} MB")
-        yield project
+        try:
+            yield project
+        finally:
+            with contextlib.suppress(Failed):
+                project.compose("down", "--volumes", "--timeout", "0")
+                project.docker("image", "prune", "--force")
+
+
+def _build(project: Project, image: str, base: str, say: debian.Say) -> None:
+    project.build()
+    size, below = (int(project.docker("image", "inspect", "-f", "{{.Size}}", n)) for n in (image, base))
+    say(f"the image {image} is built: {(size - below) / 1e6:.0f} MB on top of {below / 1e6:.0f} MB")
 
 
 @contextlib.contextmanager
@@ -104,13 +132,27 @@ def _kept(say: debian.Say) -> Iterator[Path | None]:
         yield folder
 
 
-def _play(project: Project, say: debian.Say) -> bool:
+def _play(host: hosts.Host, deploy: Path, kinds: Sequence[str], say: debian.Say) -> bool:
+    """Play the stories of compose.yaml and stack.yaml, which share their image; whether one failed."""
+    with _project(host, deploy, (images.BASE, images.SERVICES), say) as project:
+        with images.index(host, say):
+            _build(project, "shoal", images.BASE, say)
+        failed = "compose" in kinds and _story(SCENES, project, LOOKS, project.compose, say)
+        project.compose("down", "--volumes", "--timeout", "0")
+        return ("stack" in kinds and _play_stack(project, say)) or failed
+
+
+def _play_whole(host: hosts.Host, deploy: Path, say: debian.Say) -> bool:
     """Whether it failed."""
-    try:
-        return _story(SCENES, project, LOOKS, project.compose, say)
-    finally:
-        with contextlib.suppress(Failed):
-            project.compose("down", "--volumes", "--timeout", "0")
+    with (
+        _project(host, deploy / "whole", (images.DEBIAN,), say) as project,
+        images.index(host, say),
+        images.debian_mirror(host, say),
+    ):
+        _build(project, "shoal-whole:1000-1000", images.DEBIAN, say)
+        failed = _story(whole.SCENES, project, WHOLE_LOOKS, project.compose, say)
+        project.compose("down", "--volumes", "--timeout", "0", "--rmi", "all")  # `up` must build it next time
+        return failed
 
 
 def _play_stack(project: Project, say: debian.Say) -> bool:

@@ -15,12 +15,13 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import certifi
 
 from tests import debian
+from tests.compose import mirror
 from tests.debian import NoPackages, Say
 from tests.differential.hosts import Host
 
@@ -28,31 +29,37 @@ ROOT = Path(__file__).parents[2]
 LOCK = ROOT / "requirements" / "runtime.lock"
 BASE = "python"
 SERVICES = "services"
+DEBIAN = "debian"
 TREES = {
     BASE: ("trixie", ("python3", "python3-pip", "libstdc++6", "passwd", "dash", "coreutils")),
     SERVICES: ("trixie", ("etcd-server", "etcd-client", "mosquitto", "mosquitto-clients")),
 }
 """What python:3.13-slim is made of as well, and the programs of the other two images."""
+INDEX_PORT, MIRROR_PORT = 8000, 8001
+PIP_CONF = f"[global]\nindex-url = http://172.17.0.1:{INDEX_PORT}\ntrusted-host = 172.17.0.1\n"
 FILES = {
+    DEBIAN: {
+        "etc/pip.conf": PIP_CONF,
+        "etc/apt/sources.list": f"deb [trusted=yes] http://172.17.0.1:{MIRROR_PORT} ./\n",
+    },
     BASE: {
-        "etc/pip.conf": "[global]\nindex-url = http://172.17.0.1:8000\ntrusted-host = 172.17.0.1\n",
+        "etc/pip.conf": PIP_CONF,
         "etc/ssl/certs/ca-certificates.crt": certifi.contents(),  # pip reads it in any case
     },
     SERVICES: {"mosquitto-no-auth.conf": "listener 1883\nallow_anonymous true\n"},
 }
 """What they have beside packages: where to build from, and what eclipse-mosquitto brings along."""
-CHANGES = {BASE: "ENV PATH=/usr/bin:/usr/sbin", SERVICES: 'CMD ["etcd"]'}
-INDEX_PORT = 8000
+CHANGES = {BASE: "ENV PATH=/usr/bin:/usr/sbin", SERVICES: 'CMD ["etcd"]', DEBIAN: 'CMD ["bash"]'}
 GLIBC_MINOR_MAX = 41
 """Of Debian 13."""
 
 
-def load(docker: list[str], say: Say) -> None:
-    """Give the engine that the command ``docker`` speaks to what it lacks. Raises NoPackages."""
-    for name, (suite, packages) in TREES.items():
+def load(docker: list[str], names: Iterable[str], say: Say) -> None:
+    """Import these images with the command ``docker``, if its engine lacks them. Raises NoPackages."""
+    for name in names:
         if subprocess.run([*docker, "image", "inspect", name], capture_output=True).returncode == 0:
             continue
-        tree = debian.tree(suite, packages, say)
+        tree = mirror.prepare(say)[0] if name == DEBIAN else debian.tree(*TREES[name], say)
         say(f"importing the image {name}")
         for path, text in FILES[name].items():
             (tree / path).parent.mkdir(parents=True, exist_ok=True)
@@ -63,10 +70,19 @@ def load(docker: list[str], say: Say) -> None:
         archive.wait()
 
 
-@contextlib.contextmanager
-def index(host: Host, say: Say) -> Iterator[None]:
+def index(host: Host, say: Say) -> contextlib.AbstractContextManager[None]:
     """An index of the locked packages, which only containers of this engine reach."""
-    command = [sys.executable, "-m", "http.server", "--directory", str(_wheels(say)), str(INDEX_PORT)]
+    return _served(host, wheels(say), INDEX_PORT)
+
+
+def debian_mirror(host: Host, say: Say) -> contextlib.AbstractContextManager[None]:
+    """The same for the packages of Debian that deploy/whole/Dockerfile installs."""
+    return _served(host, mirror.prepare(say)[1], MIRROR_PORT)
+
+
+@contextlib.contextmanager
+def _served(host: Host, folder: Path, port: int) -> Iterator[None]:
+    command = [sys.executable, "-m", "http.server", "--directory", str(folder), str(port)]
     serving = subprocess.Popen(
         ["nsenter", f"--net=/proc/{host.pid}/ns/net", *command],
         stdout=subprocess.DEVNULL,
@@ -79,7 +95,7 @@ def index(host: Host, say: Say) -> Iterator[None]:
         serving.wait()
 
 
-def _wheels(say: Say) -> Path:
+def wheels(say: Say) -> Path:
     """A folder for each locked package, with its file for the base image. Raises NoPackages."""
     name = hashlib.sha256(LOCK.read_bytes()).hexdigest()[:16]
     folder = debian.cache() / "wheels" / name

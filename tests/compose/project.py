@@ -9,29 +9,36 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.compose.images import BASE, ROOT, SERVICES
+from tests.compose.images import BASE, DEBIAN, ROOT, SERVICES
 from tests.differential.hosts import Host
 
 COMMAND_S_MAX = 120
+BUILD_S_MAX = 600
+"""A first build installs about 150 packages."""
 PATIENCE_S = 60.0
 POLL_S = 0.2
 
 
-def run(command: list[str], environment: dict[str, str]) -> str:
-    """What a command in the folder deploy/ prints on stdout. Raises Failed."""
+def run(
+    command: list[str],
+    environment: dict[str, str],
+    folder: Path = ROOT / "deploy",
+    timeout_s: float = COMMAND_S_MAX,
+) -> str:
+    """What a command in a folder prints on stdout. Raises Failed."""
     try:
         done = subprocess.run(
             command,
-            cwd=ROOT / "deploy",
+            cwd=folder,
             env=environment,
             capture_output=True,
             text=True,
-            timeout=COMMAND_S_MAX,
+            timeout=timeout_s,
             stdin=subprocess.DEVNULL,
             check=False,
         )
     except subprocess.TimeoutExpired:
-        raise Failed(f"{' '.join(command)}: no end after {COMMAND_S_MAX} s") from None
+        raise Failed(f"{' '.join(command)}: no end after {timeout_s} s") from None
     if done.returncode != 0:
         raise Failed(f"{' '.join(command)}: exit code {done.returncode}\n{done.stdout}{done.stderr}")
     return done.stdout
@@ -61,9 +68,10 @@ class Expectations:
 
 
 class Project(Expectations):
-    """The cluster of deploy/compose.yaml, and what a story about it needs. Every method raises Failed."""
+    """The compose.yaml of a folder, and what a story about it needs. Every method raises Failed."""
 
-    def __init__(self, host: Host, home: Path, buildx: Path) -> None:
+    def __init__(self, host: Host, home: Path, buildx: Path, folder: Path) -> None:
+        self.folder = folder
         self._inside = ["nsenter", f"--net=/proc/{host.pid}/ns/net"]
         self.home = home
         plugins = home / ".docker" / "cli-plugins"
@@ -76,6 +84,8 @@ class Project(Expectations):
             "DOCKER_HOST": f"unix://{host.socket}",
             "COMPOSE_PROGRESS": "quiet",
             "BASE": BASE,
+            "DEBIAN_IMAGE": DEBIAN,
+            "SHOAL_NODE_INTERNET": "false",
             "ETCD_IMAGE": SERVICES,
             "MQTT_IMAGE": SERVICES,
         }
@@ -89,6 +99,14 @@ class Project(Expectations):
     def compose(self, *arguments: str) -> str:
         """`docker compose ARGUMENTS`."""
         return self.docker("compose", *arguments)
+
+    def build(self) -> None:
+        """`docker compose build`."""
+        run([*self._inside, "docker", "compose", "build"], self._environment, self.folder, BUILD_S_MAX)
+
+    def shell(self, script: str) -> str:
+        """Run a script on the machine around the containers: all that it printed."""
+        return self._run(["bash", "-ec", f"exec 2>&1\n{script}"], {})
 
     def on(self, index: int, *arguments: str) -> str:
         """`docker ARGUMENTS` on a simulated host, by the port that its container publishes."""
@@ -111,7 +129,7 @@ class Project(Expectations):
         return self._run([sys.executable, "-c", code, *arguments], {"PYTHONPATH": str(ROOT)})
 
     def _run(self, command: list[str], environment: dict[str, str]) -> str:
-        return run([*self._inside, *command], {**self._environment, **environment})
+        return run([*self._inside, *command], {**self._environment, **environment}, self.folder)
 
     # -- expectations -----------------------------------------------------------------------------
 

@@ -39,6 +39,18 @@ def is_locked_up(project: Project) -> str:
     return "a node has no capabilities, no way to new ones, and a read-only root folder"
 
 
+def compacts_its_store(project: Project) -> str:
+    """etcd warns of each variable that it does not know, and does not start with a wrong value."""
+    for member in ("etcd-1", "etcd-2", "etcd-3"):
+        settings = project.docker("inspect", "--format", "{{.Config.Env}}", f"shoal-{member}-1")
+        project.expect(
+            "ETCD_AUTO_COMPACTION_RETENTION=" in settings, f"{member} is told to compact", settings
+        )
+        said = project.compose("logs", member)
+        project.expect("unrecognized environment" not in said, "it knows all its settings", said)
+    return "etcd takes its settings for compaction"
+
+
 def talks(project: Project) -> str:
     """One overlay over all nodes: addresses, names, and a port for the machine outside."""
     project.on(1, "network", "create", "--driver", "overlay", "--attachable", "app")
@@ -148,6 +160,7 @@ def goes_away(project: Project) -> str:
 SCENES = (
     comes_up,
     is_locked_up,
+    compacts_its_store,
     talks,
     is_watched,
     has_a_page,
