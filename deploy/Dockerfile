@@ -21,6 +21,7 @@ COPY --from=packages /opt/packages /opt/packages
 COPY shoal /opt/shoal/shoal
 COPY kvstore /opt/shoal/shoal/kvstore
 COPY node /opt/shoal/shoal/node
+COPY deploy/plugins/example.py /opt/shoal/shoal/cli/tour/example_plugin.py
 ENV PYTHONPATH=/opt/shoal:/opt/packages PYTHONUNBUFFERED=1
 # Python can only save compiled files now: when the container runs, its file system is read-only.
 RUN python3 -m compileall -q /opt/shoal && python3 -c "import shoal.node.__main__, urllib.request"

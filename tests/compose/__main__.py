@@ -19,7 +19,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
@@ -68,20 +68,22 @@ def main() -> int:
     except (packages.NoEngine, debian.NoPackages) as trouble:
         print(f"There is no engine to try it on: {trouble}", file=sys.stderr)
         return 2
+    except Failed as failure:
+        print(f"FAILED before the story: {failure}", file=sys.stderr)
+        return 1
     except KeyboardInterrupt:
         print("Interrupted; nothing is left behind.", file=sys.stderr)
         return 130
 
 
 def _download(kinds: Sequence[str], say: debian.Say) -> None:
-    """Fill the cache with several downloads at a time: most of them wait. Raises NoEngine, NoPackages."""
+    """Fill the cache. pip runs beside apt, of which only one can run. Raises NoEngine, NoPackages."""
     with ThreadPoolExecutor() as pool:
-        jobs: list[Future[object]] = [pool.submit(images.wheels, say)]
-        if "whole" in kinds:
-            jobs.append(pool.submit(mirror.prepare, say))
+        wheels = pool.submit(images.wheels, say)
         packages.find(say)
-        for job in jobs:
-            job.result()
+        if "whole" in kinds:
+            mirror.prepare(say)
+        wheels.result()
 
 
 @contextlib.contextmanager
