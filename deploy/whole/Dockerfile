@@ -33,9 +33,9 @@ RUN if [ "$USER_ID" -eq 0 ] || [ "$GROUP_ID" -eq 0 ]; then \
     && useradd --non-unique --no-log-init --uid "$USER_ID" --gid shoal --shell /bin/bash \
         --home-dir /var/lib/shoal --no-create-home shoal \
     && install --directory --owner shoal --group shoal --mode 0700 /var/lib/shoal
-# Until `shoal env` names another host, docker commands go to node-1.
+# Until `shoal env` names another host, docker commands go to node-1. crun needs a runtime directory.
 ENV PATH=/opt/shoal/bin:/usr/local/bin:/usr/bin:/usr/sbin LANG=C.UTF-8 SHOAL_HOME=/var/lib/shoal/clusters \
-    DOCKER_HOST=unix:///var/lib/shoal/clusters/default/node-1/docker.sock DOCKER_BUILDKIT=0
+    DOCKER_HOST=unix:///var/lib/shoal/clusters/default/node-1/docker.sock DOCKER_BUILDKIT=0 XDG_RUNTIME_DIR=/tmp
 USER shoal
 WORKDIR /files
 # With -P, Python imports nothing from the user's folder, which can be another version of Shoal.
