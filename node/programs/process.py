@@ -135,6 +135,8 @@ class Process:
         """The random numbers of the node."""
         return self.userland.rng
 
+    chance = rng  # its name up to 0.2.0
+
     def start(
         self,
         work: Callable[Arguments, Coroutine[Any, Any, Result]],

@@ -25,6 +25,7 @@ from shoal.node.programs.archive import SimulatedFiles, SimulatedVolumes
 from shoal.node.programs.files import Files
 from shoal.node.programs.pausing import Pausable
 from shoal.node.programs.process import IGNORED_BY_DEFAULT, Handlers, Process, Program, Userland
+from shoal.node.programs.removed import advice
 from shoal.node.programs.streams import BrokenPipe, Pipe, Writer
 from shoal.node.programs.terminal import LineDiscipline, printed
 from shoal.node.runtime import users
@@ -245,7 +246,7 @@ class SimulatedRuntime:
     async def obstacle(self, image: Image, mounts: Sequence[MountPoint]) -> str:
         """See Runtime."""
         if not image.is_simulated:
-            return f"{image.name} has real programs only"
+            return f"{image.name} has real programs only{''.join(map(advice, image.entrypoint))}"
         sources = [mount.source for mount in mounts if mount.type == "bind" or mount.subpath]
         if sources:
             return (
@@ -336,12 +337,12 @@ def _refusal(command: str, files: Files, programs: Mapping[str, Program]) -> str
     if applets.find(command, programs) is not None:
         return ""
     if "/" not in command:
-        return "executable file not found in $PATH"
+        return f"executable file not found in $PATH{advice(command)}"
     if files.is_directory(command):
         return "is a directory"
     if files.read(command) is not None:
         return "permission denied"
-    return f"stat {command}: no such file or directory"
+    return f"stat {command}: no such file or directory{advice(command)}"
 
 
 def _process(

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from shoal.node.model.ids import short
 from shoal.node.programs.options import Refusal, read, whole
 from shoal.node.programs.process import Process
+from shoal.node.programs.removed import advice
 from shoal.node.programs.table import find, perform
 from shoal.node.runtime import users
 from shoal.node.runtime.signals import SIGTERM
@@ -33,7 +34,8 @@ async def timeout(process: Process) -> int:
     words = read(process, least=2, until_word=True).words
     program = find(words[1], process.userland.programs)
     if program is None:
-        return process.fail(f"timeout: can't execute '{words[1]}': No such file or directory", 127)
+        reason = f"No such file or directory{advice(words[1])}"
+        return process.fail(f"timeout: can't execute '{words[1]}': {reason}", 127)
     try:
         async with asyncio.timeout(_seconds(words[0])):
             return await perform(program, process.with_arguments(words[1:]))
@@ -160,7 +162,8 @@ async def entrypoint(process: Process) -> int:
     words = process.arguments[1:]
     program = find(words[0], process.userland.programs) if words else None
     if program is None:
-        return process.fail(f"{process.arguments[0]}: exec: {' '.join(words)}: not found", 127)
+        reason = f"not found{advice(words[0]) if words else ''}"
+        return process.fail(f"{process.arguments[0]}: exec: {' '.join(words)}: {reason}", 127)
     entry = process.userland.processes.get(process.pid)
     if entry is not None:
         entry.command = " ".join(words)  # as after exec: the same process, another program

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from shoal.node.programs.options import Refusal, read, whole
 from shoal.node.programs.process import Process
+from shoal.node.programs.removed import advice
 from shoal.node.programs.shell.state import Exit, LoopEnded, ShellState
 from shoal.node.programs.table import find, perform
 
@@ -69,6 +70,8 @@ async def _exec(shell: ShellState, process: Process) -> int:
     """Become another program: the same process with the same signal handlers."""
     words = process.arguments[1:]
     program = find(words[0], process.userland.programs) if words else None
+    if program is None and words and (instead := advice(words[0])):
+        raise Exit(process.fail(f"exec: {words[0]}: not found{instead}", 127))
     if program is None:
         raise Refusal(" ".join(process.arguments[:2]))
     raise Exit(await perform(program, process.with_arguments(words)))

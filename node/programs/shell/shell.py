@@ -12,6 +12,7 @@ from dataclasses import replace
 from shoal.node.programs.files import NoSpace
 from shoal.node.programs.options import REAL_ONES, REFUSED_CODE, Refusal, read
 from shoal.node.programs.process import Handlers, LimitReached, Process
+from shoal.node.programs.removed import advice
 from shoal.node.programs.shell.builtins import BUILTINS
 from shoal.node.programs.shell.expansion import fields, reader, redirected, value_of
 from shoal.node.programs.shell.grammar import (
@@ -200,8 +201,8 @@ class Shell(ShellState):
         name = process.arguments[0]
         program = find(name, process.userland.programs)
         if program is None:
-            known = f"{self.name}: {name}: not found: simulated containers have a few small programs"
-            return process.fail(f"{known}; {REAL_ONES}", NOT_FOUND_CODE)
+            instead = advice(name) or f": simulated containers have a few small programs; {REAL_ONES}"
+            return process.fail(f"{self.name}: {name}: not found{instead}", NOT_FOUND_CODE)
         userland = process.userland
         entry = userland.enter(" ".join(process.arguments), process.pid, process.user, terminal=process.tty)
         child = replace(process, pid=entry.pid, signals=Handlers())

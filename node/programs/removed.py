@@ -1,0 +1,55 @@
+"""Says what to use instead of each simulated program that an earlier release had."""
+
+from __future__ import annotations
+
+_REAL = "under `shoal up`, the image nicolaka/netshoot has the real one"
+_SCRIPT = "use a script in the image python"
+
+INSTEAD = {
+    "arp": "use `ip neigh`",
+    "awk": "use grep, `read a b`, or a script in the image python",
+    "curl": "use `wget -qO- URL`",
+    "cut": "use `while read a b; do echo $b; done`",
+    "dash": "use sh",
+    "dig": "use `nslookup NAME`",
+    "host": "use `nslookup NAME`",
+    "ifconfig": "use `ip addr`",
+    "iperf3": "use `traffic` in a scenario",
+    "kill": "use `docker kill`, or `timeout SECONDS COMMAND`",
+    "netcat": "use nc",
+    "netstat": "use `nc -z HOST PORT`, or `ip route`",
+    "printenv": "use env",
+    "printf": "use echo",
+    "pwd": "use `sh -c pwd`",
+    "route": "use `ip route`",
+    "sed": "use grep, or a script in the image python",
+    "seq": "use `for i in 1 2 3`",
+    "sort": _SCRIPT,
+    "ss": "use `nc -z HOST PORT`",
+    "tcpdump": "use `shoal capture`, or `shoal trace`",
+    "tee": "use `> FILE`, and then cat",
+    "tr": _SCRIPT,
+    "uname": "use hostname, or `cat /etc/os-release`",
+    "uniq": _SCRIPT,
+    "which": "use the list in docs/programs.md",
+    "yes": "use `while true; do echo y; done`",
+}
+SHELL_INSTEAD = {
+    "local": "use NAME=VALUE",
+    "return": "use exit",
+    "set": "use && between commands, in place of -e",
+    "shift": "use $2, $3 and so on",
+    "trap": _SCRIPT,
+    "unset": "use NAME=",
+}
+"""Commands that were built into the shell."""
+
+
+def advice(command: str) -> str:
+    """Return what to add to the error "not found" for a command; "" if no release had it."""
+    name = command.rpartition("/")[2]
+    if name in INSTEAD:
+        return f": the simulated {name} was removed: {INSTEAD[name]}; {_REAL}"
+    if command in SHELL_INSTEAD:
+        return f": the simulated shell has no {name} any more: {SHELL_INSTEAD[name]}"
+    return ""
