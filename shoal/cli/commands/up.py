@@ -49,6 +49,7 @@ from shoal.web.address import serve_later
     show_default=True,
     help="Number of etcd members: 1, 3 or 5. With 3, one may fail.",
 )
+@click.option("--tls", is_flag=True, help="Use certificates and passwords. This is the default.")
 @click.option(
     "--insecure",
     is_flag=True,
@@ -94,6 +95,8 @@ def command(
     shoal up --python .venv/bin/python    with your own Python packages
     shoal up --set log_level=debug --set default_addr_pool='["10.20.0.0/16"]'
     """
+    if options.pop("tls") and options["insecure"]:
+        raise click.UsageError("--tls and --insecure contradict each other: leave out one of them")
     progress = StartProgress()
     begun = time.monotonic()
     if no_broker:
