@@ -27,16 +27,15 @@ from shoal.kvstore.errors import StoreError, StoreUnavailable
 from shoal.kvstore.live import LiveMvcc
 from shoal.kvstore.mvcc import FIRST_REVISION, Mvcc
 from shoal.kvstore.store import Batch, KeyValue
+from shoal.stored_formats import STORE, UnknownFormat
 
 APPLICATION = 0x6B767374
 """Marks a file as a store of this program: "kvst" (sqlite.org/pragma.html#pragma_application_id)."""
 
-SCHEMA_VERSION = 1
-
 SCHEMA = f"""
 BEGIN IMMEDIATE;
 PRAGMA application_id = {APPLICATION};
-PRAGMA user_version = {SCHEMA_VERSION};
+PRAGMA user_version = {STORE.version};
 CREATE TABLE state (revision INTEGER NOT NULL DEFAULT {FIRST_REVISION}) STRICT;
 CREATE TABLE item (
     key TEXT PRIMARY KEY, value BLOB NOT NULL,
@@ -131,11 +130,8 @@ class Journal:
         empty = self._one("SELECT count(*) FROM sqlite_schema") == 0
         if not empty and application != APPLICATION:
             raise StoreError(f"{self._path} belongs to another program: name another file")
-        if not empty and version != SCHEMA_VERSION:
-            raise StoreError(
-                f"{self._path} has format {version}, and this program knows format {SCHEMA_VERSION} only: "
-                "use the program that wrote it, or move the file away to start empty"
-            )
+        if not empty:
+            STORE.check(version, self._path)
         self._database.execute("PRAGMA journal_mode = WAL")
         self._database.execute("PRAGMA synchronous = NORMAL")
         self._database.execute(f"PRAGMA wal_autocheckpoint = {CHECKPOINT_PAGES}")
@@ -163,6 +159,8 @@ def explained(path: Path) -> Iterator[None]:
     """Turn errors while the file is opened into a StoreError that says what to do."""
     try:
         yield
+    except UnknownFormat as error:
+        raise StoreError(str(error)) from None
     except OSError as error:
         raise StoreError(f"{path} cannot be opened: {error.strerror}") from error
     except sqlite3.OperationalError as error:

@@ -31,6 +31,7 @@ from shoal.node.containers.container_records import ContainerRecords
 from shoal.node.containers.containers import Containers
 from shoal.node.containers.execs import Execs
 from shoal.node.containers.instances import Instances
+from shoal.node.containers.migration import migrate_containers
 from shoal.node.containers.node_restart import kill_containers, restore_containers, stop_containers
 from shoal.node.containers.programs import Programs
 from shoal.node.containers.runtimes import Runtimes
@@ -295,13 +296,15 @@ class Agent:
         if following.done():
             following.result()
         self.own.report = self.swarm_ledger.report = self.tasks.report
+        await bootstrap.refuse_newer_records(self.own)
         me = await bootstrap.load_identity(self.own, self.rng, self.seams.key_rng)
         self.services.secrets.use(me.private_key)
         await self.reconciler.release_left_overs(self.telemetry)
         await bootstrap.create_predefined_networks(
             self.network_lifecycle, self.clock, self.rng, icc=self.config.icc
         )
-        await self.layers.load(self.own.view.containers)
+        await migrate_containers(self.container_records)
+        await self.layers.load(self.container_records.stored_ids())
         self.layers.attach(VOLUMES, Console(self.clock), self.simulated.volumes)
         self._build_api(me)
         self.underlay.listen(self._receive)

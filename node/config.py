@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from shoal.node.settings import AUTO, EXPECTED, complaint, converted, unknown
+from shoal.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
 REPEATED = {"default_address_pools": "default_address_pool"}
@@ -262,6 +263,10 @@ def _read(file: Path) -> dict[str, Any]:
         raise ConfigError(f"{file}: it is not JSON: {error}") from None
     if not isinstance(settings, dict):
         raise ConfigError(f'{file}: expected settings such as {{"name": "node-1"}}')
+    try:
+        USER_FILE.check(settings.pop(MARK, FIRST), file)
+    except UnknownFormat as error:
+        raise ConfigError(str(error)) from None
     return settings
 
 

@@ -8,8 +8,7 @@
         probe = swarm.run("probe", on="node-2", network="app")
         assert probe.ping("web")
 
-The names in ``__all__`` are stable: they change only with a new minor version, and CHANGELOG.md says how.
-All other modules are internal. See docs/python.md.
+The names in ``__all__`` are stable. docs/python.md says what else is, and what is internal.
 """
 
 from __future__ import annotations

@@ -34,6 +34,11 @@ class ContainerRecords:
         """Every container, the newest first, as `docker ps` lists them."""
         return sorted(self._ledger.view.containers.values(), key=lambda c: (c.created, c.id), reverse=True)
 
+    def stored_ids(self) -> set[str]:
+        """The ids of all containers, also of those whose record cannot be read: their files must stay."""
+        view = self._ledger.view
+        return {*view.containers, *(key.removeprefix(keys.CONTAINERS) for key in view.undecodable)}
+
     def get(self, identity: str) -> ContainerRecord | None:
         """The container with this full id; None if it has been removed."""
         return self._ledger.view.containers.get(identity)

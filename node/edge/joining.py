@@ -20,6 +20,7 @@ from shoal.node.errors import InvalidParameter, Unavailable
 from shoal.node.model.join_token import fingerprint, parse
 from shoal.node.model.member import Role
 from shoal.node.swarm.joining import JoinRequest, JoinResponse
+from shoal.stored_formats import JOINED_SWARM, UnknownFormat
 
 ANSWER_BYTES_MAX = 64 * 1024
 TIMEOUT_S = 10.0
@@ -41,10 +42,12 @@ async def joined(config: NodeConfig) -> NodeConfig:
     if not kept.exists():
         response = await _join(config, certificates)
         draft = kept.with_suffix(".new")
-        draft.write_bytes(msgspec.json.encode(Joined(response.role, response.store)))
+        draft.write_bytes(JOINED_SWARM.marked(msgspec.json.encode(Joined(response.role, response.store))))
         draft.replace(kept)
     try:
-        swarm = msgspec.json.decode(kept.read_bytes(), type=Joined)
+        swarm = msgspec.json.decode(JOINED_SWARM.checked(kept.read_bytes(), kept), type=Joined)
+    except UnknownFormat as error:
+        raise Unavailable(str(error)) from None
     except (OSError, msgspec.MsgspecError) as error:
         raise Unavailable(f"{kept} cannot be read ({error}): remove it, and join again") from None
     return msgspec.structs.replace(config, store=swarm.store, role=swarm.role, certificates=certificates)

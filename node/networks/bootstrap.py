@@ -17,6 +17,7 @@ from shoal.node.state import keys
 from shoal.node.state.codec import Undecodable, decode, encode
 from shoal.node.state.ledger import Ledger
 from shoal.node.state.transactions import NewNetwork
+from shoal.stored_formats import RECORD, UnknownFormat
 
 INGRESS = "ingress"
 RETRY_S = 1.0
@@ -47,6 +48,19 @@ class Identity(msgspec.Struct, frozen=True):
     node_id: str
     private_key: bytes = b""
     """Opens what others have sealed for this node (X25519)."""
+
+
+async def refuse_newer_records(own: Ledger) -> None:
+    """Raises Failed if a newer Shoal has written to the node's own store.
+
+    A start without these records would delete the files, addresses and layers that belong to them.
+    """
+    for key in list(own.view.undecodable):
+        if (stored := await own.store.get(key)) is not None:
+            try:
+                RECORD.checked(stored.value, f"{key} in the node's own store")
+            except UnknownFormat as error:
+                raise Failed(str(error)) from None
 
 
 async def load_identity(own: Ledger, rng: random.Random, key_rng: random.Random) -> Identity:

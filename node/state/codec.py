@@ -7,6 +7,8 @@ from typing import TypeVar
 
 import msgspec
 
+from shoal.stored_formats import RECORD, UnknownFormat
+
 Record = TypeVar("Record")
 
 REMEMBERED_MAX = 65_536
@@ -22,8 +24,9 @@ class Undecodable(ValueError):
 
 
 def encode(record: object) -> bytes:
-    """A record as compact JSON."""
-    return _encoder.encode(record)
+    """Encode a record as compact JSON, with the version of its format."""
+    document = _encoder.encode(record)
+    return RECORD.marked(document) if document.startswith(b"{") else document
 
 
 def decode(value: bytes, kind: type[Record]) -> Record:
@@ -40,6 +43,8 @@ def _decoded(value: bytes, kind: type) -> object:
     if decoder is None:
         decoder = _decoders[kind] = msgspec.json.Decoder(kind)
     try:
-        return decoder.decode(value)
+        return decoder.decode(RECORD.checked(value, "the record"))
+    except UnknownFormat as error:
+        raise Undecodable(str(error)) from None
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         raise Undecodable(f"not a {kind.__name__}: {error}") from None

@@ -16,13 +16,15 @@ from threading import Event
 
 import msgspec
 
+from shoal import stored_formats
 from shoal.course import formats, pages
 from shoal.course.exports import Submission
 from shoal.course.grade import Grade
 from shoal.course.grading import TIME_LIMIT_S, Job
 from shoal.course.isolation import grade_apart
+from shoal.course.lab import LabError
 from shoal.course.load import LabFile
-from shoal.course.students import STUDENT, is_same_name, pairs_of, seed_of
+from shoal.course.students import STUDENT, is_same_name, seed_of, student_file
 from shoal.course.submissions import Unreadable, read_files
 
 GRADE = "grade.json"
@@ -77,6 +79,11 @@ class Classroom:
             self._write(name, grade)
             return name, grade, True
 
+        for file in self.out.glob(f"*/{GRADE}"):  # before anything is written, also the class's table
+            try:
+                stored_formats.GRADE.checked(file.read_bytes(), file)
+            except stored_formats.UnknownFormat as error:
+                raise LabError(str(error)) from None
         self.out.mkdir(mode=0o700, parents=True, exist_ok=True)
         threads = ThreadPoolExecutor(count)
         try:
@@ -91,9 +98,9 @@ class Classroom:
         student, refusal = submission.student, ""
         try:
             files = read_files(submission.paths)
-        except Unreadable as error:
-            files, refusal = {}, str(error)
-        begun = pairs_of(files.get(STUDENT, b""))
+            begun = student_file(files.get(STUDENT, b""), STUDENT)
+        except (Unreadable, stored_formats.UnknownFormat) as error:
+            files, begun, refusal = {}, {}, str(error)
         name, notes = begun.get("student", student), []
         if not (self.any_name or is_same_name(name, student)):
             notes.append(f'The lab was started as "{name}". It is graded with the values for "{student}".')

@@ -13,6 +13,7 @@ import msgspec
 
 from shoal.course.grade import Grade
 from shoal.report.junit import clean
+from shoal.stored_formats import GRADE, MARK
 
 
 def plain(grade: Grade) -> dict[str, Any]:
@@ -22,7 +23,7 @@ def plain(grade: Grade) -> dict[str, Any]:
 
 def as_json(grade: Grade) -> str:
     """Return grade.json."""
-    return json.dumps(plain(grade), indent=2) + "\n"
+    return json.dumps({MARK: GRADE.version, **plain(grade)}, indent=2) + "\n"
 
 
 def gradescope(grade: Grade) -> str:

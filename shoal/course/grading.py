@@ -9,13 +9,13 @@ import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
-from importlib.metadata import version
 from pathlib import Path
 
 import msgspec
 
 from shoal.course import cluster_checks
 from shoal.course.answer_script import SCRIPT, AnswerScript
+from shoal.course.code_digest import code_digest
 from shoal.course.grade import Grade, Mark, marks, unchecked
 from shoal.course.lab import Lab, LabError
 from shoal.course.load import LabFile
@@ -50,7 +50,7 @@ class Job:
     @property
     def digest(self) -> str:
         """It changes if anything changes that a grade follows from."""
-        return hashlib.sha256(msgspec.json.encode((version("shoal"), self))).hexdigest()
+        return hashlib.sha256(msgspec.json.encode((code_digest(), self))).hexdigest()
 
     def graded(self, lab: Lab, found: tuple[Mark, ...], *notes: str) -> Grade:
         """Return its grade with these marks."""

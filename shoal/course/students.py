@@ -5,6 +5,8 @@ from __future__ import annotations
 import hashlib
 import unicodedata
 
+from shoal.stored_formats import FIRST, MARK, WORKPLACE
+
 SEEDS = 10**9
 ANSWERS = "answers.yaml"
 STUDENT = "student.yaml"
@@ -39,6 +41,13 @@ def text_of(content: bytes) -> str:
     """Read a text as the editors of any system save it."""
     encoding = "utf-16" if content.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
     return content.decode(encoding, "replace").replace("\r\n", "\n")
+
+
+def student_file(content: bytes, subject: object) -> dict[str, str]:
+    """Read student.yaml. ``subject`` names it in errors. Raises UnknownFormat."""
+    pairs = pairs_of(content)
+    WORKPLACE.check(pairs.get(MARK, FIRST), subject)
+    return pairs
 
 
 def pairs_of(content: bytes) -> dict[str, str]:

@@ -12,7 +12,7 @@ from shoal.course.grade import Grade, marks
 from shoal.course.grading import Job
 from shoal.course.lab import Lab, LabError
 from shoal.course.load import LABS, LabFile, find, load
-from shoal.course.students import ANSWERS, STUDENT, pairs_of, seed_of
+from shoal.course.students import ANSWERS, STUDENT, pairs_of, seed_of, student_file
 from shoal.course.submissions import Unreadable, read_files
 from shoal.launch import lifecycle
 from shoal.launch.cluster import RECORDING, directory_of, existing
@@ -21,6 +21,7 @@ from shoal.launch.stage import LiveStage
 from shoal.scenario.sequence import prepare
 from shoal.simulated_cluster import launch, recording
 from shoal.simulated_cluster.simulation import Simulation
+from shoal.stored_formats import WORKPLACE, UnknownFormat
 from shoal.suggestions import suggested
 
 TEXT = "README.md"
@@ -44,7 +45,10 @@ class Workplace:
             raise LabError(
                 f'this is not the folder of a lab: go there with cd, or type "{suggested("lab list")}"'
             )
-        told = pairs_of((folder / STUDENT).read_bytes())
+        try:
+            told = student_file((folder / STUDENT).read_bytes(), folder / STUDENT)
+        except UnknownFormat as error:
+            raise LabError(str(error)) from None
         return cls(folder, find(told.get("lab", "")), told.get("student", ""), told.get("course", ""))
 
     @property
@@ -69,7 +73,7 @@ class Workplace:
             raise LabError(f"{self.folder} has the work of another name, course or lab: move it away first")
         self.folder.mkdir(exist_ok=True)
         (self.folder / STUDENT).write_text(
-            f"lab: {name}\nstudent: {self.student}\ncourse: {self.course}\n", "utf-8"
+            f"lab: {name}\nstudent: {self.student}\ncourse: {self.course}\n{WORKPLACE.line}", "utf-8"
         )
         text = (self.source / "text.md").read_text("utf-8")
         (self.folder / TEXT).write_text(self.file.filled(text, self.seed), "utf-8")

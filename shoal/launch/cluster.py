@@ -25,6 +25,7 @@ import msgspec
 
 from shoal.launch.processes import ProcessIdentity, alive, is_stopped
 from shoal.node.config import NodeConfig
+from shoal.stored_formats import CLUSTER, UnknownFormat
 from shoal.suggestions import suggested
 
 NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,31}")
@@ -54,6 +55,10 @@ nodes are recorded as paused: of others, the kernel knows it."""
 
 class ClusterError(Exception):
     """An error for the user: what is wrong, and what to do."""
+
+
+class NewerCluster(ClusterError):
+    """A newer Shoal has started the cluster. Its processes and files must stay as they are."""
 
 
 class NodeEntry(msgspec.Struct, kw_only=True):
@@ -156,7 +161,7 @@ class Cluster(msgspec.Struct, kw_only=True):
     def save(self) -> None:
         """Write the record, whole or not at all."""
         draft = self.record_path.with_suffix(".new")
-        draft.write_bytes(msgspec.json.format(msgspec.json.encode(self, enc_hook=str)))
+        draft.write_bytes(msgspec.json.format(CLUSTER.marked(msgspec.json.encode(self, enc_hook=str))))
         draft.replace(self.record_path)
 
 
@@ -207,7 +212,9 @@ def load(name: str) -> Cluster | None:
     """Read the record of a cluster; None if there is none. Raises ClusterError if it cannot be read."""
     path = directory_of(name) / "cluster.json"
     try:
-        return msgspec.json.decode(path.read_bytes(), type=Cluster, dec_hook=_path)
+        return msgspec.json.decode(CLUSTER.checked(path.read_bytes(), path), type=Cluster, dec_hook=_path)
+    except UnknownFormat as error:
+        raise NewerCluster(str(error)) from None
     except FileNotFoundError:
         return None
     except (OSError, msgspec.MsgspecError) as error:

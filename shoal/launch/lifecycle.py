@@ -22,6 +22,7 @@ from shoal.launch.address_blocks import claim
 from shoal.launch.cluster import (
     Cluster,
     ClusterError,
+    NewerCluster,
     NodeEntry,
     directory_of,
     existing,
@@ -205,6 +206,8 @@ def _stop(name: str) -> bool:
     directory = directory_of(name)
     try:
         cluster = load(name)
+    except NewerCluster:
+        raise
     except ClusterError:
         cluster = None  # unreadable: the processes are found by their environment
     found = directory.exists()

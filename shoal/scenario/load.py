@@ -28,6 +28,7 @@ from shoal.scenario.shape import explain
 from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.validation import Problem, all_programs, live_only, problems
 from shoal.scenario.yaml12 import DEPTH_MAX, KEY_LENGTH_MAX, NODES_MAX, Yaml12Dumper, Yaml12Loader, value_of
+from shoal.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 
 FILE_BYTES_MAX = 1 << 20
 REASON_LENGTH_MAX = 300
@@ -99,7 +100,10 @@ def parse(text: str, name: str = "scenario") -> Scenario:
 
 
 def read(text: str, name: str) -> tuple[Any, Positions]:
-    """Return the plain values of a YAML text, and the position of each. Raises ScenarioError."""
+    """Return the plain values of a YAML text, without its version mark, and the position of each.
+
+    Raises ScenarioError.
+    """
     try:
         root = yaml.compose(text, Loader=Yaml12Loader)
     except yaml.MarkedYAMLError as error:
@@ -110,7 +114,12 @@ def read(text: str, name: str) -> tuple[Any, Positions]:
     if root is None:
         raise _error(name, (1, 1), "the file is empty: a scenario has at least a title")
     positions: Positions = {}
-    return _Values(name, positions).of(root, ()), positions
+    value = _Values(name, positions).of(root, ())
+    try:
+        USER_FILE.check(value.pop(MARK, FIRST) if isinstance(value, dict) else FIRST, "this file")
+    except UnknownFormat as error:
+        raise _error(name, _position(positions, (MARK,)), str(error)) from None
+    return value, positions
 
 
 def scenario_of(value: Any, positions: Positions, name: str) -> Scenario:
@@ -247,7 +256,14 @@ def schema() -> dict[str, Any]:
         }
 
     hook: Callable[[type[Any]], dict[str, Any]] = describe
-    return msgspec.json.schema(Scenario, schema_hook=hook)
+    whole = msgspec.json.schema(Scenario, schema_hook=hook)
+    whole["$defs"]["Scenario"]["properties"][MARK] = {
+        "type": "integer",
+        "minimum": FIRST,
+        "maximum": USER_FILE.version,
+        "default": FIRST,
+    }
+    return whole
 
 
 def wrong_folders(scenario: Scenario, beside: Path) -> Iterator[Problem]:

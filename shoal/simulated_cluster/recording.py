@@ -13,6 +13,7 @@ from typing import Literal
 import msgspec
 
 from shoal.launch.cluster import ClusterError
+from shoal.stored_formats import RECORDING, UnknownFormat
 
 RECORDING_BYTES_MAX = 64 << 20
 
@@ -94,7 +95,7 @@ Timed = tuple[float, Input]
 
 def begin(path: Path, beginning: Beginning) -> None:
     """Write a recording without inputs."""
-    path.write_bytes(msgspec.json.encode(beginning) + b"\n")
+    path.write_bytes(RECORDING.marked(msgspec.json.encode(beginning)) + b"\n")
 
 
 def append(path: Path, timed: Timed) -> None:
@@ -104,14 +105,36 @@ def append(path: Path, timed: Timed) -> None:
             file.write(msgspec.json.encode(timed) + b"\n")
 
 
+def check_version(path: Path) -> None:
+    """Refuse a recording of a newer Shoal. Raises ClusterError, OSError."""
+    with path.open("rb") as file:
+        try:
+            RECORDING.checked(file.readline(RECORDING_BYTES_MAX), path)
+        except UnknownFormat as error:
+            raise ClusterError(str(error)) from None
+
+
 def read(path: Path) -> tuple[Beginning, list[Timed]]:
-    """Read a recording. Raises ClusterError if inputs are missing, and OSError."""
+    """Read a recording. Raises ClusterError if it cannot be played whole, and OSError."""
+    check_version(path)
     content = path.read_bytes()
     if len(content) >= RECORDING_BYTES_MAX:
         raise ClusterError(
             f"this cluster has got more than {RECORDING_BYTES_MAX >> 20} MiB of requests, and cannot play "
             "them again: rewind it, or start a new one"
         )
-    first, *lines, _unfinished = content.split(b"\n")
-    decode = msgspec.json.Decoder(Timed).decode
-    return msgspec.json.decode(first, type=Beginning), [decode(line) for line in lines]
+    first, _, rest = content.partition(b"\n")
+    *lines, _unfinished = rest.split(b"\n")
+    decode, number = msgspec.json.Decoder(Timed).decode, 1
+    try:
+        beginning = msgspec.json.decode(first, type=Beginning)
+        inputs = []
+        for line in lines:
+            number += 1
+            inputs.append(decode(line))
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise ClusterError(
+            f"line {number} of {path} is no input that this Shoal knows ({error}): "
+            "use the Shoal that wrote it, or start a new cluster"
+        ) from None
+    return beginning, inputs

@@ -161,7 +161,9 @@ class Supervisor:
                 self._driver.apply(recording.Mark())
                 self._save(command.moment)
             case "rewind":
-                saved = saved_path(self._cluster, command.moment).read_bytes()
+                path = saved_path(self._cluster, command.moment)
+                recording.read(path)  # a moment that cannot be played must not cost the present one
+                saved = path.read_bytes()
                 await self._end()
                 self._recording.write_bytes(saved)
                 await self._begin()
@@ -177,6 +179,8 @@ class Supervisor:
         if len(saved_names(self._cluster)) >= SAVED_MAX and not path.exists():
             raise ClusterError(f"{SAVED_MAX} moments are saved already: use one of their names again")
         recording.read(self._recording)  # it says if inputs are missing
+        if path.exists():
+            recording.check_version(path)
         path.parent.mkdir(exist_ok=True)
         shutil.copyfile(self._recording, path)
 

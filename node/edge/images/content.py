@@ -16,7 +16,7 @@ from shoal.node.edge.images.build_files import DiskBuildFiles
 from shoal.node.edge.images.pull import pull
 from shoal.node.edge.images.push import push
 from shoal.node.edge.images.registry import RegistryClient
-from shoal.node.edge.images.store import LayerStore
+from shoal.node.edge.images.store import LayerStore, NewerFile
 from shoal.node.edge.images.workspace import DISK_FULL, Workspace
 from shoal.node.edge.keeper import user_ids
 from shoal.node.edge.oci.root_trees import IMAGES_CACHE
@@ -110,7 +110,8 @@ class DiskContent:
         found = []
         with self._disk_errors():
             for identity, folder in self._store.unkept():
-                with contextlib.suppress(FileNotFoundError, Unavailable):  # it is gone, or not ours to delete
+                # It is gone, or not ours to delete.
+                with contextlib.suppress(FileNotFoundError, Unavailable, NewerFile):
                     if identity.startswith("sha256:"):
                         size = self._store.read(identity).layer.size
                     else:

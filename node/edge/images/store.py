@@ -24,8 +24,10 @@ from pathlib import Path
 
 import msgspec
 
+from shoal.node.errors import Failed
 from shoal.node.images.content import BuiltStep
 from shoal.node.model.image import ImageRecord, Layer, digest_of
+from shoal.stored_formats import LAYERS, MARK, UnknownFormat
 
 STEPS_MAX = 20_000
 NAMES_MAX = 2_000
@@ -38,6 +40,15 @@ class StoredLayer(msgspec.Struct, frozen=True):
     layer: Layer
     compression: str
     """Of the blob: "", "gzip" or "zstd"."""
+
+
+class NewerFile(Failed):
+    """A newer Shoal has written a file of the store. It is neither used, changed nor deleted."""
+
+
+def encoded(value: msgspec.Struct) -> bytes:
+    """Return the content of a JSON file of the store."""
+    return LAYERS.marked(msgspec.json.encode(value))
 
 
 def lock(folder: Path, *, is_exclusive: bool = False) -> int | None:
@@ -55,7 +66,7 @@ def lock(folder: Path, *, is_exclusive: bool = False) -> int | None:
 
 
 class LayerStore:
-    """Names the folders of the store, and knows who needs them. Its methods raise OSError."""
+    """Names the folders of the store, and knows who needs them. Its methods raise OSError and NewerFile."""
 
     def __init__(self, root: Path, host: Path) -> None:
         """``host`` is the directory of this node."""
@@ -85,7 +96,7 @@ class LayerStore:
         """Describe a layer."""
         path = self.folder("layer", identity) / "layer.json"
         try:
-            return msgspec.json.decode(path.read_bytes(), type=StoredLayer)
+            return msgspec.json.decode(_content(path), type=StoredLayer)
         except msgspec.DecodeError:  # the machine has lost its power before all was written
             path.parent.rename(self.new_name())
             raise FileNotFoundError(f"the layer {identity} was damaged, and is removed") from None
@@ -93,7 +104,7 @@ class LayerStore:
     def keep(self, layers: Collection[str]) -> None:
         """Write down which layers this host needs."""
         if _listed(self._own_list) != set(layers):
-            self._own_list.with_suffix(".new").write_text("\n".join(sorted(layers)))
+            self._own_list.with_suffix(".new").write_text(LAYERS.line + "\n".join(sorted(layers)))
             self._own_list.with_suffix(".new").replace(self._own_list)
         link = self.root / "hosts" / digest_of(bytes(self._own_list))[-16:]
         if layers and not link.is_symlink():
@@ -135,7 +146,7 @@ class LayerStore:
     def recall(self, key: str) -> BuiltStep | None:
         """Find a step in the cache."""
         try:
-            return msgspec.json.decode((self.root / "steps" / key).read_bytes(), type=BuiltStep)
+            return msgspec.json.decode(_content(self.root / "steps" / key), type=BuiltStep)
         except (FileNotFoundError, msgspec.DecodeError):  # another host writes it just now
             return None
 
@@ -146,7 +157,7 @@ class LayerStore:
     def recall_pull(self, name: str, platform: str) -> ImageRecord | None:
         """Find what a name has meant at its last pull. The layers may be gone."""
         try:
-            return msgspec.json.decode(self._name_file(name, platform).read_bytes(), type=ImageRecord)
+            return msgspec.json.decode(_content(self._name_file(name, platform)), type=ImageRecord)
         except (FileNotFoundError, msgspec.DecodeError):
             return None
 
@@ -158,15 +169,43 @@ class LayerStore:
         return self.root / "names" / digest_of(f"{name} {platform}".encode())
 
 
+def _content(file: Path) -> bytes:
+    try:
+        return LAYERS.checked(file.read_bytes(), file)
+    except UnknownFormat as error:
+        raise NewerFile(str(error)) from None
+
+
+def _is_newer(file: Path) -> bool:
+    try:
+        _content(file)
+    except NewerFile:
+        return True
+    except FileNotFoundError:
+        pass
+    return False
+
+
 def _put(file: Path, value: msgspec.Struct, files_max: int) -> None:
+    """Write an entry of a cache, unless entries of a newer Shoal take its place."""
     if len(names := os.listdir(file.parent)) >= files_max:
-        for name in names:
+        ours = [name for name in names if not _is_newer(file.with_name(name))]
+        for name in ours:
             file.with_name(name).unlink(missing_ok=True)
-    file.write_bytes(msgspec.json.encode(value))
+        if len(names) - len(ours) >= files_max:
+            return
+    if not _is_newer(file):
+        file.write_bytes(encoded(value))
 
 
 def _listed(path: Path) -> set[str]:
     try:
-        return set(path.read_text().split())
+        words = path.read_text().split()
+        if words[:1] == [f"{MARK}:"]:
+            LAYERS.check("".join(words[1:2]), path.resolve())
+            del words[:2]
     except FileNotFoundError:
         return set()
+    except UnknownFormat as error:
+        raise NewerFile(str(error)) from None
+    return set(words)

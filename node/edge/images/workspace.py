@@ -15,10 +15,8 @@ from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 from typing import Any
 
-import msgspec
-
 from shoal.node.edge.images.compression import BYTES_MAX, PIECE_BYTES, compression_of, pieces_of
-from shoal.node.edge.images.store import LayerStore, StoredLayer, lock
+from shoal.node.edge.images.store import LayerStore, StoredLayer, encoded, lock
 from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
 from shoal.node.edge.oci.streams import write_input
 from shoal.node.errors import Failed, InvalidParameter
@@ -118,7 +116,7 @@ class Workspace:
         if expected not in ("", layer.id):
             raise InvalidParameter(f"{what} is refused: it has the digest {layer.id}, not {expected}")
         (new / "blob").hardlink_to(blob)
-        (new / "layer.json").write_bytes(msgspec.json.encode(StoredLayer(layer, compression)))
+        (new / "layer.json").write_bytes(encoded(StoredLayer(layer, compression)))
         self.lock(new)
         self.publish(new, self.store.folder("layer", layer.id))
         if self.find(layer.id) is None:

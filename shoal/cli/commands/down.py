@@ -6,8 +6,8 @@ import os
 
 import click
 
-from shoal.cli.output import name_option, next_step
-from shoal.launch.cluster import ClusterError, cluster_names, directory_of, load
+from shoal.cli.output import name_option, next_step, print_error
+from shoal.launch.cluster import ClusterError, NewerCluster, cluster_names, directory_of, load
 from shoal.launch.lifecycle import stop
 from shoal.suggestions import suggested
 
@@ -15,7 +15,7 @@ from shoal.suggestions import suggested
 @click.command()
 @click.option("--all", "everything", is_flag=True, help="Stop all your clusters.")
 @name_option
-def command(everything: bool, name: str) -> None:
+def command(everything: bool, name: str) -> int:
     """Stop a cluster and delete its files. Without a running cluster, nothing happens.
 
     A swarm on other machines goes on. Shoal only disconnects from it.
@@ -26,8 +26,14 @@ def command(everything: bool, name: str) -> None:
     shoal down --all
     """
     pointed = os.environ.get("DOCKER_HOST", "")
+    code = 0
     for each in cluster_names() if everything else [name]:
-        elsewhere = _is_elsewhere(each)
+        try:
+            elsewhere = _is_elsewhere(each)
+        except NewerCluster as error:
+            print_error(str(error))
+            code = 1
+            continue
         if not stop(each):
             click.echo(f"Cluster {each} is not running.", err=True)
         elif elsewhere:
@@ -38,11 +44,14 @@ def command(everything: bool, name: str) -> None:
                 next_step(
                     f'eval "$({suggested("env --unset")})"', "docker commands in this terminal still go to it"
                 )
+    return code
 
 
 def _is_elsewhere(name: str) -> bool:
     try:
         cluster = load(name)
+    except NewerCluster:
+        raise
     except ClusterError:
         return False
     return cluster is not None and cluster.is_remote

@@ -1,0 +1,95 @@
+"""Marks stored data with the version of its format, and refuses versions that this Shoal does not know.
+
+    JSON    {"format_version":1, ...}
+    text    a line "format_version: 1"
+
+Data without a mark has version 1. Count a version up when an older Shoal would misread the data, or lose a
+part of it by writing it again. Its reader must then still take all older versions (tests/promises).
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+
+MARK = "format_version"
+FIRST = 1
+SHOWN_CHARACTERS_MAX = 20
+
+
+class UnknownFormat(Exception):
+    """Data has a format version that this Shoal cannot read. It is not damaged, and must stay as it is."""
+
+
+class _Marked(msgspec.Struct):
+    format_version: Any = FIRST
+
+
+_marked = msgspec.json.Decoder(_Marked)
+
+
+@dataclass(frozen=True, slots=True)
+class Format:
+    """One kind of stored data."""
+
+    version: int
+    """The version that this Shoal writes, and the newest one that it reads."""
+    otherwise: str
+    """What a user can do with newer data, other than upgrade."""
+
+    @property
+    def line(self) -> str:
+        """The mark for a text file."""
+        return f"{MARK}: {self.version}\n"
+
+    def marked(self, document: bytes) -> bytes:
+        """Put the mark into a compact JSON object."""
+        assert document.startswith(b"{"), "only an object has a place for the mark"
+        return b'{"%b":%d%b%b' % (MARK.encode(), self.version, b"," * (document != b"{}"), document[1:])
+
+    def check(self, found: object, subject: object) -> None:
+        """Refuse an unknown version, given as a number or its text. Raises UnknownFormat."""
+        text = str(found)[:SHOWN_CHARACTERS_MAX]
+        number = int(text) if text.isascii() and text.isdecimal() else 0
+        if number > self.version:
+            raise UnknownFormat(
+                f"{subject} is from a newer Shoal (format version {number}, and this one reads up to "
+                f"{self.version}): upgrade Shoal, or {self.otherwise}"
+            )
+        if number < FIRST:
+            raise UnknownFormat(
+                f"{subject} has the {MARK} {text!r}, which is no version: correct it, or {self.otherwise}"
+            )
+
+    def checked(self, document: bytes, subject: object) -> bytes:
+        """Return a JSON document, unless its version is unknown. Raises UnknownFormat."""
+        try:
+            found = _marked.decode(document).format_version
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            return document  # it has no mark; the caller's decoder says what is wrong with it
+        self.check(found, subject)
+        return document
+
+
+_SAME_SHOAL = "use the Shoal that wrote it"
+
+STORE = Format(1, "move the file away to start empty")
+"""state.db, as SQLite's user_version. It also stands for the files and logs of the node's containers."""
+RECORD = Format(1, _SAME_SHOAL)
+"""Each JSON value in etcd and in state.db."""
+CLUSTER = Format(1, "stop the cluster with the Shoal that started it")
+"""cluster.json. It has all settings of its nodes, so a new setting needs a new version."""
+RECORDING = Format(1, _SAME_SHOAL)
+"""The first line of a recording, and of a saved moment."""
+JOINED_SWARM = Format(1, _SAME_SHOAL)
+"""swarm.json. It also stands for the certificates beside it."""
+LAYERS = Format(1, "set layer_store to another folder")
+"""layer.json, the caches of steps and names, and each host's list of its layers."""
+GRADE = Format(1, "choose another folder with --out")
+"""grade.json. It also stands for the other files of its student."""
+WORKPLACE = Format(1, _SAME_SHOAL)
+"""student.yaml. It also stands for answers.yaml."""
+USER_FILE = Format(1, "get a file for this version")
+"""Scenarios, lab.yaml, wrong.yaml and the settings of a node. People write them, so the mark is optional."""
