@@ -23,7 +23,7 @@ INSTEAD = {
     "pwd": "use `sh -c pwd`",
     "route": "use `ip route`",
     "sed": "use grep, or a script in the image python",
-    "seq": "use `for i in 1 2 3`",
+    "seq": "use `for i in 1 2 3; do echo $i; done`",
     "sort": _SCRIPT,
     "ss": "use `nc -z HOST PORT`",
     "tcpdump": "use `shoal capture`, or `shoal trace`",

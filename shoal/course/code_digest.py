@@ -7,8 +7,7 @@ import hashlib
 import os
 from pathlib import Path
 
-import shoal
-
+ROOT = Path(__file__).parents[1]
 SUFFIXES = (".py", ".sh", ".js", ".go")
 LEFT_OUT = ("__pycache__", "labs")
 """A lab's text is a part of each job, and its solution is not installed."""
@@ -17,9 +16,9 @@ LEFT_OUT = ("__pycache__", "labs")
 @functools.cache
 def code_digest() -> str:
     """Return a digest of all code of this Shoal: a check can depend on any part of the simulation."""
-    root, digest = Path(shoal.__file__).parent, hashlib.sha256()
-    for folder, folders, names in os.walk(root, followlinks=True):
+    digest = hashlib.sha256()
+    for folder, folders, names in os.walk(ROOT, followlinks=True):
         folders[:] = sorted(name for name in folders if name not in LEFT_OUT)
         for file in sorted(Path(folder, name) for name in names if name.endswith(SUFFIXES)):
-            digest.update(bytes(file.relative_to(root)) + b"\0" + hashlib.sha256(file.read_bytes()).digest())
+            digest.update(bytes(file.relative_to(ROOT)) + b"\0" + hashlib.sha256(file.read_bytes()).digest())
     return digest.hexdigest()

@@ -108,9 +108,9 @@ def test_what_it_does_not_know_it_refuses_and_names_the_real_one(text: str, what
 
 
 def test_an_unknown_program_is_told_with_a_hint_at_the_real_ones() -> None:
-    outcome = sh("awk x")
+    outcome = sh("perl x")
     assert outcome.code == 127
-    assert outcome.text.startswith("sh: awk: not found: ")
+    assert outcome.text.startswith("sh: perl: not found: ")
     assert REAL_ONES in outcome.text
 
 

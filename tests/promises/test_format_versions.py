@@ -225,7 +225,7 @@ def test_a_grade_is_reused_only_with_the_same_code_and_lab(tmp_path, monkeypatch
     for folder in ("course", "node/dns"):
         shutil.copytree(Path(shoal.__file__).parent / folder, tmp_path / folder)
     (tmp_path / "lab.yaml").touch()
-    monkeypatch.setattr(shoal, "__file__", str(tmp_path / "__init__.py"))
+    monkeypatch.setattr(code_digest, "ROOT", tmp_path)
 
     def digest():
         try:

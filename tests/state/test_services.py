@@ -34,7 +34,7 @@ AS_THE_ENGINE_WRITES = """
 
 def test_a_spec_is_written_as_the_engine_writes_it() -> None:
     spec = msgspec.json.decode(AS_THE_ENGINE_WRITES, type=ServiceSpec)
-    assert json.loads(encode(spec)) == json.loads(AS_THE_ENGINE_WRITES)
+    assert json.loads(encode(spec)) == json.loads(AS_THE_ENGINE_WRITES) | {"format_version": 1}
 
 
 @pytest.mark.parametrize(
