@@ -133,7 +133,8 @@ def test_mounts_are_there_and_read_only_ones_stay_as_they_are(run: Run, containe
         open("/var/lib/deep/new", "w").write("new")
         for path, size in (("/app/new", 1), ("/scratch/big", 100_000)):
             try:
-                open(path, "wb").write(bytes(size))
+                with open(path, "wb") as file:
+                    file.write(bytes(size))
             except OSError as error:
                 print(error.strerror)
         """,
