@@ -1,7 +1,7 @@
 # The commands for this project. Each one first creates or updates .venv, so you do not have to install anything.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test quick docs bench differential compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
+.PHONY: help demo test test-all quick docs bench differential compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
 # No container of a test or benchmark reaches the internet.
@@ -9,6 +9,9 @@ bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
 PYTHON_HERE := .venv/bin/python
 # Most tests wait for something. More than two processes would make clusters answer late on a small machine.
 TWO_AT_A_TIME := --numprocesses 2 --dist loadgroup --no-loadscope-reorder
+# $1 narrows the choice. Tests in real time run last, and alone, also if others have failed.
+in_two_phases = $(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not alone $1"; first=$$?; \
+	$(PYTHON_HERE) -m pytest -m "alone $1" $$(grep -rlw mark.alone tests --include='test_*.py') && exit $$first
 
 help: ## show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | while IFS="$$(printf '\t')" read -r target words; do \
@@ -18,16 +21,21 @@ help: ## show this list
 demo: runtime ## take the guided tour; with a pause after each part: make demo ARGS=--step
 	@.venv/bin/shoal demo $(ARGS)
 
-test: dev ## run all tests; only some: make test ARGS="tests/wire -k vxlan"
+test: dev ## test every part, in a few minutes and without a network; only some: make test ARGS="tests/wire -k vxlan"
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(ARGS)
 else
-	@$(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not alone"; first=$$?; \
-		$(PYTHON_HERE) -m pytest -m alone && exit $$first
+	@$(call in_two_phases,and not exhaustive)
 endif
 
+test-all: dev ## run all tests: also every live scenario, every lab with more seeds, the browser and, as root, real engines
+	@failed=0; ($(call in_two_phases)) || failed=1; \
+	if [ "$$(id -u)" = 0 ]; then $(MAKE) --keep-going differential compose-test || failed=1; \
+	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
+	exit $$failed
+
 quick: dev ## run the tests that take less than a minute together, after each edit
-	@$(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not slow" $(ARGS)
+	@$(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not slow and not exhaustive" $(ARGS)
 
 bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update docs/: make bench DOCS=1
 	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.bench $(ONLY) $(if $(DOCS),--docs)

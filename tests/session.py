@@ -36,6 +36,9 @@ MACHINE_FAULT = "this machine's kernel answers no pings"
 """A skip for this reason stays one even in CI: nothing can be installed against it. The kernel has one
 small buffer for the ICMP of all namespaces, and packets stuck in anybody's slow queue fill it."""
 
+NEEDS_ROOT = "run it as root"
+"""An ordinary user skips such a test, also in CI, where root runs it afterwards."""
+
 LEFT_BEHIND = pytest.StashKey[dict[int, str]]()
 
 # A shell lets commands in the background ignore Ctrl-C. Programs that tests start would do so, too.
@@ -68,7 +71,7 @@ def _inherited() -> dict[str, object]:
 @pytest.fixture(scope="session")
 def docker_cli() -> str:
     """Path of the real docker command."""
-    return _command("docker", "docker-cli (Debian 12 and older, Ubuntu: docker.io)")
+    return need_command("docker", "docker-cli (Debian 12 and older, Ubuntu: docker.io)")
 
 
 @pytest.fixture(scope="session")
@@ -82,13 +85,13 @@ def crun() -> str:
 @pytest.fixture(scope="session")
 def curl() -> str:
     """Path of curl."""
-    return _command("curl", "curl")
+    return need_command("curl", "curl")
 
 
 @pytest.fixture(scope="session")
 def tshark() -> str:
     """Path of tshark."""
-    return _command("tshark", "tshark")
+    return need_command("tshark", "tshark")
 
 
 @pytest.fixture(scope="session")
@@ -103,27 +106,27 @@ def faketime() -> Path:
 @pytest.fixture(scope="session")
 def node_js() -> str:
     """Path of Node.js, which runs JavaScript."""
-    return _command("node", "nodejs")
+    return need_command("node", "nodejs")
 
 
 @pytest.fixture(scope="session")
 def mosquitto() -> str:
-    """Path of Debian's MQTT broker, which lies where only root's PATH leads."""
-    return _command("mosquitto", "mosquitto", also="/usr/sbin")
+    """Path of Debian's MQTT broker."""
+    return need_command("mosquitto", "mosquitto")
 
 
 @pytest.fixture(scope="session")
 def mosquitto_sub() -> str:
     """Path of the command that subscribes."""
-    return _command("mosquitto_sub", "mosquitto-clients")
+    return need_command("mosquitto_sub", "mosquitto-clients")
 
 
 @pytest.fixture(scope="session")
 def needs_root() -> None:
     """The right to make network namespaces and devices, and iproute2 to do it with."""
-    _command("ip", "iproute2")
+    need_command("ip", "iproute2")
     if os.geteuid() != 0:
-        pytest.skip("this test makes network namespaces: run it as root")
+        pytest.skip(f"this test makes network namespaces or acts as another user: {NEEDS_ROOT}")
     if subprocess.run(["unshare", "--net", "true"], capture_output=True).returncode != 0:
         pytest.skip("this test makes network namespaces, and here even root may not")
 
@@ -131,7 +134,7 @@ def needs_root() -> None:
 @pytest.fixture(scope="session")
 def namespaces() -> None:
     """The right to make user and network namespaces with virtual interfaces, as root or not."""
-    _command("ip", "iproute2")
+    need_command("ip", "iproute2")
     attempt = ["unshare", "--map-root-user", "--net", "ip", "link", "add", "one", "type", "veth"]
     done = subprocess.run(attempt, capture_output=True, text=True)
     if done.returncode != 0:
@@ -145,8 +148,9 @@ def jails() -> None:
         pytest.skip(f"this machine permits no jails: {reason}")
 
 
-def _command(name: str, package: str, also: str = "") -> str:
-    path = shutil.which(name) or (shutil.which(name, path=also) if also else None)
+def need_command(name: str, package: str) -> str:
+    """Return the path of a command, also of one that only root has on PATH. Skip the test without it."""
+    path = shutil.which(name) or shutil.which(name, path="/usr/sbin:/sbin")
     if path is None:
         pytest.skip(f"the command {name} is missing: install the package {package}")
     return path
@@ -202,7 +206,7 @@ def _refuse_skip(report: pytest.TestReport | pytest.CollectReport) -> None:
     expected_to_fail = hasattr(report, "wasxfail")
     if report.skipped and not expected_to_fail and os.environ.get("SHOAL_NO_SKIPS") == "1":
         reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else report.longrepr
-        if MACHINE_FAULT in str(reason):
+        if MACHINE_FAULT in str(reason) or (NEEDS_ROOT in str(reason) and os.geteuid()):
             return
         report.outcome = "failed"
         report.longrepr = f"{reason} (and SHOAL_NO_SKIPS=1 makes that a failure)"

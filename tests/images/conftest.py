@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -15,15 +14,15 @@ from tests.images.internet import laptop_with_internet
 from tests.images.making import busybox
 from tests.images.registries import real_registry
 from tests.images.terminal import Terminal
+from tests.session import need_command
+
+
+PACKAGES = {"docker": "docker.io", "busybox": "busybox-static", "dnsmasq": "dnsmasq-base"}
 
 
 def _need(*programs: str) -> None:
-    if missing := [
-        name
-        for name in ("docker", "crun", "busybox", "docker-registry", "skopeo", *programs)
-        if not shutil.which(name)
-    ]:
-        pytest.skip(f"not installed: {', '.join(missing)}")
+    for name in ("docker", "crun", "busybox", *programs):
+        need_command(name, PACKAGES.get(name, name))
 
 
 @contextlib.contextmanager
@@ -55,16 +54,14 @@ def sh(folder: Path) -> Iterator[Terminal]:
 
 @pytest.fixture(scope="package")
 def registry(folder: Path) -> Iterator[str]:
-    _need()
+    _need("docker-registry", "skopeo")
     with real_registry(folder / "registry") as address:
         yield address
 
 
 @pytest.fixture(scope="package")
-def laptop(folder: Path) -> Iterator[Terminal]:
+def laptop(folder: Path, needs_root: None) -> Iterator[Terminal]:
     """Three hosts with the internet."""
-    _need("dnsmasq", "nginx", "openssl")
-    if os.geteuid():
-        pytest.skip("only root can make the namespace that stands for the internet")
+    _need("docker-registry", "skopeo", "dnsmasq", "nginx", "openssl")
     with laptop_with_internet(folder) as terminal, _cluster(terminal, "--host-port 5000"):
         yield terminal

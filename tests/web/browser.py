@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import re
-import shutil
 from collections.abc import Iterator
 from typing import Any
 from urllib.parse import urlsplit
 
-import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Locator, Page, expect, sync_playwright
 
 from tests.images.terminal import Terminal
 from tests.patience import PROCESSES_PATIENCE_S
+from tests.session import need_command
 
 EVIL = "<img src=x onerror=alert(1)>"
 TABS_MAX = 150
@@ -23,8 +22,7 @@ TABS_MAX = 150
 @contextlib.contextmanager
 def opened(address: str, **options: Any) -> Iterator[Page]:
     """Playwright holds the event loop of this thread, so it ends with each test."""
-    if (chromium := shutil.which("chromium")) is None:
-        pytest.skip("chromium is not installed")
+    chromium = need_command("chromium", "chromium")
     expect.set_options(timeout=1000 * PROCESSES_PATIENCE_S)
     errors: list[str] = []
     asked: list[str] = []

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import shutil
 import subprocess
 
 import msgspec
@@ -23,9 +22,7 @@ console.log(JSON.stringify([sizes, journal.at("host", journal.begin).get("quiet"
 
 
 @pytest.mark.slow
-def test_an_hour_does_not_grow_and_what_still_holds_is_kept() -> None:
-    if (node := shutil.which("node")) is None:
-        pytest.skip("node is not installed")
+def test_an_hour_does_not_grow_and_what_still_holds_is_kept(node_js: str) -> None:
     journal, messages, sizes = Journal(KEPT_S), [], []
     news: list[Record | None] = []
     journal.listeners.append(news.append)
@@ -39,7 +36,7 @@ def test_an_hour_does_not_grow_and_what_still_holds_is_kept() -> None:
         messages.append({"begin": journal.begin, "now": journal.now, "records": news.copy()})
         sizes.append(len(journal.records))
         news.clear()
-    command = [node, "--input-type=module", "-e", PLAYER]
+    command = [node_js, "--input-type=module", "-e", PLAYER]
     in_page, quiet = json.loads(
         subprocess.check_output(command, input=msgspec.json.encode(messages), cwd=FOLDER)
     )
