@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
+import yaml
 
 from shoal.launch.etcd import EtcdMember, command_line
 
@@ -34,6 +35,29 @@ def test_every_command_in_the_documentation_compacts() -> None:
     servers = [(page, flags) for page, flags in commands if not flags.startswith("--version")]
     assert ROOT / "docs/machines.md" in dict(servers)
     assert [page.name for page, flags in servers if not compacts(flags)] == []
+
+
+def test_every_etcd_of_the_compose_files_compacts() -> None:
+    members = {}
+    for file in ROOT.glob("deploy/*.yaml"):
+        # BaseLoader ignores Compose's own tags, such as !override, but does not merge "<<".
+        services = merged(yaml.load(file.read_text(), yaml.BaseLoader)).get("services", {})
+        for name, service in services.items():
+            if "etcd" in service.get("image", ""):
+                variables = (f"{key}={value}" for key, value in service.get("environment", {}).items())
+                members[f"{file.name}: {name}"] = f"{' '.join(variables)} {service.get('command', '')}"
+    assert {"compose.yaml: etcd-1", "stack.yaml: etcd-3"} <= members.keys()
+    assert [name for name, settings in members.items() if not compacts(settings)] == []
+
+
+def merged(value):
+    if not isinstance(value, dict):
+        return value
+    own = {key: merged(each) for key, each in value.items()}
+    bases = value.get("<<", [])
+    for base in bases if isinstance(bases, list) else [bases]:
+        own = merged(base) | own
+    return own
 
 
 @pytest.mark.slow
