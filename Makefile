@@ -11,7 +11,7 @@ PYTHON_HERE := .venv/bin/python
 TWO_AT_A_TIME := --numprocesses 2 --dist loadgroup --no-loadscope-reorder
 # $1 narrows the choice. Tests in real time run last, and alone, also if others have failed.
 in_two_phases = $(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not alone $1"; first=$$?; \
-	$(PYTHON_HERE) -m pytest -m "alone $1" $$(grep -rlw mark.alone tests --include='test_*.py') && exit $$first
+	$(PYTHON_HERE) -m pytest -m "alone $1" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
 
 help: ## show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | while IFS="$$(printf '\t')" read -r target words; do \

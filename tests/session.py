@@ -23,6 +23,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from shoal.linux.crun import PERMITTED
+from shoal.node.edge.keeper import user_ids
 from shoal.sim.kernel.fork_server import fork_server
 from tests.debian import cache
 
@@ -139,6 +140,13 @@ def namespaces() -> None:
     done = subprocess.run(attempt, capture_output=True, text=True)
     if done.returncode != 0:
         pytest.skip(f"this machine allows no network namespaces with veth interfaces: {done.stderr.strip()}")
+
+
+@pytest.fixture(scope="session")
+def further_ids() -> None:
+    """Subordinate ids, with which containers have other users than root."""
+    if lacking := user_ids.find().lacking:
+        pytest.skip(f"containers of this user have only the user root: {lacking}")
 
 
 @pytest.fixture(scope="session")

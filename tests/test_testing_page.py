@@ -70,6 +70,7 @@ def test_the_first_ten_minutes(tmp_path: Path) -> None:
         ("A queue", "jobs", "Extra items in the right set"),
     ],
 )
+@pytest.mark.exhaustive
 def test_an_example_fails_until_it_is_changed(tmp_path: Path, title: str, example: str, found: str) -> None:
     folder = tmp_path / example
     shutil.copytree(ROOT / "examples" / example, folder)

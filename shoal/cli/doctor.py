@@ -118,7 +118,7 @@ def _jails() -> Finding:
     except (NodeError, OSError) as error:
         return Finding("missing", f"Python programs cannot run on virtual time: {error}")
     if "files" in missing:
-        effect = "programs on virtual time are not isolated, and shoal grade refuses"
+        effect = "Python programs cannot run in simulations, and submissions are graded only with --trust"
         return Finding("missing", f"{effect}: {missing['files']}")
     if missing:
         gaps = "; ".join(f"{JAIL_GAPS.get(part, f'no {part}')} ({why})" for part, why in missing.items())

@@ -208,7 +208,7 @@ def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
 
     Other processes of the same user find it at /proc/PROCESS/root/FOLDER.
     """
-    options = f"size={bytes_max},nr_inodes={files_max},mode=0755,uid={owner},gid={owner}"
+    options = f"size={bytes_max},nr_inodes={files_max},mode=0755,uid={owner},gid={os.getegid()}"
     syscalls.mount("tmpfs", folder, "tmpfs", syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV, options)
 
 

@@ -105,5 +105,5 @@ def test_it_finds_that_a_machine_permits_no_jails(namespaces):
     command = ["unshare", "--map-root-user", "sh", "-ec", forbid, "sh", sys.executable, "-c", check]
     done = subprocess.run(command, capture_output=True, text=True)
     assert done.stdout.startswith("missing "), done
-    assert "shoal grade refuses" in done.stdout
+    assert "only with --trust" in done.stdout
     assert done.stderr == ""

@@ -19,7 +19,7 @@ from shoal.node.wire.x509 import Subject
 from tests.compose.images import ROOT
 from tests.compose.project import Failed, Project
 
-OWNER, GROUP = 1234, 1234
+OWNER, GROUP = 1234, 2345
 """Of the user's folder. They are not the defaults."""
 STUDENT = "Ada Lovelace"
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)

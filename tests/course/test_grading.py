@@ -58,6 +58,7 @@ def test_a_class_gets_points_reasons_and_the_same_bytes_twice(tmp_path: Path, do
     assert contents(out) == contents(tmp_path / "again")
 
 
+@pytest.mark.exhaustive
 def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -> None:
     files, own = answer("9", "ada"), load(find("9")).values(seed_of("ada", "09-ids"))["word"]
     by_heart = f'"{own}" if isinstance(message["echo"], str) else message["echo"]'
@@ -70,6 +71,7 @@ def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGINT])
+@pytest.mark.exhaustive
 def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     hand_in(tmp_path, {f"s{number}": answer("11", f"s{number}", "only in memory") for number in range(5)})
     with subprocess.Popen([*GRADE, "11", "class", "--jobs", "1"], cwd=tmp_path) as grader:

@@ -56,6 +56,7 @@ SCRIPTS = {
 @pytest.mark.parametrize(
     ("lab", "file", "attacks"), [("9", "main.py", PROGRAMS), ("1", "answer.sh", SCRIPTS)]
 )
+@pytest.mark.exhaustive
 def test_each_attack_harms_only_its_own_grade(
     tmp_path: Path, docker_cli: str, lab: str, file: str, attacks: dict[str, tuple[str, str]]
 ) -> None:

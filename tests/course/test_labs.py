@@ -13,6 +13,7 @@ from shoal.course.load import LABS, LabFile, built_in, find, load
 from shoal.course.students import seed_of
 from shoal.course.submissions import write_files
 from shoal.course.verify import answer_of, verify, wrong_answers
+from tests.choice import sampled
 from tests.terminal import terminal
 
 NAMES = [folder.name for folder in built_in()]
@@ -30,13 +31,22 @@ def test_the_course_has_fourteen_whole_labs_and_a_hundred_points() -> None:
     assert len({load(find("8")).values(seed)["cause"] for seed in SEEDS}) == 4
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("seed", sampled(SEEDS, "0"))
+@pytest.mark.parametrize("name", sampled(NAMES, *NAMES[:8], "11-counter", "12-membership"))
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
     assert verify(find(name), seed) == []
 
 
-@pytest.mark.parametrize(("name", "option"), [*((name, "") for name in NAMES[:8]), ("05-overlay", "--live")])
+@pytest.mark.parametrize(
+    ("name", "option"),
+    [
+        ("01-pieces", ""),
+        *(
+            pytest.param(name, option, marks=pytest.mark.exhaustive)
+            for name, option in [*((name, "") for name in NAMES[1:8]), ("05-overlay", "--live")]
+        ),
+    ],
+)
 def test_a_student_types_the_text_and_then_the_solution(
     name: str, option: str, tmp_path: Path, docker_cli: str
 ) -> None:
@@ -61,6 +71,7 @@ def test_a_hidden_fault_is_not_listed_logged_or_healed(tmp_path: Path, docker_cl
 
 
 @pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -> None:
     with terminal(tmp_path) as type_in:
         said = type_in("shoal lab start 9 --language javascript; cd lab-09-ids; ! shoal lab check")

@@ -95,6 +95,7 @@ def grows(stage: str) -> None:
     wait_until(lambda: frames(stage) > before + TRANSFER_FRAMES, why=f"the transfer is not {stage}")
 
 
+@pytest.mark.exhaustive
 def test_a_transfer_lives_through_being_watched_cut_and_delayed(
     pair: Cluster, docker_at: Docker, tmp_path: Path
 ) -> None:
@@ -145,6 +146,7 @@ def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: D
     grows("direct")
 
 
+@pytest.mark.exhaustive
 def test_a_fabric_that_answers_late_is_not_given_up(pair: Cluster) -> None:
     grows("direct")
     fabric = existing(NAME).fabric_process

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from urllib.request import urlopen
 
 from shoal.launch.cluster import Cluster
+from shoal.launch.processes import port_problem
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 
@@ -14,6 +15,8 @@ from tests.patience import wait_until
 def test_two_web_servers_on_one_host_collide_and_on_two_hosts_do_not(
     cluster: Cluster, docker: Docker
 ) -> None:
+    # On the machine itself, port 80 needs root, and no web server of its own.
+    is_reachable = port_problem(cluster.nodes[0].config.underlay_address, 80) is None
     try:
         for node, name in (("node-1", "h-one"), ("node-2", "h-two")):
             assert docker(node, "run", "-d", "--name", name, "--network", "host", "nginx").code == 0
@@ -24,6 +27,10 @@ def test_two_web_servers_on_one_host_collide_and_on_two_hosts_do_not(
         for number, (node, name) in enumerate((("node-1", "h-one"), ("node-2", "h-two"))):
             assert docker(node, "inspect", "-f", "{{.State.Running}}", name).out.strip() == "true"
             place = cluster.nodes[number].config.underlay_address
+            asked = (node, "exec", name, "wget", "-qO-", "127.0.0.1")
+            wait_until(lambda asked=asked, node=node: f"Server name: {node}" in docker(*asked).out)
+            if not is_reachable:
+                continue
             wait_until(lambda place=place: serves(place, 80))  # type: ignore[misc]
             with urlopen(f"http://{place}", timeout=5) as answer:
                 assert f"Server name: {node}" in answer.read().decode()

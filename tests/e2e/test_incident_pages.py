@@ -18,7 +18,7 @@ FIRST_BLOCK = 200
 COMMAND_S = 60.0
 PAGES = {name: incident(name).page for name in names()}
 
-pytestmark = pytest.mark.alone
+pytestmark = [pytest.mark.alone, pytest.mark.exhaustive]
 
 SEEN = {
     "address-exhaustion": ("no available IPv4 addresses", '"10.0.9.6/29"', "/10.0.9.6", "1 packets received"),

@@ -89,6 +89,7 @@ def test_the_command_works_beside_a_node_module(installed: Installed) -> None:
         installed.run("shoal", "down", "--name", "homework")
 
 
+@pytest.mark.exhaustive
 def test_the_tour_works(installed: Installed) -> None:
     assert "checks passed" in installed.run("shoal", "demo")
 

@@ -26,7 +26,7 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 PLAY_S = 150.0
 """Start, story, recovery and end, on a machine that does other things too."""
 
-pytestmark = [pytest.mark.alone, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.alone, pytest.mark.exhaustive, pytest.mark.timeout(400)]
 
 
 @dataclass(frozen=True)

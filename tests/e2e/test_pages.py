@@ -1,7 +1,7 @@
 """Pastes every block of the pages in SEEN, one after the other, and takes the guided tour, key by key.
 
-Each has a terminal on a machine of its own, a network namespace, where all addresses are free. Scenarios
-are played with fewer seeds than it says: every one takes a second.
+For root, each has a terminal in a network namespace of its own, where all addresses are free. An ordinary
+user tries only the first steps. Scenarios are played with fewer seeds than it says: each takes a second.
 """
 
 from __future__ import annotations
@@ -21,8 +21,11 @@ from pathlib import Path
 import pytest
 
 from shoal.cli.tour.guide import QUESTION
+from shoal.launch.processes import port_problem
 from shoal.node.edge.oci.root_trees import IMAGES_CACHE, prepare_all
+from tests.choice import sampled
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
+from tests.session import NEEDS_ROOT, need_command
 
 ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
@@ -31,7 +34,10 @@ SEEDS_PLAYED = 2
 PAGE_S = 240.0
 TOUR = "shoal demo --step"
 COLUMNS, ROWS = 80, 24
-ALONE = ("unshare", "--net", "bash", "-ec")
+FIRST_STEPS = (TOUR, "README.md")
+"""They must work for an ordinary user, with only the README's packages."""
+ALONE = ("bash", "-ec") if os.geteuid() else ("unshare", "--net", "bash", "-ec")
+LOOPBACK_UP = ":" if os.geteuid() else "ip link set lo up"
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 ERASED = re.compile(r"[^\n]*\x1b\[G\x1b\[K")
 
@@ -117,6 +123,10 @@ SEEN = {
 
 def typed(page: str, environment: Environment) -> str:
     """What a terminal says; no command may fail."""
+    if os.geteuid() and page not in FIRST_STEPS:
+        pytest.skip(f"pages that use the same ports need network namespaces: {NEEDS_ROOT}")
+    if os.geteuid() and page == "README.md" and port_problem("127.0.0.1", 8080):
+        pytest.skip("the README publishes port 8080, which another program of this machine uses")
     home = Path(environment["SHOAL_HOME"]) / Path(page).stem
     home.mkdir()
     (home / ".cache").symlink_to(Path.home() / ".cache")  # it has the images
@@ -131,7 +141,7 @@ def toured(environment: Environment) -> str:
     """The whole tour on a small terminal, with a key for each question."""
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", ROWS, COLUMNS, 0, 0))
-    command = [*ALONE, f"ip link set lo up; {TOUR}"]
+    command = [*ALONE, f"{LOOPBACK_UP}; {TOUR}"]
     tour = subprocess.Popen(command, env=environment, stdin=theirs, stdout=theirs, stderr=theirs)
     os.close(theirs)
     said = b""
@@ -162,7 +172,7 @@ def pasted(page: str, home: Path, environment: Environment) -> str:
     here.mkdir()
     for name in (".venv", "examples"):
         (here / name).symlink_to(ROOT / name)
-    command = [*ALONE, "\n".join(["ip link set lo up", *blocks])]
+    command = [*ALONE, "\n".join([LOOPBACK_UP, *blocks])]
     log = home / "said.log"
     with log.open("wb") as output:
         terminal = subprocess.Popen(
@@ -183,17 +193,23 @@ Said = dict[str, Future[str]]
 
 
 @pytest.fixture(scope="module")
-def pages(
-    request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl: str, needs_root: None
-) -> Iterator[Said]:
+def pages(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl: str) -> Iterator[Said]:
     """What was said on each page, as it comes in."""
-    if lacking := prepare_all(IMAGES_CACHE):  # the pages have no network to get missing programs from
+    others = any(
+        item.module is request.module and item.get_closest_marker("exhaustive")
+        for item in request.session.items
+    )
+    if others and (lacking := prepare_all(IMAGES_CACHE)):  # pages have no network to get programs from
         pytest.skip("; ".join(lacking))
+    if os.geteuid() == 0:
+        request.getfixturevalue("needs_root")
+    for name, package in (("busybox", "busybox-static"), ("crun", "crun"), ("nginx", "nginx")):
+        need_command(name, package)
     with side_by_side(request, "page", typed) as coming:
         yield coming
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("page", SEEN)
+@pytest.mark.parametrize("page", sampled(SEEN, *FIRST_STEPS))
 def test_it_works_as_it_says(page: str, pages: Said) -> None:
     check_order(pages[page].result(), SEEN[page])

@@ -14,6 +14,7 @@ import pytest
 
 from shoal.cli.commands.status import gather, open_on_this_machine
 from shoal.launch.cluster import Cluster
+from shoal.open_files import raise_limit
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 
@@ -177,6 +178,7 @@ def test_localhost_is_the_first_host_s_and_the_second_is_told(cluster: Cluster, 
 
 
 async def test_thousands_of_connections_through_one_port(cluster: Cluster, docker: Docker) -> None:
+    raise_limit()  # for the sockets of this process
     try:
         run = ("run", "-d", "--name", "busy", "-p", "18084:80")
         docker("node-1", *run, "python", "python", "-c", BUSY_SERVER)

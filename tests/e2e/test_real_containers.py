@@ -12,6 +12,7 @@ import pytest
 from shoal.launch.cluster import Cluster, existing
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
+from tests.session import need_command
 
 # -- rights and limits ------------------------------------------------------------------------------
 
@@ -50,7 +51,7 @@ def test_privileged_containers_mount_unless_they_are_those_of_root(real: Docker)
         assert done.code == 0, done.err
 
 
-def test_limits_and_settings_reach_the_program(real: Docker) -> None:
+def test_limits_and_settings_reach_the_program(real: Docker, further_ids: None) -> None:
     options = ("--ulimit", "nofile=100:200", "--shm-size", "8m", "--sysctl", "net.core.somaxconn=77")
     script = "ulimit -n; ulimit -Hn; df --output=size /dev/shm | tail -1; cat /proc/sys/net/core/somaxconn"
     assert says(real, script, *options).split() == ["100", "200", "8192", "77"]
@@ -62,7 +63,9 @@ def test_limits_and_settings_reach_the_program(real: Docker) -> None:
     assert names == "db\ndb.example.com\n"
 
 
+@pytest.mark.exhaustive
 def test_init_is_process_1_and_passes_signals_on(real: Docker) -> None:
+    need_command("catatonit", "catatonit")
     real("node-1", "run", "-d", "--init", "--name", "e2e-init", "host", "sleep", "1000")
     assert real("node-1", "exec", "e2e-init", "pgrep", "-x", "sleep").out != "1\n"
     assert real("node-1", "stop", "-t", "15", "e2e-init").code == 0
@@ -110,18 +113,17 @@ def test_inspect_shows_what_is_left_of_the_options(real: Docker) -> None:
 # -- users ------------------------------------------------------------------------------------------
 
 
-def test_a_container_has_users_of_its_own(real: Docker) -> None:
+def test_a_container_has_users_of_its_own(real: Docker, further_ids: None) -> None:
     script = "touch /x && chown 33:44 /x && stat -c %u:%g /x && su -s /bin/sh nobody -c 'id -u'"
     done = real("node-1", "run", "--rm", "host", "sh", "-c", script)
-    if done.code and os.geteuid():
-        pytest.skip(f"this user has no further ids in /etc/subuid: {done.err}")
     assert done.out == "33:44\n65534\n"
 
 
 # -- what runs, and how it ends ---------------------------------------------------------------------
 
 
-def test_tcpdump_writes_what_it_sees(real: Docker) -> None:
+def test_tcpdump_writes_what_it_sees(real: Docker, further_ids: None) -> None:
+    need_command("tcpdump", "tcpdump")
     script = """tcpdump -ni lo -c 1 -w /root/x icmp & while kill -0 $!; do ping -c 1 127.0.0.1; done
         tcpdump -nr /root/x"""
     done = real("node-1", "run", "--rm", "nicolaka/netshoot", "sh", "-c", script)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
 import socket
 import subprocess
 import sys
@@ -19,6 +18,7 @@ from shoal.node.errors import Unavailable
 from shoal.node.seams import Channel
 from tests.edge_places import free_port, some_address
 from tests.patience import until
+from tests.session import need_command
 
 ROOT = Path(__file__).parents[2]
 NOBODY = 65534
@@ -139,16 +139,13 @@ assert underlay.send(Channel.DATA, "127.0.0.3", 1, b"another flow has a socket o
 """
 
 
-@pytest.mark.skipif(
-    shutil.which("unshare") is None or shutil.which("tc") is None,
-    reason="needs unshare and tc (util-linux, iproute2)",
-)
-def test_a_full_send_buffer_is_a_refusal_and_never_a_wait() -> None:
+def test_a_full_send_buffer_is_a_refusal_and_never_a_wait(namespaces: None) -> None:
+    tc = need_command("tc", "iproute2")
     # The queue is emptied at the end: what stays in one fills the kernel's ICMP buffers until it is sent,
     # and at this rate no namespace of the machine would hear a ping for the next hour.
     slow = (
-        "ip link set lo up && tc qdisc add dev lo root tbf rate 8kbit burst 2kb limit 100000000"
-        ' && { "$0" -c "$1"; code=$?; tc qdisc del dev lo root; exit $code; }'
+        f"ip link set lo up && {tc} qdisc add dev lo root tbf rate 8kbit burst 2kb limit 100000000"
+        f' && {{ "$0" -c "$1"; code=$?; {tc} qdisc del dev lo root; exit $code; }}'
     )
     command = ["unshare", "--map-root-user", "--net", "sh", "-c", slow, sys.executable, CROWDED]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=30, check=False)

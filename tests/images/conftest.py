@@ -16,7 +16,6 @@ from tests.images.registries import real_registry
 from tests.images.terminal import Terminal
 from tests.session import need_command
 
-
 PACKAGES = {"docker": "docker.io", "busybox": "busybox-static", "dnsmasq": "dnsmasq-base"}
 
 

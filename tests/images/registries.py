@@ -15,6 +15,7 @@ from typing import Any
 
 from tests.images.making import Made
 from tests.patience import wait_until
+from tests.session import need_command
 
 USER, PASSWORD = "ada", "analytical-engine"
 HTPASSWD = "ada:$2y$05$PfYP5ZqUjpeSfKnGfBknKu3chs.feMli6nwHhDD3NtNOmB1uhulx."
@@ -40,7 +41,9 @@ def real_registry(folder: Path, *, has_password: bool = False) -> Iterator[str]:
     with (
         (folder / "log").open("w") as log,
         subprocess.Popen(
-            ["docker-registry", "serve", folder / "settings"], stdout=log, stderr=log
+            [need_command("docker-registry", "docker-registry"), "serve", folder / "settings"],
+            stdout=log,
+            stderr=log,
         ) as process,
     ):
         try:
@@ -53,7 +56,15 @@ def real_registry(folder: Path, *, has_password: bool = False) -> Iterator[str]:
 def publish(made: Made, name: str, *options: str) -> str:
     """Let skopeo push an image. Return its name."""
     with tempfile.TemporaryDirectory() as folder:
-        command = ["skopeo", "--insecure-policy", "copy", "-q", "--all", "--dest-tls-verify=false", *options]
+        command = [
+            need_command("skopeo", "skopeo"),
+            "--insecure-policy",
+            "copy",
+            "-q",
+            "--all",
+            "--dest-tls-verify=false",
+            *options,
+        ]
         subprocess.run([*command, made.write_layout(Path(folder)), f"docker://{name}"], check=True)
     return name
 

@@ -69,6 +69,7 @@ def test_a_bad_layer_is_refused(sh: Terminal, layer: bytes, words: str) -> None:
     assert words in refused(sh, FaultyRegistry(image([layer])))
 
 
+@pytest.mark.exhaustive
 def test_a_million_files_are_refused(sh: Terminal) -> None:
     thousand = gzip.compress(entry("device", type=tarfile.CHRTYPE)[0].tobuf() * 1000)  # none is written
     assert f"more than {FILES_MAX} files" in refused(
@@ -149,6 +150,7 @@ def test_a_pull_goes_on_where_the_connection_was_cut(sh: Terminal) -> None:
         assert "Retrying" in sh(f"docker pull {registry.address}/cut")
 
 
+@pytest.mark.exhaustive
 def test_the_next_pull_goes_on_after_a_registry_has_stalled(sh: Terminal) -> None:
     def stall(asked: Asked) -> bool:
         if asked.is_layer and not asked.first:
@@ -230,8 +232,6 @@ def test_an_earlier_pull_serves_when_the_registry_does_not(sh: Terminal) -> None
 
 
 @pytest.mark.parametrize("change", ["chown 1 layers/ids-*", "chown 1 layers", "chmod 777 layers"])
-def test_a_store_that_another_user_can_change_is_refused(sh: Terminal, change: str) -> None:
-    if os.geteuid():
-        pytest.skip("only root can give a folder to another user")
+def test_a_store_that_another_user_can_change_is_refused(sh: Terminal, change: str, needs_root: None) -> None:
     said = sh(f"trap 'chown 0 layers layers/ids-*; chmod 755 layers' EXIT; {change}; fails docker save base")
     assert "another user can change" in said

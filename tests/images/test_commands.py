@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
 
 from tests.images.making import archive, busybox, entry, image
 from tests.images.terminal import Terminal
+from tests.session import need_command
 
 pytestmark = pytest.mark.slow
 
@@ -36,13 +38,16 @@ def test_a_committed_container_runs_on_another_host(sh: Terminal, base: str) -> 
 
 
 def test_skopeo_and_shoal_read_the_archives_of_each_other(sh: Terminal, tmp_path: Path) -> None:
+    need_command("skopeo", "skopeo")
     layout = image([busybox(), archive(entry("theirs", "hello"))]).write_layout(tmp_path / "layout")
     copy = "skopeo --insecure-policy copy -q"
     sh(f"{copy} {layout} docker-archive:in.tar:theirs:1; docker load -i in.tar", tmp_path)
     assert sh("docker run --rm theirs:1 cat theirs") == "hello"
+    # skopeo gives the files of an OCI archive to their owner, which only root can do.
+    oci = "oci:unpacked" if os.geteuid() else "oci-archive:out.tar"
     sh(
         f"docker save -o out.tar theirs; {copy} docker-archive:out.tar dir:a; "
-        f"{copy} oci-archive:out.tar dir:b",
+        f"mkdir unpacked; tar -xf out.tar -C unpacked; {copy} {oci} dir:b",
         tmp_path,
     )
 

@@ -146,6 +146,7 @@ def test_a_build_that_fails_shows_its_output(sh: Terminal, tmp_path: Path) -> No
     assert "\x1b" not in said
 
 
+@pytest.mark.exhaustive
 def test_a_service_that_always_ends_is_given_up(sh: Terminal, tmp_path: Path) -> None:
     db = "image: base, restart: always, command: [sh, -c, 'echo NO PASSWORD; exit 3']"
     said = played(sh, tmp_path, f"{{db: {{{db}, healthcheck: {{test: 'true'}}}}}}")

@@ -64,6 +64,7 @@ def test_platforms_and_digests(sh: Terminal, registry: str) -> None:
     assert f"manifest for {name}:2 not found: manifest unknown" in sh(f"fails docker pull {name}:2")
 
 
+@pytest.mark.exhaustive
 def test_an_image_can_have_127_layers(sh: Terminal, registry: str) -> None:
     name = publish(image([busybox(), *(archive(entry(f"d/{n}")) for n in range(126))]), f"{registry}/deep")
     assert sh(f"docker run -q --rm {name} sh -c 'ls /d | wc -l'") == "126"
@@ -109,7 +110,10 @@ def test_credentials_come_from_docker_login_and_stay_there(sh: Terminal, tmp_pat
             f"docker service create -d --name private --replicas 0 --with-registry-auth {name}"
         )
     secret = json.loads((sh.folder / "docker/config.json").read_text())["auths"][address]["auth"]
-    assert sh(f"grep -rlF -e {PASSWORD} -e {secret} .") == "./docker/config.json"
+    # An ordinary user cannot read what belongs to other users of containers.
+    readable = "find . ! -readable -prune -o -type f -print0"
+    search = f"{readable} | xargs -0 grep -lF -e {PASSWORD} -e {secret} || true"
+    assert sh(search) == "./docker/config.json"
 
 
 def test_without_a_registry_a_sentence_says_what_helps(sh: Terminal) -> None:

@@ -33,6 +33,7 @@ def go(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(400)  # the first build takes a minute
+@pytest.mark.exhaustive
 def test_a_go_program_runs_on_virtual_time_and_on_real_time(go: None) -> None:
     result = run("unique-ids", "go/ids.go", "crash")
     assert result.passed, result

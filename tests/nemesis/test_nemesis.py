@@ -11,6 +11,7 @@ from tests.nemesis.worlds import live, simulated
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.exhaustive
 def test_a_simulated_swarm_survives_the_stress_test() -> None:
     history = simulated(1, 4, StressPlan(10.0))
     assert history.found == []

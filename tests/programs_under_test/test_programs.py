@@ -8,13 +8,14 @@ import sys
 
 import pytest
 
+from tests.choice import sampled
 from tests.programs_under_test.libraries import LIBRARIES
 from tests.programs_under_test.planted import BUGS, SEEDS_MAX
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", range(1, 21))
+@pytest.mark.parametrize("seed", sampled(range(1, 21), "1"))
 @pytest.mark.parametrize("name", LIBRARIES)
 def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -> None:
     library = LIBRARIES[name]
@@ -24,7 +25,7 @@ def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", BUGS)
+@pytest.mark.parametrize("name", sampled(BUGS, "counted-twice"))
 def test_a_planted_bug_is_found_and_replayed(name: str) -> None:
     bug = BUGS[name]
     seed = bug.find()

@@ -24,6 +24,7 @@ def type_in(tmp_path: Path, docker_cli: str) -> Iterator[Type]:
         yield lambda commands: plain(f'eval "$(shoal env node-1)"\n{commands}')
 
 
+@pytest.mark.exhaustive
 def test_the_same_seed_gives_the_same_ids_and_times(type_in: Type) -> None:
     story = f"{BUILD} docker exec probe ping -c 2 web; docker inspect probe; shoal wait 1s"
     first = type_in(story)

@@ -18,7 +18,7 @@ from shoal.web.runs import Recording, about_run, record_simulation
 from tests.images.terminal import Terminal
 from tests.web.browser import assert_accessible, button, details, headline, host, opened
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.exhaustive]
 
 CUTS = parse("""
 title: Two cuts

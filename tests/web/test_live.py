@@ -14,7 +14,7 @@ from tests.images.terminal import Terminal
 from tests.patience import wait_until
 from tests.web.browser import EVIL, assert_accessible, button, details, headline, host, opened, served, tab_to
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.exhaustive]
 
 
 @pytest.fixture

@@ -38,6 +38,7 @@ timeline:
 
 
 @pytest.mark.parametrize("command", ["sim", "play"])
+@pytest.mark.exhaustive
 def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> None:
     (sh.folder / "it.yaml").write_text(FAILING)
     sh(f"fails shoal {command} it.yaml --report {command}.html")
@@ -58,6 +59,7 @@ def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> 
         expect(host(page, "node-2")).to_contain_text("no way to node-1")
 
 
+@pytest.mark.exhaustive
 def test_a_run_goes_from_event_to_event_and_is_forked(sh: Terminal) -> None:
     with served(sh, f"{EXAMPLES}/partition.yaml") as address, opened(address) as page:
         expect(page.get_by_role("img", name="simulated container")).to_have_count(3)
@@ -95,6 +97,7 @@ def test_a_fork_has_the_same_past(name: str, step: int, at: int) -> None:
         forked(scenario, [f"{step}@1000"])
 
 
+@pytest.mark.exhaustive
 def test_a_container_with_markup_as_its_name_stays_text(tmp_path: Path) -> None:
     """No engine permits this name, so a host must lie."""
     evil, recording = f"</script>{EVIL}", Recording()

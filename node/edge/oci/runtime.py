@@ -218,7 +218,9 @@ class CrunRuntime:
             user = users.find(container.spec.user, found["etc/passwd"], found["etc/group"], groups)
         except InvalidParameter as error:
             raise Failed(str(error)) from None
-        init = await asyncio.to_thread(find_init, self._cache) if host.get("Init") else None
+        init = None
+        if host.get("Init"):
+            init = await asyncio.to_thread(find_init, self._cache, downloads=self.trees.downloads)
         return bundle.Prepared(machine=self._machine, tree=tree, directory=directory, user=user, init=init)
 
     async def close(self) -> None:

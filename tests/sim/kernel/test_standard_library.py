@@ -2,7 +2,7 @@
 
 They come with Python; Debian has them in a package of their own, such as libpython3.11-testsuite. The tables
 say which ones fail here, and why. A table must be exact: a test that fails is in it, and a test that is in it
-fails.
+fails, if this version of Python has it.
 """
 
 from __future__ import annotations
@@ -73,6 +73,7 @@ def standard_tests() -> None:
 
 @pytest.mark.usefixtures("standard_tests")
 @pytest.mark.parametrize("module", FAILS)
+@pytest.mark.exhaustive
 def test_pythons_own_tests_pass(play_programs: Play, module: str) -> None:
     async def story(computers: Computers) -> Outcome:
         return await computers.run("node-1", RUNNER, f"test.{module}", *NOT_BEGUN.get(module, ()))
@@ -82,5 +83,7 @@ def test_pythons_own_tests_pass(play_programs: Play, module: str) -> None:
     last = outcome.text.rstrip().rpartition("\n")[2]
     assert last.startswith("{"), outcome.text[-4000:]
     told = json.loads(last)
-    assert told["failed"] == sorted(FAILS[module]), outcome.text[-20_000:]
+    source = Path(importlib.util.find_spec(f"test.{module}").origin).read_text()
+    failing = [name for name in FAILS[module] if f"def {name.partition('.')[2]}(" in source]
+    assert told["failed"] == sorted(failing), outcome.text[-20_000:]
     assert told["passed"], f"Python {sys.version} has no such tests"

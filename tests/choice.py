@@ -1,0 +1,17 @@
+"""Chooses the cases of a test that `make test` runs. `make test-all` runs all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+import pytest
+
+
+def sampled(cases: Iterable[object], *always: str) -> list[object]:
+    """Return the cases for parametrize. All but those with these names get the marker `exhaustive`."""
+    names = [(getattr(case, "stem", str(case)), case) for case in cases]
+    unknown = set(always) - {name for name, _ in names}
+    assert not unknown, f"there are no such cases: {unknown}"
+    return [
+        pytest.param(case, marks=() if name in always else pytest.mark.exhaustive) for name, case in names
+    ]
