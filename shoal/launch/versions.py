@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import subprocess
+import tempfile
 from pathlib import Path
 
 Version = tuple[int, ...]
@@ -25,17 +26,20 @@ def version_of(program: Path | str) -> Version:
 
 def version_text(program: Path | str) -> str:
     """Run `PROGRAM --version`, and return the first version in its output. Raises NoVersion."""
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(SETTINGS)}
     try:
-        done = subprocess.run(  # noqa: S603 - no shell, and a program that Shoal would run anyway
-            [program, "--version"],
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            errors="replace",
-            env={name: value for name, value in os.environ.items() if not name.startswith(SETTINGS)},
-            timeout=TIMEOUT_S,
-            check=False,
-        )
+        # crun 1.21 makes its state directory even for --version, and fails without a place for it.
+        with tempfile.TemporaryDirectory(prefix="shoal-version-") as runtime_directory:
+            done = subprocess.run(  # noqa: S603 - no shell, and a program that Shoal would run anyway
+                [program, "--version"],
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                errors="replace",
+                env={**environment, "XDG_RUNTIME_DIR": runtime_directory},
+                timeout=TIMEOUT_S,
+                check=False,
+            )
     except subprocess.TimeoutExpired:
         raise NoVersion(f"{program} --version did not end within {TIMEOUT_S:g} s") from None
     except OSError as error:
