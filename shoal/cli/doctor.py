@@ -155,7 +155,7 @@ def _direct_traffic() -> Finding:
     with tempfile.TemporaryDirectory(prefix="shoal-doctor-") as folder:
         obstacle = fabric.try_out(Path(folder))
     if not obstacle:
-        return Finding("ok", "containers talk at the speed of the kernel, until somebody looks on")
+        return Finding("ok", "real programs can talk at the speed of the kernel, until somebody looks on")
     if "libnftables" in obstacle:
         obstacle = f"nftables is not installed: {install_command('nftables')}"
     elif System.current().is_wsl:
@@ -170,7 +170,7 @@ def _limits() -> Finding:
         with tempfile.TemporaryDirectory(dir=home(), prefix="doctor-", ignore_cleanup_errors=True) as folder:
             found = asyncio.run(find_limits(Path(folder), IMAGES_CACHE))
     except (NodeError, OSError):  # the check of real programs says why
-        found = ()
+        return Finding("warning", "not checked, because no real programs run")
     if lacking := [option for option, limit in OPTIONS.items() if limit not in found]:
         needs = "that needs systemd and cgroup version 2"
         how = ". docs/install.md says how WSL 2 gets them" if System.current().is_wsl else ""

@@ -17,7 +17,7 @@ from pathlib import Path
 from shoal.launch.versions import NoVersion, Version, dotted, version_of
 from shoal.packages import System, install_command
 
-SOUND = "3.4.22 or later, or 3.5.6 or later"
+SOUND = "3.4.x from 3.4.22, or 3.5.6 or later"
 OLDEST = (3, 4)
 """Older versions do not know the flags that Shoal passes."""
 RELEASES = "https://github.com/etcd-io/etcd/releases"

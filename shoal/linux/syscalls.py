@@ -17,6 +17,9 @@ MOUNT_NOSUID, MOUNT_NODEV, MOUNT_NOEXEC = 2, 4, 8
 MOUNT_BIND, MOUNT_RECURSIVE, MOUNT_PRIVATE = 0x1000, 0x4000, 0x4_0000
 """Flags of mount(2)."""
 
+O_PATH, F_SETPIPE_SZ, CLOCK_BOOTTIME = 0o1000_0000, 1031, 7
+"""A Python that was built against an old C library lacks them, as conda-forge's 3.11.0 does."""
+
 # These calls have the same number on every architecture.
 _PIDFD_SEND_SIGNAL, _OPEN_TREE, _MOVE_MOUNT, _PIDFD_OPEN = 424, 428, 429, 434
 _OPENAT2, _MOUNT_SETATTR = 437, 442
@@ -141,6 +144,11 @@ def pidfd_open(process: int) -> int:
 def pidfd_send_signal(pidfd: int, signal: int) -> None:
     """Send a signal to the process of such a file descriptor (pidfd_send_signal(2))."""
     _check(_libc.syscall(_PIDFD_SEND_SIGNAL, pidfd, signal, None, 0))
+
+
+def prlimit(process: int, kind: int, most: int) -> None:
+    """Set the soft and the hard limit of a resource for another process (prlimit(2))."""
+    _check(_libc.prlimit64(process, kind, struct.pack("=QQ", most, most), None))
 
 
 def _prctl(option: int, value: int) -> None:

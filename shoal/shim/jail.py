@@ -191,7 +191,7 @@ def _find_missing(template: Template) -> dict[str, str]:
         syscalls.mount("proc", "/proc", "proc", PROC_FLAGS)
 
     def divide_users() -> None:
-        proc = os.open("/proc", os.O_PATH | os.O_CLOEXEC)
+        proc = os.open("/proc", syscalls.O_PATH | os.O_CLOEXEC)
         if os.geteuid() == 0:
             _change_user(NOBODY, NOBODY)
         namespaces.enter_new_user(namespaces.own_ids((0, 0)), proc)
@@ -247,7 +247,7 @@ def enter(template: Template, jail: Jail, keep: Iterable[int] = ()) -> None:
             )
         syscalls.unshare(OWN_NAMESPACES)
         syscalls.set_host_name(jail.hostname)
-        proc = os.open("/proc", os.O_PATH | os.O_CLOEXEC)
+        proc = os.open("/proc", syscalls.O_PATH | os.O_CLOEXEC)
         namespaces.write("self/oom_score_adj", "1000", proc)  # a machine without memory ends programs first
         _change_root(template, jail, (owner.st_uid, owner.st_gid))
         _become(proc, owner.st_uid, owner.st_gid, is_divided="users" not in template.missing)
@@ -287,7 +287,7 @@ def _change_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None
     for number, mount in mounts:
         if mount.source and mount.is_read_only:
             syscalls.make_read_only(number)
-    machine = os.open("/", os.O_PATH | os.O_DIRECTORY)
+    machine = os.open("/", syscalls.O_PATH | os.O_DIRECTORY)
     syscalls.mount(jail.root, jail.root, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
     os.chdir(jail.root)
     syscalls.pivot_root_here()
@@ -368,7 +368,7 @@ def _change_user(user: int, group: int) -> None:
 
 
 def _make_read_only(target: str) -> None:
-    mounted = os.open(target, os.O_PATH | os.O_CLOEXEC)
+    mounted = os.open(target, syscalls.O_PATH | os.O_CLOEXEC)
     try:
         syscalls.make_read_only(mounted)
     finally:

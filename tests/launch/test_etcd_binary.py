@@ -74,7 +74,7 @@ def test_without_the_wheel_an_unsound_one_runs_but_no_ancient_one(on_path, monke
         (System("ubuntu", "noble"), "sudo apt install etcd-server"),
         (System("ubuntu", "jammy"), "on your PATH, for example from https://github.com/etcd-io"),
         (System("fedora"), "sudo dnf install etcd"),
-        (System(""), "3.4.22 or later, or 3.5.6 or later"),
+        (System(""), "3.4.x from 3.4.22, or 3.5.6 or later"),
     ],
 )
 def test_the_remedy_names_no_package_that_is_too_old(system, words):

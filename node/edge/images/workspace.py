@@ -15,9 +15,9 @@ from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from shoal.linux import syscalls
 from shoal.node.edge.images.compression import BYTES_MAX, PIECE_BYTES, compression_of, pieces_of
 from shoal.node.edge.images.store import LayerStore, StoredLayer, encoded, lock
-from shoal.node.edge.keeper.constants import F_SETPIPE_SZ
 from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
 from shoal.node.edge.oci.streams import write_input
 from shoal.node.errors import Failed, InvalidParameter
@@ -83,7 +83,7 @@ class Workspace:
         read, write = os.pipe()
         os.set_blocking(write, False)
         with contextlib.suppress(PermissionError):  # the user has many large pipes
-            fcntl.fcntl(write, F_SETPIPE_SZ, PIECE_BYTES)
+            fcntl.fcntl(write, syscalls.F_SETPIPE_SZ, PIECE_BYTES)
         unpacking = self._begin("unpack_layer", [read], directory=str(folder), is_layer=is_layer)
         try:
             try:

@@ -15,7 +15,6 @@ from typing import IO, Any
 
 from shoal.linux import syscalls
 from shoal.node.edge.keeper import files
-from shoal.node.edge.keeper.constants import O_PATH
 
 
 def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str, str, bool]]) -> None:
@@ -29,7 +28,7 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
         syscalls.unshare(syscalls.NEW_MOUNT)
         files.mount_root(directory, layers)
         root = f"{directory}/root"
-        opened = os.open(root, O_PATH | os.O_DIRECTORY)
+        opened = os.open(root, syscalls.O_PATH | os.O_DIRECTORY)
         for source, destination, is_read_only in binds:
             if not os.path.exists(source):
                 os.makedirs(source)  # as the first start would
@@ -38,7 +37,7 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
                 source, f"/proc/self/fd/{target}", flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE
             )
             if is_read_only:
-                syscalls.make_read_only(syscalls.open_in_root(opened, destination, O_PATH))
+                syscalls.make_read_only(syscalls.open_in_root(opened, destination, syscalls.O_PATH))
     confine(root)
 
 
@@ -57,7 +56,7 @@ def confine(root: str) -> None:
 def _open_place(root: int, path: str, *, is_folder: bool) -> int:
     """Open a path below a root directory; create it if the container has not been started yet."""
     with contextlib.suppress(FileNotFoundError):
-        return syscalls.open_in_root(root, path, O_PATH)
+        return syscalls.open_in_root(root, path, syscalls.O_PATH)
     above = _open_place(root, os.path.dirname(path), is_folder=True)
     try:
         if is_folder:
@@ -66,7 +65,7 @@ def _open_place(root: int, path: str, *, is_folder: bool) -> int:
             os.mknod(os.path.basename(path), dir_fd=above)
     finally:
         os.close(above)
-    return syscalls.open_in_root(root, path, O_PATH)
+    return syscalls.open_in_root(root, path, syscalls.O_PATH)
 
 
 def describe(path: str) -> dict[str, Any]:

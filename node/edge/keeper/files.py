@@ -15,7 +15,6 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper.constants import O_PATH
 
 PLACE = "/dev/shm"  # noqa: S108 - the keeper has mounted it for itself alone
 """Short paths, and gone with the keeper."""
@@ -41,7 +40,7 @@ def mount_root(directory: str, layers: list[str]) -> dict[str, Any]:
     with contextlib.ExitStack() as opened:
         short = []  # the options of a mount have at most 4,096 bytes, and an image can have 127 layers
         for layer in layers:
-            opened.callback(os.close, number := os.open(layer, O_PATH | os.O_DIRECTORY))
+            opened.callback(os.close, number := os.open(layer, syscalls.O_PATH | os.O_DIRECTORY))
             short.append(f"/proc/self/fd/{number}")
         own = f"upperdir={directory}/upper,workdir={directory}/work"
         syscalls.mount(
@@ -69,7 +68,7 @@ def read_users(directory: str) -> dict[str, Any]:
 
 def read(root: str, path: str) -> str:
     """Read a text file of a container; "" if there is none, or something else at its place."""
-    folder = os.open(root, O_PATH | os.O_DIRECTORY)
+    folder = os.open(root, syscalls.O_PATH | os.O_DIRECTORY)
     try:
         opened = syscalls.open_in_root(folder, path, os.O_RDONLY | os.O_NONBLOCK)  # a pipe would block
     except OSError:
@@ -105,9 +104,9 @@ def size(directory: str) -> int:
 
 def copy_up(root: str, path: str, volume: str) -> None:
     """Copy what a container has at a path into a volume, if that is empty."""
-    opened = os.open(root, O_PATH | os.O_DIRECTORY)
+    opened = os.open(root, syscalls.O_PATH | os.O_DIRECTORY)
     try:
-        source = syscalls.open_in_root(opened, path, O_PATH | os.O_DIRECTORY)
+        source = syscalls.open_in_root(opened, path, syscalls.O_PATH | os.O_DIRECTORY)
     except (FileNotFoundError, NotADirectoryError):
         return
     finally:
@@ -170,10 +169,10 @@ def _make_working_directory(config: dict[str, Any]) -> None:
         return
     # If this fails, crun cannot enter the directory, and its error message says why.
     with contextlib.suppress(OSError), contextlib.ExitStack() as opened:
-        opened.callback(os.close, top := os.open(holder["source"], O_PATH | os.O_DIRECTORY))
+        opened.callback(os.close, top := os.open(holder["source"], syscalls.O_PATH | os.O_DIRECTORY))
         path = PurePosixPath()
         for name in wanted.relative_to(holder["destination"]).parts:
-            opened.callback(os.close, parent := syscalls.open_in_root(top, str(path), O_PATH))
+            opened.callback(os.close, parent := syscalls.open_in_root(top, str(path), syscalls.O_PATH))
             with contextlib.suppress(FileExistsError):
                 os.mkdir(name, 0o755, dir_fd=parent)
             path /= name
@@ -187,9 +186,10 @@ def _stage(mount: dict[str, Any], place: str) -> None:
     """
     is_part = "subpath" in mount
     with contextlib.ExitStack() as opened:
-        opened.callback(os.close, source := os.open(mount["source"], O_PATH))
+        opened.callback(os.close, source := os.open(mount["source"], syscalls.O_PATH))
         if is_part:
-            opened.callback(os.close, source := syscalls.open_in_root(source, mount.pop("subpath"), O_PATH))
+            source = syscalls.open_in_root(source, mount.pop("subpath"), syscalls.O_PATH)
+            opened.callback(os.close, source)
         is_folder = stat.S_ISDIR(os.fstat(source).st_mode)
         if is_folder:
             os.mkdir(place)
@@ -200,7 +200,7 @@ def _stage(mount: dict[str, Any], place: str) -> None:
         if "rro" in mount["options"]:
             mount["options"] = ["ro" if option == "rro" else option for option in mount["options"]]
             if is_folder:  # "ro" alone would leave the mounts below it writable
-                opened.callback(os.close, tree := os.open(place, O_PATH))
+                opened.callback(os.close, tree := os.open(place, syscalls.O_PATH))
                 _make_read_only(tree, mount["destination"])
     mount["source"] = place
 

@@ -145,9 +145,12 @@ async def _start_by_crun(directory: Path, ids: UserIds) -> socket.socket | Failu
         found = await _greeted_in_scope(command, directory)
     finally:
         await asyncio.to_thread(shutil.rmtree, bundle, ignore_errors=True)
-    if isinstance(found, Failure) and not found.errno:  # it is crun that has failed
-        return replace(found, words=crun.error_message((directory / "keeper.log").read_bytes()))
     return found
+
+
+def _last_message(directory: Path) -> str:
+    """What a keeper, or the crun before it, printed last."""
+    return crun.error_message((directory / "keeper.log").read_bytes())
 
 
 def _command(directory: Path, place: str) -> list[str]:
@@ -185,7 +188,7 @@ async def _greeted(
     try:
         async with asyncio.timeout(START_S):
             greeting = await asyncio.get_running_loop().sock_recv(ours, GREETING_BYTES_MAX)
-            said = json.loads(greeting) if greeting else {"error": f"see {directory / 'keeper.log'}"}
+            said = json.loads(greeting) if greeting else {"error": _last_message(directory)}
             await process.wait()
     except TimeoutError:
         said = {"error": f"it did not start within {START_S:g} s"}

@@ -16,7 +16,6 @@ from pathlib import Path
 from typing import Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper.constants import CLOCK_BOOTTIME
 from shoal.node.edge.oci.bundle import capability_sets, merged, user_ids
 from shoal.node.edge.oci.confinement import allowed
 from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
@@ -200,7 +199,7 @@ class KernelTask:
             answer, _ = await self._keeper.ask("processes", pid=self.pid)
         except KeeperError:
             return []
-        boot = time.time() - time.clock_gettime(CLOCK_BOOTTIME)
+        boot = time.time() - time.clock_gettime(syscalls.CLOCK_BOOTTIME)
         return [ProcessRow(started_s=boot + row.pop("after_boot_s"), **row) for row in answer["processes"]]
 
 

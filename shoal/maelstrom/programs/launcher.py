@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
+from shoal.linux import syscalls
 from shoal.maelstrom.messages import LINE_BYTES_MAX
 from shoal.sim.kernel.processes import ChildProcess, PlainProcess
 
@@ -86,7 +87,7 @@ def execute_plainly(
         process = PlainProcess(start.command, start.directory, {**os.environ, **environment}, files)
     except OSError as error:
         raise NoStart(f"{start.command[0]} does not start: {error.strerror}") from None
-    resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (FILE_BYTES_MAX, FILE_BYTES_MAX))
+    syscalls.prlimit(process.pid, resource.RLIMIT_FSIZE, FILE_BYTES_MAX)
     return process
 
 

@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
 
+from shoal.linux import syscalls
 from shoal.node.model.mount import MountPoint
 from shoal.node.programs.files import Files, Special
 from shoal.sim.kernel.durable_folder import DurableFolder
@@ -47,7 +48,7 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
     def fill(self, unchanged: Mapping[str, bytes | Special]) -> None:
         """Write the files of an image into the empty folder. No program has made a link there yet."""
         self._unchanged = dict(unchanged)
-        with self._opened("/", os.O_PATH | os.O_DIRECTORY) as folder:
+        with self._opened("/", syscalls.O_PATH | os.O_DIRECTORY) as folder:
             for path, content in sorted(unchanged.items()):
                 if content is Special.DIRECTORY and path != "/":
                     self._make_directory(path.lstrip("/"), folder)
@@ -140,7 +141,7 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
         above, name = os.path.split(path)
         if not name:
             return  # the folder itself
-        with self._opened(above, os.O_PATH | os.O_DIRECTORY) as directory:
+        with self._opened(above, syscalls.O_PATH | os.O_DIRECTORY) as directory:
             if content is Special.NOTHING:
                 _remove(name, directory)
                 return

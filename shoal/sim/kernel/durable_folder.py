@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from shoal.linux import syscalls
 from shoal.sim.kernel.durability import (
     ROOT,
     Content,
@@ -95,7 +96,7 @@ class DurableFolder:
         """The number of a file or directory. Raises OSError."""
         if not path.strip("/"):
             return ROOT
-        with OpenedInside(self._folder, path, os.O_PATH) as opened:
+        with OpenedInside(self._folder, path, syscalls.O_PATH) as opened:
             return os.fstat(opened).st_ino
 
     def _walk(self) -> Iterator[tuple[Path, Entry, int]]:

@@ -59,6 +59,7 @@ class _Refused(Exception):
 
 def start(python: str, folder: Path, preloaded: Sequence[str], *, debugs: bool) -> Started:
     """Start a fork server that has this empty folder. Raises Failed if the interpreter does not start."""
+    python = os.path.abspath(python) if "/" in python else python  # crun starts it in another directory
     for name in ("template", "disk"):
         (folder / name).mkdir()
     errors = []

@@ -7,6 +7,8 @@ import os
 from contextlib import ExitStack
 from pathlib import Path
 
+from shoal.linux import syscalls
+
 LINKS_MAX = 40
 """As in the kernel (path_resolution(7))."""
 
@@ -16,7 +18,7 @@ class OpenedInside:
 
     def __init__(self, folder: Path, path: str, flags: int) -> None:
         """Raises OSError."""
-        above = [os.open(folder, (os.O_PATH if path.strip("/") else flags) | os.O_CLOEXEC)]
+        above = [os.open(folder, (syscalls.O_PATH if path.strip("/") else flags) | os.O_CLOEXEC)]
         todo, links = path.split("/")[::-1], 0
         with ExitStack() as stack:
             stack.callback(_close_all, above)
@@ -33,7 +35,7 @@ class OpenedInside:
                         os.close(above.pop())
                     todo += target.split("/")[::-1]
                     continue
-                wanted = flags if not any(todo) else os.O_PATH
+                wanted = flags if not any(todo) else syscalls.O_PATH
                 above.append(os.open(name, wanted | os.O_NOFOLLOW | os.O_CLOEXEC, 0o644, dir_fd=above[-1]))
             self._number = above.pop()
 
