@@ -7,10 +7,10 @@ MAKEFLAGS += --no-print-directory
 # No container of a test or benchmark reaches the internet.
 bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
 PYTHON_HERE := .venv/bin/python
-# Most tests wait for something. More than two processes would make clusters answer late on a small machine.
-TWO_AT_A_TIME := --numprocesses 2 --dist loadgroup --no-loadscope-reorder
+# Most tests wait for something. More than three processes would make clusters answer late on a small machine.
+SIDE_BY_SIDE := --numprocesses 3 --dist loadgroup --no-loadscope-reorder
 # $1 narrows the choice. Tests in real time run last, and alone, also if others have failed.
-in_two_phases = $(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not alone $1"; first=$$?; \
+in_two_phases = $(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) -m "not alone $1"; first=$$?; \
 	$(PYTHON_HERE) -m pytest -m "alone $1" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
 
 help: ## show this list
@@ -35,7 +35,7 @@ test-all: dev ## run all tests: also every live scenario, every lab with more se
 	exit $$failed
 
 quick: dev ## run the tests that take less than a minute together, after each edit
-	@$(PYTHON_HERE) -m pytest $(TWO_AT_A_TIME) -m "not slow and not exhaustive" $(ARGS)
+	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) -m "not slow and not exhaustive" $(ARGS)
 
 bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update docs/: make bench DOCS=1
 	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.bench $(ONLY) $(if $(DOCS),--docs)

@@ -22,6 +22,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
+from shoal.launch.versions import version_of
 from shoal.linux.crun import PERMITTED
 from shoal.node.edge.keeper import user_ids
 from shoal.sim.kernel.fork_server import fork_server
@@ -39,6 +40,9 @@ small buffer for the ICMP of all namespaces, and packets stuck in anybody's slow
 
 NEEDS_ROOT = "run it as root"
 """An ordinary user skips such a test, also in CI, where root runs it afterwards."""
+
+DOCKER_VERSION = 28
+NEEDS_NEW_DOCKER = Path(__file__).with_name("needs-docker-28.txt")
 
 LEFT_BEHIND = pytest.StashKey[dict[int, str]]()
 
@@ -176,6 +180,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     """
     if _is_worker(config):
         items.sort(key=lambda item: {"images": 0, "e2e": 1}.get(item.path.parent.name, 2))
+    _skip_for_old_docker(items)
     for item in items:
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
@@ -187,6 +192,18 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
                 slow = True
         if slow:
             item.add_marker(pytest.mark.slow)
+
+
+def _skip_for_old_docker(items: list[pytest.Item]) -> None:
+    """Skip the cases that expect flags or messages of a newer docker command than the installed one."""
+    docker = shutil.which("docker")
+    if docker is None or (version := version_of(docker)[0]) >= DOCKER_VERSION:
+        return
+    listed = set(NEEDS_NEW_DOCKER.read_text().splitlines())
+    reason = f"the docker command has version {version}: install docker-ce-cli {DOCKER_VERSION} or newer"
+    for item in items:
+        if item.nodeid.partition("@")[0] in listed:
+            item.add_marker(pytest.mark.skip(reason=reason))
 
 
 def pytest_collection_finish() -> None:

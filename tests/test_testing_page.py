@@ -45,6 +45,7 @@ def section(title: str) -> str:
     return re.split(r"^##+ ", PAGE.partition(f"# {title}\n")[2], maxsplit=1, flags=re.MULTILINE)[0]
 
 
+@pytest.mark.exhaustive
 def test_the_first_ten_minutes(tmp_path: Path) -> None:
     tmp_path.chmod(0o755)  # programs are no root users
     for name, text in FILE.findall(section("Ten minutes with your first server")):

@@ -89,7 +89,7 @@ def trace(cluster: Cluster, entry: NodeEntry, container: str, destination: str) 
                 tools,
                 _sandbox(engine, container),
                 address,
-                ("nc", "-z", "-v", "-w", "1", address, port)
+                _connect_command(engine, tools, address, port)
                 if colon
                 else ("ping", "-c", "1", "-W", "1", address),
                 f"route: {' '.join(route.split())}",
@@ -125,6 +125,13 @@ def _tools_beside(engine: Engine, container: str) -> Iterator[str]:
         yield tools
     finally:
         engine.call("DELETE", f"/containers/{tools}", force=1)
+
+
+def _connect_command(engine: Engine, tools: str, address: str, port: str) -> tuple[str, ...]:
+    """The command that opens a connection and closes it. BusyBox's nc, which may be the only one, lacks -z."""
+    if "BusyBox" in engine.execute(tools, ["nc", "-h"])[1]:
+        return ("nc", "-w", "1", address, port, "-e", "true")
+    return ("nc", "-z", "-v", "-w", "1", address, port)
 
 
 def _address(engine: Engine, container: str, tools: str, destination: str) -> str:

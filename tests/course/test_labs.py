@@ -95,6 +95,7 @@ def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -
             assert words in said
 
 
+@pytest.mark.exhaustive
 def test_a_teacher_hears_that_her_lab_misses_a_mistake(tmp_path: Path, docker_cli: str) -> None:
     with terminal(tmp_path) as type_in:
         assert "with 1 of 1 seeds" in type_in("shoal lab new mine; shoal lab verify mine --seeds 1")

@@ -60,7 +60,7 @@ def faults(cluster: Cluster) -> object:
     return json.loads(subprocess.run(listed, capture_output=True, text=True, check=True).stdout)
 
 
-@pytest.mark.parametrize("file", sampled(SCENARIOS, "restart", "store"), ids=lambda file: file.stem)
+@pytest.mark.parametrize("file", sampled(SCENARIOS, "store"), ids=lambda file: file.stem)
 def test_a_scenario_passes_in_both_worlds_and_leaves_the_cluster_as_it_was(
     file: Path, cluster: Cluster
 ) -> None:

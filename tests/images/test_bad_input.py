@@ -42,9 +42,9 @@ def test_no_link_or_device_of_a_layer_leads_out(sh: Terminal, tmp_path: Path) ->
         link("up", "../" * 30), entry(f"up{tmp_path}/new"), entry("disk", type=tarfile.BLKTYPE, devmajor=8),
     )  # fmt: skip
     with FaultyRegistry(image([busybox(), layer])) as registry:
+        sh(f"docker pull {registry.address}/sly")
         assert (
-            sh(f"docker run -q --rm {registry.address}/sly sh -c 'cat /out/victim; ! test -e /disk'")
-            == "yours"
+            sh(f"docker run --rm {registry.address}/sly sh -c 'cat /out/victim; ! test -e /disk'") == "yours"
         )
     stealing = image([archive(link("stolen", f"{tmp_path}/victim", tarfile.LNKTYPE))])
     assert "is refused: No such file" in refused(sh, FaultyRegistry(stealing))
