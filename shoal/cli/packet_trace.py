@@ -128,7 +128,7 @@ def _tools_beside(engine: Engine, container: str) -> Iterator[str]:
 
 
 def _connect_command(engine: Engine, tools: str, address: str, port: str) -> tuple[str, ...]:
-    """The command that opens a connection and closes it. BusyBox's nc, which may be the only one, lacks -z."""
+    """The command that opens a connection and closes it. BusyBox's nc has no -z."""
     if "BusyBox" in engine.execute(tools, ["nc", "-h"])[1]:
         return ("nc", "-w", "1", address, port, "-e", "true")
     return ("nc", "-z", "-v", "-w", "1", address, port)
