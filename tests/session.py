@@ -17,6 +17,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Generator, Iterator
+from importlib import resources
 from pathlib import Path
 
 import pytest
@@ -42,7 +43,7 @@ NEEDS_ROOT = "run it as root"
 """An ordinary user skips such a test, also in CI, where root runs it afterwards."""
 
 DOCKER_VERSION = 28
-NEEDS_NEW_DOCKER = Path(__file__).with_name("needs-docker-28.txt")
+NEEDS_NEW_DOCKER = resources.files("tests") / "needs-docker-28.txt"
 
 LEFT_BEHIND = pytest.StashKey[dict[int, str]]()
 

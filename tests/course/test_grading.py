@@ -115,6 +115,7 @@ def test_a_warning_about_the_browser_is_no_note_in_a_grade(tmp_path: Path, docke
     assert grade(tmp_path, "1")["grades"]["ada"]["notes"] == ["answer.sh printed: oops"]
 
 
+@pytest.mark.exhaustive
 def test_without_jails_nothing_is_graded_unless_it_is_trusted(
     tmp_path: Path, docker_cli: str, namespaces: None
 ) -> None:

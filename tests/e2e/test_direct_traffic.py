@@ -156,6 +156,7 @@ def test_a_fabric_that_answers_late_is_not_given_up(pair: Cluster) -> None:
     grows("direct")
 
 
+@pytest.mark.exhaustive
 def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fabric(pair: Cluster, docker_at: Docker) -> None:
     one = pair.nodes[0].config.socket_path
 

@@ -210,6 +210,6 @@ def pages(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("page", sampled(SEEN, *FIRST_STEPS))
+@pytest.mark.parametrize("page", sampled(SEEN, TOUR))
 def test_it_works_as_it_says(page: str, pages: Said) -> None:
     check_order(pages[page].result(), SEEN[page])

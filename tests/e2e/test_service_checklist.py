@@ -185,6 +185,7 @@ def test_line_11_tasks_leave_a_drained_node_and_do_not_return(docker: Docker) ->
             assert run_elsewhere(docker, "eleven")
 
 
+@pytest.mark.exhaustive
 def test_line_12_tasks_of_a_dead_node_run_elsewhere(docker: Docker) -> None:
     with service(docker, "twelve", "--replicas", "3", *SLEEP):
         node_processes.kill(existing(NAME).node("node-3"))

@@ -61,6 +61,7 @@ def test_a_scenario_plays_against_the_project(laptop: Terminal) -> None:
     )
 
 
+@pytest.mark.exhaustive
 def test_a_scenario_waits_for_jobs_and_knows_replicas(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "compose.yaml").write_text("""
         volumes: {data: {name: precious}}

@@ -60,6 +60,7 @@ def test_the_docker_command_can_wait_for_a_service(type_in: Type) -> None:
     assert "converged" in type_in(f"docker service create --name web --replicas 2 {slow} nginx")
 
 
+@pytest.mark.exhaustive
 def test_a_rewind_brings_back_files_faults_hosts_and_time(type_in: Type) -> None:
     type_in(f"{BUILD} shoal chaos loss 50% --for 1m; shoal kill node-3; shoal pause node-2")
     type_in("docker exec web touch /kept; shoal wait 2s; shoal save")
