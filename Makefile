@@ -7,11 +7,11 @@ MAKEFLAGS += --no-print-directory
 # No container of a test or benchmark reaches the internet.
 bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
 PYTHON_HERE := .venv/bin/python
-# Most tests wait for something. More than three processes would make clusters answer late on a small machine.
-SIDE_BY_SIDE := --numprocesses 3 --dist loadgroup --no-loadscope-reorder
-# $1 narrows the choice. Tests in real time run last, and alone, also if others have failed.
-in_two_phases = $(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) -m "not alone $1"; first=$$?; \
-	$(PYTHON_HERE) -m pytest -m "alone $1" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
+SIDE_BY_SIDE := --dist loadgroup --no-loadscope-reorder --numprocesses
+# $1 is the number of processes, and $2 narrows the choice. Most tests wait for something, so two cores can run three.
+# The exhaustive ones compute more. Tests in real time run last, and alone, also if others have failed.
+in_two_phases = $(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) $1 -m "not alone $2"; first=$$?; \
+	$(PYTHON_HERE) -m pytest -m "alone $2" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
 
 help: ## show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | while IFS="$$(printf '\t')" read -r target words; do \
@@ -25,17 +25,17 @@ test: dev ## test every part, in a few minutes and without a network; only some:
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(ARGS)
 else
-	@$(call in_two_phases,and not exhaustive)
+	@$(call in_two_phases,3,and not exhaustive)
 endif
 
 test-all: dev ## run all tests: also every live scenario, every lab with more seeds, the browser and, as root, real engines
-	@failed=0; ($(call in_two_phases)) || failed=1; \
+	@failed=0; ($(call in_two_phases,2)) || failed=1; \
 	if [ "$$(id -u)" = 0 ]; then $(MAKE) --keep-going differential compose-test || failed=1; \
 	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
 	exit $$failed
 
 quick: dev ## run the tests that take less than a minute together, after each edit
-	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) -m "not slow and not exhaustive" $(ARGS)
+	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not slow and not exhaustive" $(ARGS)
 
 bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update docs/: make bench DOCS=1
 	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.bench $(ONLY) $(if $(DOCS),--docs)
