@@ -30,7 +30,7 @@ endif
 
 test-all: dev ## run all tests: also every live scenario, every lab with more seeds, the browser and, as root, real engines
 	@failed=0; ($(call in_two_phases,2)) || failed=1; \
-	if [ "$$(id -u)" = 0 ]; then $(MAKE) --keep-going differential compose-test || failed=1; \
+	if [ "$$(id -u)" = 0 ]; then make --keep-going differential compose-test || failed=1; \
 	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
 	exit $$failed
 
