@@ -245,6 +245,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """
     if not _is_worker(config):
         sys.dont_write_bytecode = False
+        os.umask(0o022)  # tests expect modes; Debian 13 and Ubuntu give users 002
         os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
         os.environ["SHOAL_NODE_INTERNET"] = "false"  # tests that want it make one of their own
         os.environ["SHOAL_NODE_LAYER_STORE"] = str(cache() / "layers-of-tests")  # they prune

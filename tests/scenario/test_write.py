@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,6 @@ def test_written_and_read_again(file: Path) -> None:
 
 def test_the_published_schema_is_current() -> None:
     published = (ROOT / "shoal/scenario/scenario.schema.json").read_text()
-    assert json.loads(published) == json.loads(json.dumps(schema())), (
-        "make it new: shoal scenario schema > shoal/scenario/scenario.schema.json"
-    )
+    indentation = re.compile(r"(?<=\\n) +")  # Python 3.13 removes it from docstrings
+    found, current = (json.loads(indentation.sub("", text)) for text in (published, json.dumps(schema())))
+    assert found == current, "make it new: shoal scenario schema > shoal/scenario/scenario.schema.json"
