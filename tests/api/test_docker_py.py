@@ -96,8 +96,6 @@ async def test_logs(client: Any) -> None:
     await patient(made.remove)
 
 
-# docker-py leaves its response to the garbage collector, where Python 3.13 reports the closed socket.
-@pytest.mark.filterwarnings("ignore:Exception ignored.*HTTPResponse:pytest.PytestUnraisableExceptionWarning")
 async def test_attaching_through_a_socket(client: Any) -> None:
     made = await patient(lambda: client.containers.create("alpine", "cat", stdin_open=True, name="py-attach"))
     params = {"stdin": 1, "stdout": 1, "stderr": 1, "stream": 1}
