@@ -10,9 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from shoal.checkers.checker import Checker, Violation
+from shoal.checkers.checker import Checker
 from shoal.checkers.snapshot import NetworkSnapshot, SwarmSnapshot
 from shoal.checkers.tables import block_of
+from shoal.judge.verdict import Finding
 from shoal.node.datapath.hop import Hop
 from shoal.node.model.address import ZERO_IPV4, format_ipv4
 from shoal.node.wire import ethernet
@@ -44,7 +45,7 @@ class Apart(Checker):
         self._own: dict[tuple[str, str], list[Block]] = {}
         """For each internal network, by node and name: the only addresses that may send there."""
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """Read which networks exist."""
         made_of = snapshot.networks, tuple(snapshot.nodes)
         if made_of == self._made_of:
@@ -65,7 +66,7 @@ class Apart(Checker):
                     self._own[node, network.name] = _blocks(network)
         return ()
 
-    def hop(self, node: str, hop: Hop) -> Iterable[Violation]:
+    def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
         """See Checker."""
         if hop.stage in ("transmit", "answer"):
             self._note(hop.frame, (node, hop.segment))
@@ -75,12 +76,12 @@ class Apart(Checker):
             return self._report(hop.at, what)
         return ()
 
-    def _report(self, at: float, what: str) -> list[Violation]:
+    def _report(self, at: float, what: str) -> list[Finding]:
         """Report the same violation only once."""
         if what in self._reported:
             return []
         self._reported[what] = None
-        return [Violation(self.name, at, what)]
+        return [self.violation(at, what)]
 
     def _note(self, frame: bytes, place: tuple[str, str]) -> None:
         places = self._places.pop(frame, None)

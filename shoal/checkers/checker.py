@@ -1,7 +1,7 @@
 """Defines a checker: a rule that must always be true, and functions that find where it is not.
 
     SwarmSnapshot (the whole swarm at one moment) ---> check -------.
-    Hop           (one step of one frame)         ---> hop ----------+--> Violation, Violation, ...
+    Hop           (one step of one frame)         ---> hop ----------+--> Finding, Finding, ...
     Operation     (one transaction on a store)    ---> operation ---'
 
 Checkers only read. A checker can keep a state, such as the frames that it has seen. For this reason, every
@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from shoal.checkers.snapshot import NodeSnapshot, SwarmSnapshot
+from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Transaction
 from shoal.node.datapath.hop import Hop
 
@@ -41,18 +42,6 @@ SETTLE_S = 5.0
 s, and waits at most 4 s for the answer to a change."""
 
 
-@dataclass(frozen=True, slots=True)
-class Violation:
-    """One violated rule: its checker, the seconds since the start, and what was found."""
-
-    checker: str
-    at: float
-    what: str
-
-    def __str__(self) -> str:
-        return f"{self.at:.3f} s: {self.checker}: {self.what}"
-
-
 class Checker:
     """Checks one rule. A subclass overrides one or more of `check`, `hop` and `operation`."""
 
@@ -67,19 +56,23 @@ class Checker:
         self._since: dict[str, float] = {}
         self._reported: dict[str, None] = {}
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """Check one snapshot. Snapshots come in the order of time."""
         return ()
 
-    def hop(self, node: str, hop: Hop) -> Iterable[Violation]:
+    def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
         """Check one step of a frame on a node."""
         return ()
 
-    def operation(self, operation: Operation) -> Iterable[Violation]:
+    def operation(self, operation: Operation) -> Iterable[Finding]:
         """Check one transaction that has ended."""
         return ()
 
-    def lasting(self, at: float, problems: Mapping[str, str]) -> list[Violation]:
+    def violation(self, at: float, sentence: str) -> Finding:
+        """Return a finding about this rule. ``at`` is in seconds since the start."""
+        return Finding("invariant", sentence, at, subject=self.name)
+
+    def lasting(self, at: float, problems: Mapping[str, str]) -> list[Finding]:
         """Return the problems that have lasted for too long; each is reported once, until it disappears.
 
         ``problems`` are all problems of this moment: subject -> description. A problem lasts as long as every
@@ -93,7 +86,7 @@ class Checker:
             if subject not in self._reported and at - since >= self.within_s
         ]
         self._reported.update(dict.fromkeys(new))
-        return [Violation(self.name, at, problems[subject]) for subject in new]
+        return [self.violation(at, problems[subject]) for subject in new]
 
 
 class AgreementChecker(Checker):
@@ -106,7 +99,7 @@ class AgreementChecker(Checker):
         """Return where these nodes disagree with the store at this moment: subject -> description."""
         raise NotImplementedError
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker. Nodes with faults, and nodes without a connection to the store, are not checked."""
         return self.lasting(snapshot.at, self.problems(snapshot, undisturbed(snapshot)))
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from shoal.checkers.checker import Checker, Violation
+from shoal.checkers.checker import Checker
 from shoal.checkers.snapshot import FaultSnapshot, SwarmSnapshot
+from shoal.judge.verdict import Finding
 from shoal.node.chaos.kinds import Partition, Plane
 from shoal.node.datapath.hop import Hop
 from shoal.node.swarm.address_book import LAN
@@ -25,7 +26,7 @@ class Cuts(Checker):
         self._nodes: dict[str, str] = {}
         self._pending: list[tuple[FaultSnapshot, float, str]] = []
 
-    def hop(self, node: str, hop: Hop) -> Iterable[Violation]:
+    def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
         """See Checker."""
         if hop.stage == "receive" and node in self._cuts:
             self._arrived(node, hop)
@@ -47,7 +48,7 @@ class Cuts(Checker):
                 )
                 self._pending.append((fault, hop.at, what))
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         problems = {what: what for fault, _, what in self._pending if fault in snapshot.faults}
         self._pending = []
@@ -70,7 +71,7 @@ class Frames(Checker):
     name = "frames"
     sentence = "Every frame is delivered, still on its way, or counted as dropped with a reason."
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         problems = {
             node.name: f"{node.unaccounted} frames disappeared in {node.name} without a reason"

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from shoal.checkers.checker import Checker, Violation
+from shoal.checkers.checker import Checker
 from shoal.checkers.snapshot import EndpointSnapshot, NetworkSnapshot, ServiceSnapshot, SwarmSnapshot
+from shoal.judge.verdict import Finding
 
 
 class GivenOnce(Checker):
@@ -14,7 +15,7 @@ class GivenOnce(Checker):
     name = "given-once"
     sentence = "No address, MAC address, VNI or port of the swarm is in use twice at the same time."
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         networks = {network.id: network for network in snapshot.networks}
         problems: dict[str, str] = {}

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from shoal.checkers.checker import SETTLE_S, Checker, Violation, undisturbed
+from shoal.checkers.checker import SETTLE_S, Checker, undisturbed
 from shoal.checkers.snapshot import SwarmSnapshot
+from shoal.judge.verdict import Finding
 from shoal.node.state import keys
 from shoal.node.state.transactions import AUXILIARY_HOLDER, GATEWAY_HOLDER
 
@@ -21,7 +22,7 @@ class Leaks(Checker):
     )
     within_s = SETTLE_S
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         problems = dict(_addresses(snapshot))
         problems.update(_keys(snapshot))

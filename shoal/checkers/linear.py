@@ -14,13 +14,14 @@ import math
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
-from shoal.checkers.checker import Checker, Operation, Violation
+from shoal.checkers.checker import Checker, Operation
 from shoal.checkers.leaks import is_reserved
 from shoal.checkers.snapshot import SwarmSnapshot
 from shoal.judge.history import Operation as Use
 from shoal.judge.history import Outcome
 from shoal.judge.models import IMPOSSIBLE, Model
 from shoal.judge.search import Search, TooManySteps
+from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Delete, Put
 from shoal.node.state import keys
 from shoal.node.state.ledger import CHANGE_TIMEOUT_S
@@ -71,7 +72,7 @@ class Linear(Checker):
         """Nodes that are frozen, or were until a moment ago: the first and the last snapshot in which they
         were."""
 
-    def operation(self, operation: Operation) -> Iterable[Violation]:
+    def operation(self, operation: Operation) -> Iterable[Finding]:
         """See Checker."""
         if operation.succeeded is False:
             return ()
@@ -108,7 +109,7 @@ class Linear(Checker):
                 reserved = self._reserved.get(place)
                 yield place, use("release", gone | ({reserved} if reserved else set()))
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         for node in snapshot.frozen:
             self._frozen[node] = self._frozen.get(node, (snapshot.at, snapshot.at))[0], snapshot.at
@@ -124,8 +125,8 @@ class Linear(Checker):
                 del self._changed[place]
             if (what := _check(register, until)) is not None:
                 _, network, address = place
-                yield Violation(
-                    self.name, snapshot.at, f"{address} in network {names.get(network, network[:12])}: {what}"
+                yield self.violation(
+                    snapshot.at, f"{address} in network {names.get(network, network[:12])}: {what}"
                 )
 
 

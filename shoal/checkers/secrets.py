@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from shoal.checkers.checker import SETTLE_S, Checker, Violation, undisturbed
+from shoal.checkers.checker import SETTLE_S, Checker, undisturbed
 from shoal.checkers.snapshot import SwarmSnapshot, TaskSnapshot
+from shoal.judge.verdict import Finding
 from shoal.node.model.service import RANK
 
 
@@ -17,7 +18,7 @@ class Secrets(Checker):
         f"Only managers and nodes with a task that has a secret can read it, {SETTLE_S:g} s after a change."
     )
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         self.within_s = snapshot.lease_s + SETTLE_S
         problems = {}

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping
 
-from shoal.checkers.checker import SETTLE_S, Checker, Operation, Violation
+from shoal.checkers.checker import SETTLE_S, Checker, Operation
 from shoal.checkers.snapshot import SwarmSnapshot, TaskSnapshot
+from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Put
 from shoal.node.model.service import RANK
 from shoal.node.state import keys
@@ -25,7 +26,7 @@ class Led(Checker):
         self._leader: Operation | None = None
         """The last election that certainly succeeded."""
 
-    def operation(self, operation: Operation) -> Iterable[Violation]:
+    def operation(self, operation: Operation) -> Iterable[Finding]:
         """See Checker."""
         if operation.succeeded is False:
             return
@@ -39,8 +40,7 @@ class Led(Checker):
             return
         own = self._elected.get(operation.client)
         if leader.end < operation.start and (own is None or own.end < leader.start):
-            yield Violation(
-                self.name,
+            yield self.violation(
                 operation.end,
                 f"{operation.client} has changed tasks, but {leader.client} leads since {leader.end:.3f} s",
             )
@@ -55,7 +55,7 @@ class Replicas(Checker):
         "and only on nodes that may run them."
     )
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         self.within_s = snapshot.lease_s + SETTLE_S
         is_calm = not snapshot.faults and not snapshot.frozen

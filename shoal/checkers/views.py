@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from shoal.checkers.checker import SETTLE_S, AgreementChecker, Checker, Violation, undisturbed, without_faults
+from shoal.checkers.checker import SETTLE_S, AgreementChecker, Checker, undisturbed, without_faults
 from shoal.checkers.snapshot import EndpointSnapshot, NodeSnapshot, SwarmSnapshot
+from shoal.judge.verdict import Finding
 
 
 class Members(AgreementChecker):
@@ -17,7 +18,7 @@ class Members(AgreementChecker):
         f"{SETTLE_S:g} s after its lease has expired. No lease outlives its node."
     )
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         self.within_s = snapshot.lease_s + SETTLE_S
         problems = self.problems(snapshot, undisturbed(snapshot))
@@ -46,7 +47,7 @@ class Views(AgreementChecker):
     sentence = f"Every node that reaches the store has the same state as the store within {SETTLE_S:g} s."
     within_s = SETTLE_S
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker. If no node is connected, the store itself may be down."""
         is_store_up = any(node.connected for node in snapshot.nodes.values())
         nodes = without_faults(snapshot) if is_store_up else ()
@@ -101,7 +102,7 @@ class Held(Checker):
     )
     within_s = SETTLE_S
 
-    def check(self, snapshot: SwarmSnapshot) -> Iterable[Violation]:
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         recorded: dict[str, dict[str, EndpointSnapshot]] = {}
         for endpoint in snapshot.endpoints:

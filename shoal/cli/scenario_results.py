@@ -87,8 +87,7 @@ def print_result(scenario: Scenario, result: Result, again: str, *, as_json: boo
     from shoal.report.summary import failure, summary
 
     if as_json:
-        shown = {"passed": result.passed, **msgspec.to_builtins(result)}
-        click.echo(msgspec.json.format(msgspec.json.encode(shown), indent=2).decode())
+        click.echo(msgspec.json.format(msgspec.json.encode(result.as_json()), indent=2).decode())
         return
     if result.passed or result.samples or result.recoveries or result.services:
         click.echo()

@@ -100,5 +100,5 @@ async def _invariants(names: Sequence[str], stage: Stage) -> Miss | None:
         snapshot = await stage.snapshot()
         for checker in chosen:
             for violation in checker.check(snapshot):
-                return Miss(violation.what)
+                return Miss(violation.sentence)
     return None

@@ -8,8 +8,8 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import Meta
 
+from shoal.judge.verdict import MaelstromKind
 from shoal.maelstrom import steps
-from shoal.maelstrom.result import MistakeKind
 from shoal.maelstrom.settings import NODES_MAX
 from shoal.scenario.containers import ScenarioTraffic, Seconds, Struct, seconds
 from shoal.scenario.model import AnyStep, Scenario
@@ -70,7 +70,7 @@ class Condition(Struct, frozen=True, kw_only=True):
     apart_from: Inspection | None = None
     """Both values are ranges of addresses, and have none in common."""
     run: str = ""
-    without: tuple[MistakeKind, ...] | None = None
+    without: tuple[MaelstromKind, ...] | None = None
     """The run has no mistake of these kinds; by default, of any kind."""
     at_most: dict[Measure, float] = msgspec.field(default_factory=dict)
     at_least: dict[Measure, float] = msgspec.field(default_factory=dict)

@@ -11,11 +11,12 @@ import msgspec
 
 from shoal.course.grade import Miss
 from shoal.course.lab import Condition, Lab, Run
+from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom.messages import Message
 from shoal.maelstrom.network import Latency
 from shoal.maelstrom.play import BROKEN, FLOOD, QUIET, Watch, play
 from shoal.maelstrom.programs.choose import Choice, find_interpreter
-from shoal.maelstrom.result import Mistake, Result
+from shoal.maelstrom.result import Result
 from shoal.maelstrom.services import key_of
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
@@ -82,8 +83,8 @@ def play_run(
 
     result = play(settings, choice, seed, replace(watch, messages=note_sender))
     shared = [f"{' and '.join(who)} have sent {what}" for what, who in senders.items() if len(who) > 1]
-    more = [Mistake("two senders", sentence) for sentence in shared[:1]]
-    return msgspec.structs.replace(result, mistakes=(*more, *result.mistakes))
+    more = [Finding("two senders", sentence, 0.0) for sentence in shared[:1]]
+    return msgspec.structs.replace(result, verdict=Verdict(tuple(more)) + result.verdict)
 
 
 class ProgramChecks:

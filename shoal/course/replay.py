@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import json
 import math
 from collections import deque
 
+from shoal.judge.verdict import Verdict
 from shoal.maelstrom.messages import Message, is_client
 from shoal.maelstrom.result import Result, text_of
 from shoal.node.model.overview import HostOverview, Overview
@@ -81,18 +83,14 @@ def replay_page(log: MessageLog, result: Result, diagram: list[str], again: str)
                 journal.add("drops", {"node": row.target, "network": LAN, "reason": lost, "count": 1})
         else:
             _record_fault(recorder, row.text)
-    failures = [
-        scenario_result.Failure(kind="judge", name=one.kind, at=one.at_s or journal.now, text=one.sentence)
-        for one in result.mistakes
-    ]
-    journal.advance(max([journal.now, *(one.at for one in failures)]))
-    shown = scenario_result.Result(
-        title=result.title, world="simulated", seed=result.seed, failures=(*failures,)
-    )
+    findings = tuple(dataclasses.replace(one, at=one.at or journal.now) for one in result.mistakes)
+    journal.advance(max([journal.now, *(one.at for one in findings)]))
+    verdict = Verdict(findings, result.undecided)
+    shown = scenario_result.Result(title=result.title, world="simulated", seed=result.seed, verdict=verdict)
     run = {
         "again": again,
         "summary": [*text_of(result, again)],
-        "result": shown,
+        "result": shown.as_json(),
         "messages": diagram,
         "forks": (),
     }

@@ -1,10 +1,16 @@
-"""The answer of the judge: right, wrong, or not decided, with a sentence for each reason."""
+"""Defines the verdict (passed, failed or undecided) and the findings behind it.
+
+Judges, scenarios, scripts, Maelstrom and labs all end in a Verdict. Exit codes, JSON, JUnit and pages
+read only that.
+"""
 
 from __future__ import annotations
 
 import enum
 from dataclasses import dataclass
-from typing import Literal
+from typing import Any, Literal
+
+import msgspec
 
 from shoal.judge.history import Operation
 
@@ -23,6 +29,15 @@ FindingKind = Literal[
     "printed", "printed too often", "printed too seldom",
 ]  # fmt: skip
 """All that Shoal's judges can find. Labs name these words, and one that is not here is refused."""
+MaelstromKind = Literal[
+    FindingKind, "broken program", "flood", "no answer", "not available", "unexpected answer", "two senders"
+]
+"""All that a Maelstrom run can find."""
+ScenarioKind = Literal["invariant", "step", "traffic", "recovery", "crash", "judge"]
+"""The parts of a scenario or script that can fail."""
+Word = Literal["passed", "failed", "undecided"]
+EXIT_CODES: dict[Word, int] = {"passed": 0, "failed": 1, "undecided": 3}
+"""2 is for input that is refused."""
 
 
 class Decision(enum.Enum):
@@ -33,18 +48,53 @@ class Decision(enum.Enum):
     UNDECIDED = "not decided"
 
 
+WORDS: dict[Decision, Word] = {
+    Decision.RIGHT: "passed",
+    Decision.WRONG: "failed",
+    Decision.UNDECIDED: "undecided",
+}
+
+
+class Line(msgspec.Struct, frozen=True, kw_only=True):
+    """One line of a log. ``who`` is "scenario", or the name of a node or container."""
+
+    at: float
+    who: str
+    what: str
+
+
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One thing that the program did wrong."""
+    """One thing that was wrong."""
 
-    kind: FindingKind
-    """A few words, such as "stale value" or "lost write"; the same for all findings of one kind."""
+    kind: Literal[MaelstromKind, ScenarioKind, "check", "undecided"]
+    """A few words, such as "stale value" or "invariant"; the same for all findings of one kind."""
     sentence: str
     """What happened, with times and names."""
     at: float
     """When it showed, in seconds."""
     operations: tuple[Operation, ...] = ()
     """The operations that contradict each other, if it is about operations."""
+    subject: str = ""
+    """The invariant, step, traffic, rule or check that it is about."""
+    packets: tuple[Line, ...] = ()
+    """The last steps of frames before it, if the world can show them."""
+    exchanges: tuple[Line, ...] = ()
+    """The last exchanges of nodes with stores and other nodes before it, if the world can show them."""
+    printed: tuple[Line, ...] = ()
+    """The last lines that containers printed before it. ``who`` is the container."""
+
+    @property
+    def text(self) -> str:
+        """An alias of ``sentence``, as in the JSON of a scenario."""
+        return self.sentence
+
+    @property
+    def name(self) -> str:
+        """An alias of ``subject``, as in the JSON of a scenario."""
+        return self.subject
+
+    checker = name
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,6 +112,26 @@ class Verdict:
         if self.findings:
             return Decision.WRONG
         return Decision.UNDECIDED if self.undecided else Decision.RIGHT
+
+    @property
+    def word(self) -> Word:
+        """The decision as reports name it."""
+        return WORDS[self.decision]
+
+    @property
+    def exit_code(self) -> int:
+        """The exit code of a command with this verdict."""
+        return EXIT_CODES[self.word]
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the fields that each `--json` with a verdict has."""
+        return {"passed": bool(self), "verdict": self.word, "undecided": list(self.undecided)}
+
+    def __add__(self, other: Verdict) -> Verdict:
+        """Join two verdicts. The sum passes only if both do."""
+        return Verdict(
+            (*self.findings, *other.findings), (*dict.fromkeys((*self.undecided, *other.undecided)),)
+        )
 
     def __bool__(self) -> bool:
         return self.decision is Decision.RIGHT

@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from shoal.judge.history import History
+from shoal.judge.verdict import Finding, MaelstromKind, Verdict
 from shoal.maelstrom.clients import Clients
 from shoal.maelstrom.cluster import Cluster
 from shoal.maelstrom.faults import Faults, Wires
@@ -34,8 +35,6 @@ from shoal.maelstrom.result import (
     REAL,
     VIRTUAL,
     Change,
-    Mistake,
-    MistakeKind,
     Result,
     figures_of,
     measures_of,
@@ -65,9 +64,9 @@ class Watch:
 
 
 QUIET = Watch()
-BROKEN: MistakeKind = "broken program"
+BROKEN: MaelstromKind = "broken program"
 """The kind of mistake of a program that ends, or breaks a limit or the protocol."""
-FLOOD: MistakeKind = "flood"
+FLOOD: MaelstromKind = "flood"
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,7 +173,7 @@ class Run:
         self._seed = seed
         self._place = place
         self._clock = clock = place.clock
-        self._failure: asyncio.Future[Mistake] = asyncio.get_running_loop().create_future()
+        self._failure: asyncio.Future[Finding] = asyncio.get_running_loop().create_future()
         """The first thing after which the run cannot go on."""
         self._changes: list[Change] = []
         self._scope = TaskScope(self._report_bug)
@@ -201,24 +200,20 @@ class Run:
         try:
             await asyncio.wait([work, self._failure], return_when=asyncio.FIRST_COMPLETED)
             if self._failure.done():
-                mistakes: tuple[Mistake, ...] = (self._failure.result(),)
-                judgement, silent = Judgement(), []
+                judgement, silent = Judgement((self._failure.result(),)), []
             else:
                 silent = work.result()
                 judgement = self._workload.judge(tuple(self._history))
-                mistakes = tuple(Mistake(one.kind, one.sentence, one.at) for one in judgement.findings)
         finally:
             await self._scope.close()
             await cluster.close()
-        mistakes += tuple(Mistake("no answer", f"{node} does not answer the last reads") for node in silent)
-        mistakes += self._judge_availability()
+        unanswered = [Finding("no answer", f"{node} does not answer the last reads", 0.0) for node in silent]
         count = len(settings.options.nodes)
         return Result(
             title=f"{settings.workload}, {count} node{'s' if count > 1 else ''}, seed {self._seed}",
             seed=self._seed,
             clock=self._place.clock_kind,
-            mistakes=mistakes,
-            undecided=judgement.undecided,
+            verdict=judgement + Verdict((*unanswered, *self._judge_availability())),
             figures={
                 **figures_of(tuple(self._history), self._network.sent_between_nodes),
                 **judgement.figures,
@@ -269,7 +264,7 @@ class Run:
         except Unexpected as unexpected:
             self._fail(str(unexpected), "unexpected answer")
 
-    def _judge_availability(self) -> tuple[Mistake, ...]:
+    def _judge_availability(self) -> tuple[Finding, ...]:
         wanted = self._settings.availability
         operations = tuple(self._history)
         if wanted is None or not operations:
@@ -278,7 +273,7 @@ class Run:
         if found >= wanted:
             return ()
         sentence = f"{found:.2%} of the requests have succeeded, and --availability asks for {wanted:.2%}"
-        return (Mistake("not available", sentence),)
+        return (Finding("not available", sentence, 0.0),)
 
     def _chance(self, part: str) -> random.Random:
         return random.Random(f"{self._seed}/{part}")
@@ -286,10 +281,10 @@ class Run:
     def _tell(self, text: str) -> None:
         self._changes.append(Change(self._clock.now(), text))
 
-    def _fail(self, sentence: str, kind: MistakeKind = BROKEN) -> None:
+    def _fail(self, sentence: str, kind: MaelstromKind = BROKEN) -> None:
         if not self._failure.done():
             now = self._clock.now()
-            self._failure.set_result(Mistake(kind, f"at {now:.2f} s, {sentence}", now))
+            self._failure.set_result(Finding(kind, f"at {now:.2f} s, {sentence}", now))
 
     def _report_bug(self, name: str, error: BaseException) -> None:
         """A task of ours has failed. The run ends with its error."""

@@ -4,31 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import Literal
+from typing import Any
 
 import msgspec
 
 from shoal.judge.history import Operation, Outcome
-from shoal.judge.verdict import FindingKind
+from shoal.judge.verdict import Finding, Verdict
 
 VIRTUAL = "virtual: the same seed gives the same run"
 NEARLY_VIRTUAL = "virtual: the same seed gives nearly the same run"
 REAL = "real time: a run with the same seed can end differently"
 IN_CONTAINERS = "real time, and real packets between containers: a run with the same seed can end differently"
-
-MistakeKind = Literal[
-    FindingKind, "broken program", "flood", "no answer", "not available", "unexpected answer", "two senders"
-]
-
-
-class Mistake(msgspec.Struct, frozen=True):
-    """One thing that the programs did wrong."""
-
-    kind: MistakeKind
-    """A few words, the same for all mistakes of one kind."""
-    sentence: str
-    at_s: float = 0.0
-    """When it showed; 0 if it has no moment."""
 
 
 class Change(msgspec.Struct, frozen=True):
@@ -45,9 +31,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     seed: int
     clock: str
     """VIRTUAL, NEARLY_VIRTUAL, REAL or IN_CONTAINERS."""
-    mistakes: tuple[Mistake, ...]
-    undecided: tuple[str, ...]
-    """What could not be judged, and why."""
+    verdict: Verdict
     figures: dict[str, str]
     faults: tuple[Change, ...]
     measures: dict[str, float] = {}
@@ -56,7 +40,23 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def passed(self) -> bool:
         """Whether everything was judged and is right."""
-        return not self.mistakes and not self.undecided
+        return bool(self.verdict)
+
+    @property
+    def mistakes(self) -> tuple[Finding, ...]:
+        """What the programs did wrong. A finding without a moment has the time 0."""
+        return self.verdict.findings
+
+    @property
+    def undecided(self) -> tuple[str, ...]:
+        """What could not be judged, and why."""
+        return self.verdict.undecided
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the fields of `--json`."""
+        plain = msgspec.to_builtins(msgspec.structs.replace(self, verdict=Verdict()))
+        mistakes = [{"kind": one.kind, "sentence": one.sentence, "at_s": one.at} for one in self.mistakes]
+        return {**plain, **self.verdict.as_json(), "mistakes": mistakes}
 
 
 def figures_of(operations: Sequence[Operation], messages: int) -> dict[str, str]:
@@ -104,7 +104,7 @@ def spread(times: Sequence[float]) -> str:
 
 def text_of(result: Result, again: str) -> Iterator[str]:
     """Return the lines of a report. ``again`` is the command that plays the run again."""
-    yield f"{result.title}: {'passed' if result.passed else 'failed' if result.mistakes else 'not decided'}"
+    yield f"{result.title}: {result.verdict.word}"
     for mistake in result.mistakes:
         yield ""
         yield f"{mistake.kind}: {mistake.sentence}"

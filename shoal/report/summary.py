@@ -44,7 +44,7 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
     if result.moments:
         held = "all invariants held" if not result.broken else f"{result.broken[0].checker} did not hold"
         yield f"checked {result.moments} times: {held}"
-    verdict = "PASSED" if result.passed else "FAILED"
+    verdict = result.verdict.word.upper()
     yield f"{verdict}: {result.title} ({_played(result)}, {result.lasted_s:.1f} s)"
 
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 
-from shoal.checkers.checker import Checker, Violation
+from shoal.checkers.checker import Checker
 from shoal.checkers.snapshot import SwarmSnapshot
+from shoal.judge.verdict import Finding
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange, ExchangeLog, operation
 from shoal.scenario.packets import PacketLog
-from shoal.scenario.result import Broken
 from shoal.scenario.stage import Stage
 
 INTERVAL_S = 0.5
@@ -29,14 +29,14 @@ class CheckerRunner:
     def __init__(
         self,
         checkers: Sequence[Checker],
-        report: Callable[[Broken], None],
+        report: Callable[[Finding], None],
         now: Callable[[], float],
         look: Callable[[SwarmSnapshot], None] = lambda _: None,
     ) -> None:
         self.checkers = tuple(checkers)
         self.packets = PacketLog(now)
         self.exchanges = ExchangeLog(now)
-        self.broken: list[Broken] = []
+        self.broken: list[Finding] = []
         self.snapshots = 0
         """How many snapshots were checked."""
         self._report = report
@@ -81,9 +81,8 @@ class CheckerRunner:
         """See StageObserver."""
         self.exchanges.add(exchange, at)
 
-    def _take(self, violations: Iterable[Violation]) -> None:
+    def _take(self, violations: Iterable[Finding]) -> None:
         for violation in violations:
             if len(self.broken) < BROKEN_MAX:
-                broken = Broken(checker=violation.checker, at=violation.at, text=violation.what)
-                self.broken.append(broken)
-                self._report(broken)
+                self.broken.append(violation)
+                self._report(violation)

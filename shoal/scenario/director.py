@@ -15,17 +15,18 @@ import math
 from collections.abc import Callable, Sequence
 
 from shoal.checkers.checker import Checker
+from shoal.judge.verdict import Finding, ScenarioKind, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.actions import Actions, Problem
 from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.descriptions import describe
 from shoal.scenario.expectations import Expectations, dropped
-from shoal.scenario.judgement import failures as judged
+from shoal.scenario.judgement import judged
 from shoal.scenario.printed import printed_lines, with_printed
 from shoal.scenario.project_history import ProjectHistory
 from shoal.scenario.recovery import LASTING, Recovery, end_of, last_end
-from shoal.scenario.result import Broken, Failure, Line, Recovered, Result, StepResult
+from shoal.scenario.result import Line, Recovered, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.stage import Stage
@@ -76,7 +77,7 @@ class Director:
         self._measuring: list[asyncio.Task[None]] = []
         self._watching = Watching(stage, self._user, self._say)
         self._project = ProjectHistory(stage, self._user, self._say)
-        self._failures: list[Failure] = []
+        self._verdict = Verdict()
         self._outputs: list[Line] = []
         """What failed commands printed."""
         self._story: list[Line] = []
@@ -103,11 +104,10 @@ class Director:
             await self._tasks.close()
         lasted_s = self._stage.now()
         rules = self._scenario.judge
-        printed = await printed_lines(self._stage, self._user) if self._failures or rules else []
-        for failure in judged(rules, printed, lasted_s, simulated=self._stage.world == "simulated"):
-            self._failures.append(failure)
-            self._say(f"FAILED: {failure.text}")
+        printed = await printed_lines(self._stage, self._user) if not self._verdict or rules else []
+        self._add(judged(rules, printed, lasted_s, simulated=self._stage.world == "simulated"))
         printed += self._outputs
+        findings = tuple(with_printed(finding, printed) for finding in self._verdict.findings)
         return Result(
             title=self._scenario.title,
             world=self._stage.world,
@@ -119,7 +119,7 @@ class Director:
             services=tuple(self._project.services.values()),
             recoveries=tuple(self._recoveries),
             broken=tuple(self._checkers.broken),
-            failures=tuple(with_printed(failure, printed) for failure in self._failures),
+            verdict=Verdict(findings, self._verdict.undecided),
             story=tuple(self._story),
             moments=self._checkers.snapshots,
         )
@@ -269,18 +269,24 @@ class Director:
         self._story.append(Line(at=at, who="scenario", what=what))
         self._emit(at, what)
 
-    def _fail(self, kind: str, name: str, text: str) -> None:
+    def _add(self, verdict: Verdict) -> None:
+        """Add the verdict of one part of the run to the verdict of the whole."""
+        for finding in verdict.findings:
+            self._say(f"FAILED: {finding.sentence}")
+        for reason in verdict.undecided:
+            self._say(f"UNDECIDED: {reason}")
+        self._verdict += verdict
+
+    def _fail(self, kind: ScenarioKind, name: str, text: str) -> None:
         at = self._stage.now()
         packets, exchanges = self._checkers.packets.lines(), self._checkers.exchanges.lines()
-        failure = Failure(kind=kind, name=name, at=at, text=text, packets=packets, exchanges=exchanges)
-        self._failures.append(failure)
-        self._say(f"FAILED: {text}")
+        self._add(Verdict((Finding(kind, text, at, subject=name, packets=packets, exchanges=exchanges),)))
 
     def _lost(self, what: str, text: str) -> None:
         self._fail("traffic", what, f"{what}: {text}")
 
-    def _broke(self, broken: Broken) -> None:
-        self._fail("invariant", broken.checker, f"{broken.checker} is broken: {broken.text}")
+    def _broke(self, broken: Finding) -> None:
+        self._fail("invariant", broken.subject, f"{broken.subject} is broken: {broken.sentence}")
         self._over.set()
 
     def _crashed(self, name: str, error: BaseException) -> None:

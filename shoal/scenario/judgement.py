@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Literal
 
 from shoal.judge import (
     BadLine,
     CasRegister,
     Counter,
+    Finding,
     HistoryFull,
     Lock,
     Model,
@@ -23,7 +24,7 @@ from shoal.judge import (
     read_history,
 )
 from shoal.scenario.containers import Struct
-from shoal.scenario.result import Failure, Line
+from shoal.scenario.result import Line
 
 MODELS: dict[str, type[Model]] = {
     "register": Register,
@@ -78,28 +79,27 @@ def wrong_rule(rule: ScenarioRule) -> str:
     return ""
 
 
-def failures(
-    rules: Sequence[ScenarioRule], lines: Sequence[Line], end: float, *, simulated: bool
-) -> Iterator[Failure]:
-    """Yield the first failure of each rule. ``lines`` are in the order of time, and ``end`` is now."""
-    for rule in rules:
-        chosen = [
-            (line.at, line.who, line.what)
-            for line in lines
-            if not rule.containers or line.who in rule.containers
-        ]
-        name = describe_rule(rule)
-        try:
-            verdicts = _verdicts(rule, chosen, 0.0 if simulated else LATE_S)
-        except (BadLine, HistoryFull) as error:
-            yield Failure(kind="judge", name=name, at=end, text=str(error))
-            continue
-        findings = [finding for verdict in verdicts for finding in verdict.findings]
-        for finding in sorted(findings, key=lambda one: one.at)[:1]:
-            at = end if finding.kind == SELDOM else finding.at
-            yield Failure(kind="judge", name=name, at=at, text=finding.sentence)
-        for reason in () if findings else [why for verdict in verdicts for why in verdict.undecided][:1]:
-            yield Failure(kind="judge", name=name, at=end, text=f"not decided: {reason}")
+def judged(rules: Sequence[ScenarioRule], lines: Sequence[Line], end: float, *, simulated: bool) -> Verdict:
+    """Return the first finding of each rule. ``lines`` are in the order of time, and ``end`` is now."""
+    return sum((_judged(rule, lines, end, 0.0 if simulated else LATE_S) for rule in rules), Verdict())
+
+
+def _judged(rule: ScenarioRule, lines: Sequence[Line], end: float, late_s: float) -> Verdict:
+    chosen = [
+        (line.at, line.who, line.what) for line in lines if not rule.containers or line.who in rule.containers
+    ]
+    name = describe_rule(rule)
+    try:
+        verdict = sum(_verdicts(rule, chosen, late_s), Verdict())
+    except BadLine as error:
+        return Verdict((Finding("judge", str(error), end, subject=name),))
+    except HistoryFull as error:
+        return Verdict(undecided=(f"{name}: {error}",))
+    if not verdict.findings:
+        return Verdict(undecided=tuple(f"{name}: {reason}" for reason in verdict.undecided[:1]))
+    first = min(verdict.findings, key=lambda one: one.at)
+    at = end if first.kind == SELDOM else first.at
+    return Verdict((Finding("judge", first.sentence, at, first.operations, name),))
 
 
 def _verdicts(rule: ScenarioRule, lines: list[tuple[float, str, str]], late_s: float) -> list[Verdict]:

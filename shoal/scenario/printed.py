@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import datetime
 
 import msgspec
 
-from shoal.scenario.result import Failure, Line
+from shoal.judge.verdict import Finding
+from shoal.scenario.result import Line
 from shoal.scenario.stage import Stage
 from shoal.scenario.user import User
 
@@ -51,7 +53,7 @@ def _seconds(time: str) -> float:
     return datetime.fromisoformat(time).timestamp()
 
 
-def with_printed(failure: Failure, lines: Sequence[Line]) -> Failure:
+def with_printed(failure: Finding, lines: Sequence[Line]) -> Finding:
     """Add the last lines of each container before a failure, in the order of time."""
     last: dict[str, list[Line]] = {}
     for line in sorted(lines, key=lambda line: line.at):
@@ -62,4 +64,4 @@ def with_printed(failure: Failure, lines: Sequence[Line]) -> Failure:
         for lines in last.values()
         for line in lines[-KEPT_MAX:]
     ]
-    return msgspec.structs.replace(failure, printed=tuple(sorted(kept, key=lambda line: line.at)))
+    return replace(failure, printed=tuple(sorted(kept, key=lambda line: line.at)))

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import msgspec
+
+from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Line as Line
 
 
 class Frozen(msgspec.Struct, frozen=True, kw_only=True):
     """The base of all parts of a result. Times are seconds since the start of the timeline."""
-
-
-class Line(Frozen, frozen=True, kw_only=True):
-    """One line of the story. ``who`` is "scenario" or the name of a node."""
-
-    at: float
-    who: str
-    what: str
 
 
 class StepResult(Frozen, frozen=True, kw_only=True):
@@ -111,34 +108,6 @@ class Recovered(Frozen, frozen=True, kw_only=True):
     """The last problem."""
 
 
-class Broken(Frozen, frozen=True, kw_only=True):
-    """A violated invariant."""
-
-    checker: str
-    at: float
-    text: str
-
-
-class Failure(Frozen, frozen=True, kw_only=True):
-    """One reason why a run failed."""
-
-    kind: str
-    """invariant, step, traffic, recovery or crash."""
-    name: str
-    """The checker, or the description of the step or traffic.
-
-    Two failures with the same kind and name are the same.
-    """
-    at: float
-    text: str
-    packets: tuple[Line, ...] = ()
-    """The last steps of frames before it, if the world can show them."""
-    exchanges: tuple[Line, ...] = ()
-    """The last exchanges of nodes with stores and other nodes before it, if the world can show them."""
-    printed: tuple[Line, ...] = ()
-    """The last lines that containers printed before it. ``who`` is the container."""
-
-
 class Result(Frozen, frozen=True, kw_only=True):
     """The result of one run."""
 
@@ -155,8 +124,9 @@ class Result(Frozen, frozen=True, kw_only=True):
     services: tuple[ServiceResult, ...] = ()
     """Of a Compose project."""
     recoveries: tuple[Recovered, ...] = ()
-    broken: tuple[Broken, ...] = ()
-    failures: tuple[Failure, ...] = ()
+    broken: tuple[Finding, ...] = ()
+    """The violations of invariants. The verdict has them, too."""
+    verdict: Verdict = Verdict()
     story: tuple[Line, ...] = ()
     messages: tuple[Message, ...] = ()
     """The last messages between containers, if they were recorded."""
@@ -167,5 +137,36 @@ class Result(Frozen, frozen=True, kw_only=True):
 
     @property
     def passed(self) -> bool:
-        """Return whether nothing failed."""
-        return not self.failures
+        """Return whether everything was checked, and nothing failed."""
+        return bool(self.verdict)
+
+    @property
+    def undecided(self) -> tuple[str, ...]:
+        """Return what could not be checked, and why."""
+        return self.verdict.undecided
+
+    @property
+    def failures(self) -> tuple[Finding, ...]:
+        """Return why the run did not pass: the findings or, without any, the reasons why it is undecided.
+
+        So `assert not result.failures` never holds for an undecided run.
+        """
+        return self.verdict.findings or tuple(
+            Finding("undecided", f"not decided: {reason}", self.lasted_s) for reason in self.undecided
+        )
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the fields of `--json`."""
+        plain = msgspec.to_builtins(msgspec.structs.replace(self, broken=(), verdict=Verdict()))
+        del plain["verdict"]
+        evidence = ("packets", "exchanges", "printed")
+        return {
+            **self.verdict.as_json(),
+            **plain,
+            "broken": [{"checker": one.subject, "at": one.at, "text": one.sentence} for one in self.broken],
+            "failures": [
+                {"kind": one.kind, "name": one.subject, "at": one.at, "text": one.sentence}
+                | {key: msgspec.to_builtins(getattr(one, key)) for key in evidence}
+                for one in self.failures
+            ],
+        }

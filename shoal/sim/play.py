@@ -14,13 +14,14 @@ from typing import TypeAlias
 import msgspec
 
 from shoal.checkers.catalogue import checkers
+from shoal.judge.verdict import Finding, Verdict
 from shoal.node.seams import Channel
 from shoal.scenario.chaos import drawn
 from shoal.scenario.descriptions import describe
 from shoal.scenario.director import Director, Emit, ignore
 from shoal.scenario.exchanges import Exchange, describe_exchange
 from shoal.scenario.model import AnyStep, Scenario
-from shoal.scenario.result import Failure, Line, Message, Result
+from shoal.scenario.result import Line, Message, Result
 from shoal.scenario.stage import NotHere
 from shoal.scenario.validation import all_programs, is_python, live_only
 from shoal.sim import loop
@@ -171,7 +172,7 @@ def _with_messages(result: Result, messages: tuple[Message, ...], printed: Seque
 
 def _with_story(result: Result, world: World, start: float) -> Result:
     """Add the events of the nodes to the story, and bugs in nodes to the failures."""
-    lines, failures = [], list(result.failures)
+    lines, crashes = [], []
     for event in world.log.events:
         fields = dict(event.fields)
         at = round(event.at - start, 9) + 0.0
@@ -179,5 +180,7 @@ def _with_story(result: Result, world: World, start: float) -> Result:
         if not event.is_detail:
             lines.append(Line(at=at, who=event.node, what=what))
         if event.event == "node.bug":
-            failures.append(Failure(kind="crash", name=str(fields["task"]), at=at, text=what))
-    return msgspec.structs.replace(result, story=tuple(lines), failures=tuple(failures))
+            crashes.append(Finding("crash", what, at, subject=str(fields["task"])))
+    return msgspec.structs.replace(
+        result, story=tuple(lines), verdict=result.verdict + Verdict(tuple(crashes))
+    )

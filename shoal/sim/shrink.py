@@ -17,13 +17,13 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from shoal.judge.verdict import Finding
 from shoal.scenario import model
 from shoal.scenario.chaos import drawn
 from shoal.scenario.containers import Seconds
 from shoal.scenario.judgement import describe_rule
 from shoal.scenario.model import Scenario
 from shoal.scenario.recovery import LASTING
-from shoal.scenario.result import Failure
 from shoal.scenario.validation import problems
 from shoal.sim.play import play
 
@@ -48,14 +48,14 @@ class Shrunk:
     """The smallest scenario that was found, and the number of runs that this took."""
 
     scenario: Scenario
-    failure: Failure
+    failure: Finding
     plays: int
 
 
 class Shrinker:
     """Makes one scenario smaller. ``emit`` gets a line about every success."""
 
-    def __init__(self, seed: int, failure: Failure, emit: Callable[[str], None]) -> None:
+    def __init__(self, seed: int, failure: Finding, emit: Callable[[str], None]) -> None:
         self._seed = seed
         self._failure = failure
         self._emit = emit
@@ -169,7 +169,7 @@ def _ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
     return step
 
 
-def _alike(one: Failure, other: Failure) -> bool:
+def _alike(one: Finding, other: Finding) -> bool:
     """Return whether two failures have the same kind, name and text, except for numbers.
 
     What the judge finds has names of containers in its text, which can be others.

@@ -11,6 +11,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from shoal.judge.verdict import Verdict
 from shoal.node.agent import Agent
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.observe.captures import Capture
@@ -126,7 +127,8 @@ async def recorded_live(
 def about_run(recording: Recording, scenario: Scenario, result: Result, again: str) -> dict[str, Any]:
     """Return what the page shows of a run beside its journal. ``again`` is the command that repeats it."""
     forks = forks_of(scenario) if result.world == "simulated" else {}
-    shorter = replace(result, story=result.story[-STORY_MAX:], failures=result.failures[:FAILURES_MAX])
+    verdict = Verdict(result.verdict.findings[:FAILURES_MAX], result.undecided[:FAILURES_MAX])
+    shorter = replace(result, story=result.story[-STORY_MAX:], verdict=verdict)
     return {
         "title": scenario.title,
         "origin": recording.origin,
@@ -135,7 +137,7 @@ def about_run(recording: Recording, scenario: Scenario, result: Result, again: s
             "about": scenario.about.strip(),
             "again": again,
             "summary": [*summary(scenario, result)],
-            "result": replace(shorter, samples=(), answers=(), messages=(), printed=()),
+            "result": replace(shorter, samples=(), answers=(), messages=(), printed=()).as_json(),
             "messages": [*messages.text(result)],
             "lanes": _lanes(scenario, result),
             "forks": [

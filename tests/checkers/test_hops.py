@@ -40,7 +40,7 @@ def test_a_frame_belongs_where_it_was_sent() -> None:
     assert not checker.hop("node-1", hop("transmit", "web", content))
     assert not checker.hop("node-1", hop("deliver", "web", content))
     (violation,) = checker.hop("node-1", hop("deliver", "app", content))
-    assert violation.what == "a frame sent in web on node-1 was delivered to 1a2b/eth0 in app on node-1"
+    assert violation.sentence == "a frame sent in web on node-1 was delivered to 1a2b/eth0 in app on node-1"
     assert not checker.hop("node-1", hop("deliver", "app", content)), "told once"
 
 
@@ -63,7 +63,7 @@ def test_what_nobody_here_has_sent_comes_from_outside() -> None:
 def test_the_bridges_of_a_host_are_apart() -> None:
     checker = watching(BLUE, RED)
     (violation,) = checker.hop("node-1", hop("deliver", "blue", frame("172.19.0.2")))
-    assert violation.what == (
+    assert violation.sentence == (
         "a frame from 172.19.0.2 (network red) was delivered to 1a2b/eth0 on node-1 in blue"
     )
     assert not checker.hop("node-1", hop("deliver", "blue", frame("172.18.0.9")))
@@ -79,7 +79,7 @@ def test_nothing_comes_into_an_internal_network(network: NetworkSnapshot) -> Non
     inside = network.subnets[0].replace("0.0/16", "0.7").replace("0/24", "7").partition("/")[0]
     assert not checker.hop("node-1", hop("deliver", "web", frame(inside)))
     (violation,) = checker.hop("node-1", hop("deliver", "web", frame("192.168.65.4")))
-    assert violation.what == (
+    assert violation.sentence == (
         "a frame from 192.168.65.4 was delivered to 1a2b/eth0 on node-1 in web, which is an internal network"
     )
 
@@ -92,7 +92,7 @@ def arrived(
     faulty: SwarmSnapshot = moment(faults=(fault,))
     assert not list(checker.check(faulty))
     assert not checker.hop("node-1", hop("receive", segment, frame("10.0.1.3"), "", UNDERLAY[peer]))
-    return [v.what for v in checker.check(moment(1.0) if healed else replace(faulty, at=1.0))]
+    return [v.sentence for v in checker.check(moment(1.0) if healed else replace(faulty, at=1.0))]
 
 
 def test_no_frame_comes_past_a_partition() -> None:

@@ -27,7 +27,7 @@ def told(*operations: Operation) -> list[str]:
     for operation in operations:
         assert not list(checker.operation(operation))
         assert not list(checker.check(moment(operation.end)))
-    return [v.what for at in (100.0, 200.0) for v in checker.check(moment(at))]
+    return [v.sentence for at in (100.0, 200.0) for v in checker.check(moment(at))]
 
 
 def test_an_address_goes_from_hand_to_hand() -> None:

@@ -27,7 +27,7 @@ def found(*tasks: TaskSnapshot) -> list[str]:
         return moment(at, services=services, tasks=tasks, managers=("node-1",), leader="n1")
 
     assert not list(checker.check(after(0.0)))
-    return [violation.what for violation in checker.check(after(LONG_S))]
+    return [violation.sentence for violation in checker.check(after(LONG_S))]
 
 
 def test_missing_double_and_misplaced_tasks_are_found() -> None:
@@ -43,7 +43,7 @@ def test_who_changes_tasks_while_another_manager_leads_is_found() -> None:
 
     def told(client: str, start: float, transaction: Transaction, *, succeeded: bool = True) -> list[str]:
         operation = Operation(client, "swarm", start, start + 0.1, transaction, succeeded)
-        return [violation.what for violation in checker.operation(operation)]
+        return [violation.sentence for violation in checker.operation(operation)]
 
     assert told("node-1", 1.0, ELECTION) == told("node-1", 2.0, CHANGE) == []
     assert told("node-2", 3.0, ELECTION) == told("node-2", 4.0, CHANGE) == []

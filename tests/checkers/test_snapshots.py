@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from shoal.checkers.catalogue import KINDS, checkers
-from shoal.checkers.checker import Violation
 from shoal.checkers.snapshot import FaultSnapshot, SwarmSnapshot
+from shoal.judge.verdict import Finding
 from shoal.node.state import keys
 from tests.checkers.snapshots import FIRST, KEYS, MACS, SECOND, WEB, moment, tables, with_node
 
@@ -22,7 +22,7 @@ Make = Callable[[float], SwarmSnapshot]
 def told(name: str, make: Make, moments: tuple[float, ...] = (0.0, LONG_S)) -> list[str]:
     """What one checker says of the same state at these moments."""
     (checker,) = checkers((name,))
-    return [violation.what for at in moments for violation in checker.check(make(at))]
+    return [violation.sentence for at in moments for violation in checker.check(make(at))]
 
 
 SICK: dict[str, tuple[str, Make, str]] = {
@@ -191,15 +191,15 @@ def test_a_checker_says_what_is_wrong_once_and_says_it_again_when_it_comes_back(
     name, make, sentence = SICK[case]
     (checker,) = checkers((name,))
 
-    def said(*moments: SwarmSnapshot) -> list[Violation]:
+    def said(*moments: SwarmSnapshot) -> list[Finding]:
         return [violation for seen in moments for violation in checker.check(seen)]
 
     first = said(make(0.0), make(LONG_S), make(LONG_S + 1))
-    assert [violation.what for violation in first if sentence in violation.what], first
-    assert len({violation.what for violation in first}) == len(first), "the same was told twice"
+    assert [violation.sentence for violation in first if sentence in violation.sentence], first
+    assert len({violation.sentence for violation in first}) == len(first), "the same was told twice"
     assert said(moment(LONG_S + 2)) == []
     again = said(make(LONG_S + 3), make(2 * LONG_S + 4))
-    assert [violation.what for violation in again if sentence in violation.what]
+    assert [violation.sentence for violation in again if sentence in violation.sentence]
 
 
 @pytest.mark.parametrize("name", [kind.name for kind in KINDS])
@@ -226,4 +226,4 @@ def test_nothing_is_asked_of_a_node_with_faults_until_they_are_over(case: str) -
     for at in (0.0, 10.0, LONG_S):
         assert not list(checker.check(replace(make(at), faults=faults)))
     assert not list(checker.check(make(LONG_S + 1)))
-    assert [v for v in checker.check(make(2 * LONG_S)) if sentence in v.what]
+    assert [v for v in checker.check(make(2 * LONG_S)) if sentence in v.sentence]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 
 from shoal.checkers.catalogue import checkers
-from shoal.checkers.checker import Violation
+from shoal.judge.verdict import Finding
 from shoal.node.agent import Agent
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange, operation
@@ -26,7 +26,7 @@ class Watched(WorldListener):
 
     def __init__(self, world: World, names: tuple[str, ...] = ()) -> None:
         self.world = world
-        self.violations: list[Violation] = []
+        self.violations: list[Finding] = []
         self._state = WorldStateReader(world)
         self._checkers = checkers(names)
         world.listeners.append(self)
@@ -60,10 +60,10 @@ class Watched(WorldListener):
             await self.world.clock.sleep(INTERVAL_S)
 
 
-def violations(act: Act, *, nodes: int = 3, seed: int = 1, names: tuple[str, ...] = ()) -> list[Violation]:
+def violations(act: Act, *, nodes: int = 3, seed: int = 1, names: tuple[str, ...] = ()) -> list[Finding]:
     """Run ``act`` in a world, let the world recover, and return what checkers found."""
 
-    async def main() -> list[Violation]:
+    async def main() -> list[Finding]:
         async with World(seed, nodes) as world:
             await settle(world)
             watched = Watched(world, names)

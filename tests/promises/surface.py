@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import dataclasses
 import enum
 import functools
 import importlib
@@ -174,6 +175,21 @@ def result_of(owner, name):
     return typing.get_type_hints(member)["return"] if callable(member) else typing.get_type_hints(owner)[name]
 
 
+@functools.cache
+def readable(kind):
+    """A struct with all attributes of a class, properties too, so that an alias counts like a field."""
+    fields = []
+    for name in sorted(attributes(kind) - {"operations", "verdict"}):
+        if not inspect.isroutine(getattr(kind, name, None)):
+            hint = result_of(kind, name)
+            if typing.get_origin(hint) is tuple and dataclasses.is_dataclass(
+                item := typing.get_args(hint)[0]
+            ):
+                hint = list[readable(item)]
+            fields.append((name, str if typing.get_origin(hint) is typing.Literal else hint))
+    return msgspec.defstruct(kind.__name__, fields)
+
+
 def taught(owner, names):
     name, *rest = names
     if hasattr(owner, name) or (inspect.isclass(owner) and name in attributes(owner)):
@@ -190,7 +206,7 @@ def python(promised):
                 yield from under((path, name), described(value, before.get(name, {})))
     result = result_of(importlib.import_module("shoal"), "play")
     yield from (("shoal", "play", "->", name) for name in attributes(result))
-    for path in keys(msgspec.json.schema(result)):  # also the JSON of `shoal sim` and `shoal play`
+    for path in keys(msgspec.json.schema(readable(result))):
         if not path[-1].startswith(("required", "= ")):
             yield "shoal", "play", "->", *path
     for path, chains in TAUGHT.items():

@@ -13,13 +13,14 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
+from shoal.judge import Finding, Verdict
 from shoal.report.junit import junit
 from shoal.report.markup import tag
 from shoal.report.reconvergence import measured
 from shoal.report.summary import failure, summary
 from shoal.scenario.load import parse
 from shoal.scenario.model import Scenario
-from shoal.scenario.result import Answer, Broken, Failure, Line, Recovered, Result, Sample, StepResult
+from shoal.scenario.result import Answer, Line, Recovered, Result, Sample, StepResult
 from shoal.sim.play import play
 from shoal.web.runs import Recording, about_run
 from tests.defects.defects import DEFECTS
@@ -157,15 +158,15 @@ def test_the_page_and_the_summary_show_who_answered_what_when(scenario: Scenario
 def test_every_value_of_a_result_is_escaped() -> None:
     line = Line(at=0.0, who=EVIL, what=EVIL)
     lines = (line,)
-    failed = Failure(kind="step", name="0", at=0.0, text=EVIL, packets=lines, exchanges=lines, printed=lines)
+    failed = Finding("step", EVIL, 0.0, subject="0", packets=lines, exchanges=lines, printed=lines)
     result = Result(
         title=EVIL,
         world=EVIL,
         seed=0,
         recoveries=(Recovered(step=1, what=EVIL, ended=0.0, after_s=None, reason=EVIL),),
         answers=(Answer(watch=EVIL, container=EVIL, at=0.0, said=EVIL, ok=True),),
-        broken=(Broken(checker=EVIL, at=0.0, text=EVIL),),
-        failures=(failed,),
+        broken=(Finding("invariant", EVIL, 0.0, subject=EVIL),),
+        verdict=Verdict((failed,), (EVIL,)),
         story=(line,),
     )
     suites = ElementTree.fromstring(junit([result]))

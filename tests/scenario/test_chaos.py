@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from shoal.judge import Finding
 from shoal.scenario import model
 from shoal.scenario.chaos import drawn
 from shoal.scenario.load import ScenarioError, parse, written
-from shoal.scenario.result import Failure
 from shoal.sim.play import play
 
 CHAOS = """\
@@ -83,7 +83,7 @@ def printed(steps: str) -> list[tuple[float, str]]:
     """What the container has printed until 9 s, without the ticks before 1 s."""
     scenario = parse(LIVES % steps)
     (failure,) = play(scenario).result.failures
-    assert isinstance(failure, Failure)
+    assert isinstance(failure, Finding)
     return [(line.at, line.what) for line in failure.printed if line.at >= 1]
 
 

@@ -8,11 +8,12 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
+from shoal.judge import Finding, Verdict
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
 from shoal.scenario.fork import forked
 from shoal.scenario.load import load, parse
-from shoal.scenario.result import Answer, Failure, Line, Result
+from shoal.scenario.result import Answer, Line, Result
 from shoal.sim.play import play
 from shoal.web import document
 from shoal.web.recorder import Recorder
@@ -113,7 +114,7 @@ def test_a_container_with_markup_as_its_name_stays_text(tmp_path: Path) -> None:
         world=evil,
         seed=0,
         answers=(Answer(watch=evil, container=evil, at=0.0, said=evil, ok=True),),
-        failures=(Failure(kind="step", name="0", at=0.0, text=evil, packets=lines, printed=lines),),
+        verdict=Verdict((Finding("step", evil, 0.0, packets=lines, printed=lines),), (evil,)),
         story=lines,
     )
     about = about_run(recording, parse(FAILING.replace("It fails", f"'{evil}'")), result, evil)

@@ -122,7 +122,7 @@ def run(name: str, mended: bool, live: bool, seed: int, as_json: bool) -> int:
     result = _played(scenario, None if live else seed, silent=as_json)
     right = found.shows(result, mended=mended)
     if as_json:
-        shown = {"incident": name, "mended": mended, "as_told": right, **msgspec.to_builtins(result)}
+        shown = {"incident": name, "mended": mended, "as_told": right, **result.as_json()}
         click.echo(msgspec.json.format(msgspec.json.encode(shown), indent=2).decode())
         return 0 if right else 1
     click.echo()

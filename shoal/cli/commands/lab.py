@@ -176,7 +176,6 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
     answer.sh runs in a new cluster, and is graded as your teacher will grade it. A program plays one RUN of
     its lab; by default the first.
     """
-    import msgspec
 
     from shoal.course.grading import grade
     from shoal.maelstrom.play import Watch
@@ -191,10 +190,10 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
         if place.lab.cluster is None:
             run, result = _play(place, run, seed, Watch(show), name if in_containers else "")
             if as_json:
-                print_json({"passed": result.passed, **msgspec.to_builtins(result)})
+                print_json(result.as_json())
             else:
                 click.echo("\n".join(text_of(result, suggested(f"lab replay {run} --seed {result.seed}"))))
-            return 0 if result.passed else 1
+            return result.verdict.exit_code
         if run or seed is not None or in_containers:
             raise click.UsageError("RUN, --seed and --in-containers are for labs with a program")
         click.echo("Running answer.sh in a new cluster ...", err=True)
@@ -232,7 +231,7 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
                 f'this lab has no program: "{suggested("trace --help")}" shows how to follow packets'
             )
         run, result = _play(place, run, seed, Watch(messages=log.watch), "")
-        until = until or min((one.at_s or math.inf for one in result.mistakes), default=math.inf)
+        until = until or min((one.at or math.inf for one in result.mistakes), default=math.inf)
         verdict = (
             "\n".join(one.sentence for one in result.mistakes)
             or "The judge finds no wrong answer in this run."
@@ -243,7 +242,7 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
         )
         Path("replay.html").write_text(drawn, "utf-8")
     if as_json:
-        print_json(msgspec.to_builtins({"mistakes": result.mistakes, "events": rows}))
+        print_json(msgspec.to_builtins({"mistakes": result.as_json()["mistakes"], "events": rows}))
         return
     click.echo("\n".join([*text_of(*log.rows(result, until, LINES_SHOWN)), "", verdict]))
     next_step("xdg-open replay.html", "it plays the run; --until shows earlier messages here")

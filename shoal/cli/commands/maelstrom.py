@@ -217,15 +217,13 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
         return 2
     again = _again(ctx.meta[WORDS], result.seed)
     if as_json:
-        import msgspec
-
-        print_json({"passed": result.passed, **msgspec.to_builtins(result), "again": again})
+        print_json({**result.as_json(), "again": again})
     else:
         from shoal.maelstrom.result import text_of
 
         for line in text_of(result, again):
             click.echo(line)
-    return 0 if result.passed else 1
+    return result.verdict.exit_code
 
 
 def _check_dashes(arguments: tuple[str, ...]) -> None:

@@ -82,4 +82,4 @@ def command(
     again = suggested(f"play {shlex.quote(str(file))}" + (f" --name {name}" if name else ""))
     print_result(scenario, result, again, as_json=as_json)
     reports.write(scenario, result, again)
-    return 0 if result.passed else 1
+    return result.verdict.exit_code

@@ -125,7 +125,7 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     if options["shrink"] and not result.passed:
         scenario, result, again = _shrink(scenario, result, file, options["python"])
     reports.write(scenario, result, again)
-    return 0 if result.passed else 1
+    return result.verdict.exit_code
 
 
 def _check_options(count: int | None, options: dict[str, Any]) -> None:

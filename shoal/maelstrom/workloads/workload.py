@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from shoal.judge.history import Operation, Outcome
-from shoal.judge.verdict import Finding
+from shoal.judge.verdict import Verdict
 from shoal.maelstrom.messages import Body, Malformed
 
 TIMEOUT_S = 5.0
@@ -65,14 +65,10 @@ class Request:
         return f"{self.body['type']}_ok"
 
 
-@dataclass(frozen=True, slots=True)
-class Judgement:
-    """What a judge says about a run."""
+@dataclass(frozen=True, slots=True, repr=False)
+class Judgement(Verdict):
+    """The verdict on a workload, and its figures."""
 
-    findings: tuple[Finding, ...] = ()
-    """Without one, the run has passed."""
-    undecided: tuple[str, ...] = ()
-    """Sentences that say what could not be judged, and why."""
     figures: Mapping[str, str] = field(default_factory=dict)
     """Remarkable numbers, by what they measure."""
     measures: Mapping[str, float] = field(default_factory=dict)
