@@ -116,7 +116,8 @@ class _Drawing:
         node, container = (name, "") if self._chaos.nodes else ("", name)
         match kind:
             case "kill":
-                return model.KillStep(at=at, node=node, container=container, lasts=lasts)
+                return model.KillStep(at=at, node=node, container=container, lasts=lasts, optional=True)
             case "pause":
-                return model.PauseStep(at=at, node=node, container=container, lasts=lasts)
-        return model.RestartStep(at=at, node=node, container=container, loses_files=kind == "lose-files")
+                return model.PauseStep(at=at, node=node, container=container, lasts=lasts, optional=True)
+        loses = kind == "lose-files"
+        return model.RestartStep(at=at, node=node, container=container, loses_files=loses, optional=True)

@@ -183,6 +183,8 @@ class LifeStep(Step, frozen=True, kw_only=True):
 
     node: str = ""
     container: str = ""
+    optional: bool = False
+    """If the step is refused, it is reported as not done, and the run does not fail. `chaos` sets this."""
 
     @property
     def subject(self) -> str:
@@ -295,6 +297,8 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     code: int = 0
     prints: str = ""
     """The output must contain this text."""
+    prints_exactly: str | None = None
+    """The output must be this text. Line ends after its last line do not count."""
     within: Seconds = seconds(0.0)
     """The command runs again until its result is the expected one, for at most this duration."""
 
