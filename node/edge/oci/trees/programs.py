@@ -55,10 +55,10 @@ def installed(name: str) -> Program | None:
     return Program(Path(found)) if found else None
 
 
-def find(name: str, package: str, packages: Packages, *, advice: str = "") -> Program:
+def find(name: str, package: str, packages: Packages) -> Program:
     """Find a program, or download its package.
 
-    Raises Unavailable with the command that installs the package, or ``advice`` if that is a better one.
+    Raises Unavailable with the command that installs the package.
     """
     if program := installed(name):
         return program
@@ -67,7 +67,7 @@ def find(name: str, package: str, packages: Packages, *, advice: str = "") -> Pr
     except Unavailable as error:
         raise Unavailable(
             f"it needs {name}, which this machine does not have and cannot download ({error}): "
-            f"{install_command(advice or package)}"
+            f"{install_command(package)}"
         ) from None
     found = shutil.which(name, path=":".join(f"{root}{folder}" for folder in SYSTEM_PATH.split(":")))
     if found is None:

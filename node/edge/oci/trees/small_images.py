@@ -148,10 +148,9 @@ def _write_nginx(image: Image, packages: Packages, folder: Path) -> None:
 def _write_redis(image: Image, packages: Packages, folder: Path) -> None:
     write_busybox(image, packages, folder)
     # Debian's redis-server is a link to redis-check-rdb of redis-tools, a package that starts no service.
-    server = installed("redis-server") or installed("redis-check-rdb")
-    server = server or find("redis-server", "redis-server", packages, advice="redis-tools")
+    server = installed("redis-server") or find("redis-check-rdb", "redis-tools", packages)
     copy_program(server, folder, "redis-server")
-    copy_program(find("redis-cli", "redis-server", packages, advice="redis-tools"), folder)
+    copy_program(find("redis-cli", "redis-tools", packages), folder)
     (folder / "data").mkdir(exist_ok=True)
     write_program(folder / "usr/bin/docker-entrypoint.sh", REDIS_ENTRYPOINT)
 
