@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from shoal.scenario.stage import Outcome
-    from shoal.swarm import Container, LogLine, Refused, Swarm, live, play, simulated
+    from shoal.swarm import Container, LogLine, Refused, Swarm, Undecided, live, play, simulated
 
-__all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "live", "play", "simulated"]
+__all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]
 
 
 def __dir__() -> list[str]:

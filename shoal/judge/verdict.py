@@ -55,6 +55,10 @@ WORDS: dict[Decision, Word] = {
 }
 
 
+class Undecided(Exception):
+    """The evidence is incomplete, so nobody can say whether the program is right. The text says why."""
+
+
 class Line(msgspec.Struct, frozen=True, kw_only=True):
     """One line of a log. ``who`` is "scenario", or the name of a node or container."""
 
@@ -122,6 +126,13 @@ class Verdict:
     def exit_code(self) -> int:
         """The exit code of a command with this verdict."""
         return EXIT_CODES[self.word]
+
+    def require(self) -> None:
+        """Raise AssertionError if it is failed, and Undecided if it is undecided."""
+        if self.findings:
+            raise AssertionError(str(self))
+        if self.undecided:
+            raise Undecided("\n".join(self.undecided))
 
     def as_json(self) -> dict[str, Any]:
         """Return the fields that each `--json` with a verdict has."""

@@ -7,6 +7,7 @@ All calls block until they are done. In a simulated world time passes only durin
 
 from __future__ import annotations
 
+from shoal.judge.verdict import Undecided
 from shoal.scenario.stage import Outcome
 from shoal.swarm.container import Container
 from shoal.swarm.logs import LogLine
@@ -14,4 +15,4 @@ from shoal.swarm.session import Refused
 from shoal.swarm.swarm import Swarm
 from shoal.swarm.worlds import live, play, simulated
 
-__all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "live", "play", "simulated"]
+__all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]
