@@ -50,7 +50,7 @@ class FaultyClock:
 
     def now(self) -> float:
         """Return the node's own time in seconds."""
-        return self._own_at(self._inner.now())
+        return self._read(self._inner.now())
 
     def wall(self) -> float:
         """Return the node's own calendar time, in seconds since 1970."""
@@ -70,7 +70,7 @@ class FaultyClock:
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
         """Call ``callback`` when now() reaches ``when``. If the rate changes meanwhile, the timer stays."""
         true = self._inner.now()
-        own = self._own_at(true)
+        own = self._read(true)
         if own == true and self._pace.rate == 1.0:
             return self._inner.call_at(when, callback)
 
@@ -79,6 +79,12 @@ class FaultyClock:
             callback()
 
         return self._inner.call_at(true + max(0.0, when - own) / self._pace.rate, ring)
+
+    def _read(self, true: float) -> float:
+        own = self._own_at(true)
+        for fault in self._pace.causes:
+            fault.count_hit()
+        return own
 
     def _own_at(self, true: float) -> float:
         while true >= self._pace.until:

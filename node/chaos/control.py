@@ -117,7 +117,7 @@ class FaultyAnswers:
         if self._table.empty:
             return
         traffic = Traffic(Plane.CONTROL, direction, peer)
-        mode = self._table.judge(traffic, self._clock.now()).mode  # the caller waits for delays
+        mode = self._table.judge(traffic, self._clock.now(), can_wait=False).mode  # only callers wait
         if mode is not None:
             refusal = Unanswered if mode is Mode.DROP else Unreachable
             raise refusal(f"a fault cuts {peer} off")

@@ -171,7 +171,12 @@ class Fault:
     @property
     def is_hidden(self) -> bool:
         """Whether users have to find it: no list, log or capture names it, and only its id heals it."""
-        return self.id.startswith("hidden")
+        return is_hidden(self.id)
+
+
+def is_hidden(fault_id: str) -> bool:
+    """Return whether this is the id of a hidden fault."""
+    return fault_id.startswith("hidden")
 
 
 def cut_from(node: str, groups: Sequence[Sequence[str]]) -> tuple[str, ...]:

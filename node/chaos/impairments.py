@@ -52,13 +52,20 @@ DELIVER = Verdict()
 
 
 class Impairment:
-    """Applies one fault, and keeps the state that this needs. ``hits`` counts the traffic that it changed."""
+    """Applies one fault, and keeps the state that this needs. FaultCount (table.py) explains the counts."""
 
-    def __init__(self, fault: Fault) -> None:
+    def __init__(self, fault: Fault, number: int) -> None:
         self.fault = fault
+        self.number = number
         self.hits = 0
+        self.matched = 0
         self._links: dict[LinkKey, float] = {}
         """For each link: a time, or whether a burst of losses goes on."""
+
+    def count_hit(self) -> None:
+        """Count something that the fault has changed without ``apply``."""
+        self.hits += 1
+        self.matched += 1
 
     def apply(self, verdict: Verdict, traffic: Traffic, now: float, rng: random.Random) -> Verdict:
         """Return a new verdict, or the same object if the fault does nothing to this traffic."""

@@ -95,7 +95,7 @@ class FaultyTelemetry:
 
     def passes(self) -> bool:
         """Return whether events get out of the node at this moment."""
-        return self._table.judge(OUTWARD, self._clock.now()).mode is None
+        return self._table.judge(OUTWARD, self._clock.now(), can_wait=False).mode is None
 
     def _release(self, event: str, fields: dict[str, object]) -> None:
         self._held -= 1

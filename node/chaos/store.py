@@ -85,12 +85,15 @@ class FaultyStore(StoreWrapper):
         cut_at = self._table.next_cut(Plane.STORE, now)
         if cut_at <= now:
             for watch in tuple(self._watches):
-                watch.break_off()
+                if not watch.is_broken:
+                    self._table.count_cut(Plane.STORE, now)
+                    watch.break_off()
         elif cut_at < math.inf:
             self._next = self._clock.call_at(cut_at, self._break_watches)
 
     async def _news_may_come(self) -> None:
         """Wait until no fault stalls the watches."""
+        self._table.count_stall(self._clock.now())
         while self._table.stalled_until(now := self._clock.now()) > now:
             await wait_for_change(self._table, self._clock)
 
@@ -102,19 +105,19 @@ class BreakableWatch:
         self._batches = batches
         self._may_come = may_come
         self._waiting: asyncio.Timeout | None = None
-        self._broken = False
+        self.is_broken = False
 
     def break_off(self) -> None:
         """End the watch: the reader's present wait and all later ones raise StoreUnavailable."""
-        if self._waiting is not None and not self._broken:
+        if self._waiting is not None and not self.is_broken:
             self._waiting.reschedule(asyncio.get_running_loop().time())
-        self._broken = True
+        self.is_broken = True
 
     def __aiter__(self) -> BreakableWatch:
         return self
 
     async def __anext__(self) -> Batch:
-        if self._broken:
+        if self.is_broken:
             raise StoreUnavailable(CUT_OFF)
         try:
             async with asyncio.timeout(None) as self._waiting:

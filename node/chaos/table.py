@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import math
 import random
+from collections import deque
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from shoal.node.chaos.faults import Fault, Injection, Traffic
 from shoal.node.chaos.impairments import DELIVER, ORDER, Impairment, Verdict
-from shoal.node.chaos.kinds import ClockSkew, Flows, Mode, Plane, StalledWatch
+from shoal.node.chaos.kinds import ClockSkew, Delay, Flows, Mode, Plane, StalledWatch
 from shoal.node.errors import Conflict, Unavailable
 
 FAULTS_MAX = 64
 """Faults in force at one time. The number is limited because every datagram is checked against each."""
+ENDED_MAX = 4096
+"""Faults whose counts are kept after their end. Beyond this number, the oldest is forgotten."""
 ID_LENGTH = 4
 
 _DIGITS = "23456789abcdefghjkmnpqrstuvwxyz"
@@ -34,18 +37,38 @@ class ActiveFault:
 
 
 @dataclass(frozen=True, slots=True)
+class FaultCount:
+    """Says how much a fault has touched on one node: packets, calls, operations, or readings of a clock."""
+
+    id: str
+    hits: int
+    """How many it lost, delayed, copied or changed."""
+    matched: int
+    """How many were in its scope, changed or not."""
+    is_over: bool
+    number: int
+    """Counts the injections of the node from 1. It tells two faults apart that had the same id."""
+
+
+@dataclass(frozen=True, slots=True)
 class ClockPace:
     """Says how a node's clock runs until ``until`` (seconds of its true clock)."""
 
     rate: float
     offset_s: float
     until: float
+    causes: tuple[Impairment, ...] = field(default=(), compare=False)
+    """The faults that count the readings of this clock."""
 
 
 def _rank(active: Impairment) -> tuple[int, bool]:
     """Sort by ORDER; a partition that drops applies before one that rejects."""
     kind = active.fault.kind
     return ORDER.index(type(kind)), getattr(kind, "mode", None) is Mode.REJECT
+
+
+def _count(active: Impairment, *, is_over: bool) -> FaultCount:
+    return FaultCount(active.fault.id, active.hits, active.matched, is_over, active.number)
 
 
 class FaultTable:
@@ -56,6 +79,8 @@ class FaultTable:
         self.listeners: list[Callable[[], None]] = []
         """Called after every injection and healing, so that open watches and clocks can react at once."""
         self._active: dict[str, Impairment] = {}
+        self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
+        self._injected = 0
         self._next_end = math.inf
 
     @property
@@ -72,7 +97,8 @@ class FaultTable:
             raise Conflict(f"fault {injection.id} is in force already: heal it first, or choose another id")
         identity = injection.id or self._draw_id()
         fault = Fault(identity, injection.kind, injection.scope, now, now + injection.duration_s)
-        self._active[identity] = Impairment(fault)
+        self._injected += 1
+        self._active[identity] = Impairment(fault, self._injected)
         self._next_end = min(self._next_end, fault.end)
         self._notify()
         return fault
@@ -99,23 +125,40 @@ class FaultTable:
             ActiveFault(active.fault, active.fault.end - now, active.hits) for active in self._active.values()
         )
 
+    def counts(self, now: float) -> tuple[FaultCount, ...]:
+        """Return the counts of the faults in force and of the last that have ended, oldest first."""
+        self._expire(now)
+        in_force = (_count(active, is_over=False) for active in self._active.values())
+        return tuple(sorted((*self._ended, *in_force), key=lambda count: count.number))
+
     # -- judging ----------------------------------------------------------------------------------
 
-    def judge(self, traffic: Traffic, now: float) -> Verdict:
-        """Return what happens to one packet, call or operation. Faults apply in the order of ORDER."""
+    def judge(self, traffic: Traffic, now: float, *, can_wait: bool = True) -> Verdict:
+        """Return what happens to one packet, call or operation. Faults apply in the order of ORDER.
+
+        ``can_wait`` is False if the caller cannot delay it: then no delay applies, and none counts it.
+        """
         if not self._active:
             return DELIVER
         self._expire(now)
         applying = [active for active in self._active.values() if active.fault.scope.covers(traffic)]
+        if not can_wait:
+            applying = [active for active in applying if not isinstance(active.fault.kind, Delay)]
         if not applying:
             return DELIVER
         applying.sort(key=_rank)
-        verdict = DELIVER
+        verdict, changing = DELIVER, []
         for active in applying:
-            before, verdict = verdict, active.apply(verdict, traffic, now, self._rng)
-            active.hits += verdict is not before
+            active.matched += not isinstance(active.fault.kind, StalledWatch)
             if verdict.mode is Mode.DROP:
-                break
+                continue
+            before, verdict = verdict, active.apply(verdict, traffic, now, self._rng)
+            if verdict.mode is not before.mode:
+                changing = [active]  # nobody notices what the others did to a packet that is lost
+            elif verdict is not before and verdict.mode is None:
+                changing.append(active)
+        for active in changing:
+            active.hits += 1
         return verdict if verdict.mode is None else Verdict(verdict.mode)
 
     def next_cut(self, plane: Plane, now: float) -> float:
@@ -123,13 +166,21 @@ class FaultTable:
 
         Returns ``now`` if one does already, and inf if none will. This does not count as a hit.
         """
+        return min((active.next_cut(now) for active in self._cuts(plane, now)), default=math.inf)
+
+    def count_cut(self, plane: Plane, now: float) -> None:
+        """Count an open connection that is ended because a partition cuts its plane now."""
+        for active in self._cuts(plane, now):
+            if active.next_cut(now) <= now:
+                active.count_hit()
+
+    def _cuts(self, plane: Plane, now: float) -> Sequence[Impairment]:
         self._expire(now)
-        cuts = (
-            active.next_cut(now)
+        return [
+            active
             for active in self._active.values()
             if plane in active.fault.scope.planes and getattr(active.fault.kind, "flows", None) is Flows.ALL
-        )
-        return min(cuts, default=math.inf)
+        ]
 
     def last_end(self, plane: Plane, now: float) -> float | None:
         """Return when the last fault of a plane ends; None if there is none."""
@@ -144,23 +195,29 @@ class FaultTable:
 
     def stalled_until(self, now: float) -> float:
         """Return until when the watches of the store are stalled; ``now`` if they are not."""
+        return max((active.fault.end for active in self._stalls(now)), default=now)
+
+    def count_stall(self, now: float) -> None:
+        """Count one batch of a watch, if a fault holds it back."""
+        for active in self._stalls(now):
+            active.count_hit()
+
+    def _stalls(self, now: float) -> Sequence[Impairment]:
         self._expire(now)
-        stalls = [a for a in self._active.values() if isinstance(a.fault.kind, StalledWatch)]
-        for active in stalls:
-            active.hits += 1
-        return max((active.fault.end for active in stalls), default=now)
+        return [active for active in self._active.values() if isinstance(active.fault.kind, StalledWatch)]
 
     def pace(self, now: float, container: str = "") -> ClockPace:
         """Return how the clock of the node, or of one of its containers, runs from now on, and until when."""
         self._expire(now)
-        rate, offset_s, until = 1.0, 0.0, math.inf
+        rate, offset_s, until, causes = 1.0, 0.0, math.inf, []
         for active in self._active.values():
             kind, scope = active.fault.kind, active.fault.scope
             if isinstance(kind, ClockSkew) and Plane.CLOCK in scope.planes:
                 until = min(until, active.fault.end)
                 if not scope.containers or container in scope.containers:
                     rate, offset_s = rate * kind.rate, offset_s + kind.offset_s
-        return ClockPace(rate, offset_s, until)
+                    causes.append(active)
+        return ClockPace(rate, offset_s, until, tuple(causes))
 
     # -- ending -----------------------------------------------------------------------------------
 
@@ -170,7 +227,7 @@ class FaultTable:
 
     def _remove(self, ids: tuple[str, ...]) -> None:
         for identity in ids:
-            del self._active[identity]
+            self._ended.append(_count(self._active.pop(identity), is_over=True))
         self._next_end = min((active.fault.end for active in self._active.values()), default=math.inf)
 
     def _notify(self) -> None:

@@ -7,9 +7,9 @@ from functools import partial
 from typing import Any, Protocol
 
 from shoal.node.chaos.container_ports import unreached
-from shoal.node.chaos.faults import Fault, Injection
-from shoal.node.chaos.table import ActiveFault
-from shoal.node.edge.messages import active_fault_message, injection
+from shoal.node.chaos.faults import Fault, Injection, is_hidden
+from shoal.node.chaos.table import ActiveFault, FaultCount
+from shoal.node.edge.messages import active_fault_message, fault_count_message, injection
 from shoal.node.edge.rpc_errors import errors_told
 from shoal.node.model.container import ContainerRecord
 from shoal.node.rpc.v1 import chaos_pb2
@@ -27,6 +27,9 @@ class Faults(Protocol):
 
     def list(self, now: float) -> tuple[ActiveFault, ...]:
         """Return the faults in force."""
+
+    def counts(self, now: float) -> tuple[FaultCount, ...]:
+        """Return how much each fault has touched, also those that have ended."""
 
 
 class ChaosService:
@@ -70,7 +73,11 @@ class ChaosService:
 
     async def List(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         """See chaos.proto."""
-        return chaos_pb2.ListResponse(faults=[active_fault_message(seen) for seen in self._shown()])
+        counts = self._table.counts(self._clock.now()) if request.with_counts else ()
+        return chaos_pb2.ListResponse(
+            faults=[active_fault_message(seen) for seen in self._shown()],
+            counts=[fault_count_message(count) for count in counts if not is_hidden(count.id)],
+        )
 
     async def Heal(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         """See chaos.proto."""

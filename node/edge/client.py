@@ -12,13 +12,14 @@ import msgspec
 
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.faults import Injection
-from shoal.node.chaos.table import ActiveFault
+from shoal.node.chaos.table import ActiveFault, FaultCount
 from shoal.node.edge.channels import connect
 from shoal.node.edge.credentials import Credentials
 from shoal.node.edge.messages import (
     active_fault,
     checker_state,
     fault_changes,
+    fault_count,
     injection_message,
     message_of,
     record_of,
@@ -92,6 +93,11 @@ class NodeClient:
         """Return the active faults, oldest first."""
         response = await self._call(self._chaos.List, chaos_pb2.ListRequest())
         return tuple(active_fault(fault) for fault in response.faults)
+
+    async def fault_counts(self) -> tuple[FaultCount, ...]:
+        """Return how much each fault has touched, also those that have ended, oldest first."""
+        response = await self._call(self._chaos.List, chaos_pb2.ListRequest(with_counts=True))
+        return tuple(fault_count(count) for count in response.counts)
 
     async def heal(self, ids: Sequence[str]) -> tuple[str, ...]:
         """End these faults and return the ids of those that were active."""

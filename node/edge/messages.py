@@ -17,7 +17,7 @@ from shoal.node.chaos import kinds
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.faults import Direction, Fault, Injection, IpProtocol, Scope
 from shoal.node.chaos.kinds import Flows, Kind, Mode, Plane, default_planes
-from shoal.node.chaos.table import ActiveFault
+from shoal.node.chaos.table import ActiveFault, FaultCount
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.capture import Caught
 from shoal.node.model.network import EndpointRecord
@@ -150,6 +150,18 @@ def active_fault(message: Any) -> ActiveFault:
     kind = _kind(message)
     fault = Fault(message.fault_id, kind, _scope(message.scope, kind), 0.0, message.remaining_s)
     return ActiveFault(fault, message.remaining_s, message.hits)
+
+
+def fault_count_message(count: FaultCount) -> Any:
+    """Convert the counts of a fault to a FaultCount message."""
+    return chaos_pb2.FaultCount(
+        fault_id=count.id, hits=count.hits, matched=count.matched, is_over=count.is_over, number=count.number
+    )
+
+
+def fault_count(message: Any) -> FaultCount:
+    """Convert a FaultCount message to the counts of a fault."""
+    return FaultCount(message.fault_id, message.hits, message.matched, message.is_over, message.number)
 
 
 def _scope_message(scope: Scope) -> Any:

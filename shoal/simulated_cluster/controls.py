@@ -10,7 +10,7 @@ import grpc
 
 from shoal.node.agent import Agent
 from shoal.node.chaos.faults import Fault, Injection
-from shoal.node.chaos.table import ActiveFault
+from shoal.node.chaos.table import ActiveFault, FaultCount
 from shoal.node.edge.chaos import ChaosService
 from shoal.node.edge.inspection import InspectionService, LogService
 from shoal.node.edge.messages import injection_message
@@ -45,6 +45,10 @@ class RecordedFaults:
     def list(self, now: float) -> tuple[ActiveFault, ...]:
         """See FaultTable."""
         return self._agent.faults.list(now)
+
+    def counts(self, now: float) -> tuple[FaultCount, ...]:
+        """See FaultTable."""
+        return self._agent.faults.counts(now)
 
 
 async def serve(driver: Driver, agent: Agent, log: LogTelemetry, path: Path) -> Any:

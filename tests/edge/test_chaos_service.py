@@ -7,6 +7,7 @@ import pytest
 
 from shoal.node.chaos.faults import Direction, Injection, IpProtocol, Scope
 from shoal.node.chaos.kinds import ClockSkew, Mode, Partition, Plane
+from shoal.node.chaos.table import FaultCount
 from shoal.node.errors import Conflict
 from shoal.node.model.container import ContainerRecord, ContainerSpec, ContainerState
 from shoal.node.rpc.v1 import chaos_pb2, chaos_pb2_grpc
@@ -27,6 +28,14 @@ async def test_a_fault_is_injected_listed_and_healed(bench: Bench) -> None:
     assert 29.0 < seen.remaining_s <= 30.0
     assert await bench.client.heal(["cut-1", "cut-2"]) == ("cut-1",)
     assert await bench.client.faults() == ()
+
+
+async def test_the_counts_of_a_fault_outlast_it_and_those_of_a_hidden_one_stay_hidden(bench: Bench) -> None:
+    await bench.client.inject(EVERYTHING)
+    await bench.client.inject(Injection(Partition(), Scope(), 30.0, "hidden-1"))
+    assert await bench.client.fault_counts() == (FaultCount("cut-1", 0, 0, is_over=False, number=1),)
+    await bench.client.heal(["cut-1", "hidden-1"])
+    assert await bench.client.fault_counts() == (FaultCount("cut-1", 0, 0, is_over=True, number=1),)
 
 
 async def test_a_node_names_a_fault_that_has_no_name(bench: Bench) -> None:

@@ -194,14 +194,32 @@ class InjectResponse(_message.Message):
     def __init__(self, fault_id: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class ListRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("with_counts",)
+    WITH_COUNTS_FIELD_NUMBER: _ClassVar[int]
+    with_counts: bool
+    def __init__(self, with_counts: _Optional[bool] = ...) -> None: ...
 
 class ListResponse(_message.Message):
-    __slots__ = ("faults",)
+    __slots__ = ("faults", "counts")
     FAULTS_FIELD_NUMBER: _ClassVar[int]
+    COUNTS_FIELD_NUMBER: _ClassVar[int]
     faults: _containers.RepeatedCompositeFieldContainer[Fault]
-    def __init__(self, faults: _Optional[_Iterable[_Union[Fault, _Mapping]]] = ...) -> None: ...
+    counts: _containers.RepeatedCompositeFieldContainer[FaultCount]
+    def __init__(self, faults: _Optional[_Iterable[_Union[Fault, _Mapping]]] = ..., counts: _Optional[_Iterable[_Union[FaultCount, _Mapping]]] = ...) -> None: ...
+
+class FaultCount(_message.Message):
+    __slots__ = ("fault_id", "hits", "matched", "is_over", "number")
+    FAULT_ID_FIELD_NUMBER: _ClassVar[int]
+    HITS_FIELD_NUMBER: _ClassVar[int]
+    MATCHED_FIELD_NUMBER: _ClassVar[int]
+    IS_OVER_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    fault_id: str
+    hits: int
+    matched: int
+    is_over: bool
+    number: int
+    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ...) -> None: ...
 
 class Fault(_message.Message):
     __slots__ = ("fault_id", "remaining_s", "scope", "hits", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew")
