@@ -7,6 +7,7 @@ import json
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from shoal.judge.verdict import Finding
 from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.faults import Victims, Wires
@@ -23,7 +24,11 @@ SHOWN_CHARACTERS = 200
 
 
 class Unexpected(Exception):
-    """A node has not done what a step expects. The text is a sentence."""
+    """A node has not done what a step expects."""
+
+    def __init__(self, sentence: str, at: float) -> None:
+        super().__init__(sentence)
+        self.finding = Finding("unexpected answer", f"at {at:.2f} s, {sentence}", at)
 
 
 class Script:
@@ -130,7 +135,9 @@ class Script:
         while count < step.times or self._clock.now() < begun + step.lasts:
             problem = next(filter(None, (await self._ask_all(step)).values()), "")
             if problem and self._clock.now() >= begun + step.within:
-                raise Unexpected(problem + (f", also after {step.within:g} s" if step.within else ""))
+                raise Unexpected(
+                    problem + (f", also after {step.within:g} s" if step.within else ""), self._clock.now()
+                )
             count += not problem
             if problem or step.lasts:
                 await self._clock.sleep(AGAIN_S)
@@ -146,12 +153,15 @@ class Script:
             await self._clock.sleep(AGAIN_S)
         raise Unexpected(
             f"for {step.within:g} s, not exactly one of {', '.join(self._chosen(step.nodes))} has answered "
-            f"{_shown(step.body)} with {_shown(step.answer)}"
+            f"{_shown(step.body)} with {_shown(step.answer)}",
+            self._clock.now(),
         )
 
     async def _ask_all(self, step: steps.Ask) -> dict[str, str]:
         if not (nodes := self._chosen(step.nodes)):
-            raise Unexpected("the script asks while no node runs: it needs a `start` or `heal` before")
+            raise Unexpected(
+                "the script asks while no node runs: it needs a `start` or `heal` before", self._clock.now()
+            )
         if step.source:  # only one client can have that name at a time
             return {node: await self._ask_one(step, node) for node in nodes}
         return dict(
