@@ -133,9 +133,12 @@ def resident_bytes() -> int:
 
 
 class LogService:
-    """Changes the log level of a running node (proto/node/rpc/v1/log.proto)."""
+    """Controls the log and the output journals of a running node (proto/node/rpc/v1/log.proto)."""
 
-    def __init__(self, log: LogTelemetry, telemetry: Telemetry) -> None:
+    def __init__(
+        self, log: LogTelemetry, telemetry: Telemetry, sync_output: Callable[[], None] | None = None
+    ) -> None:
+        self._sync_output = sync_output
         self._log = log
         self._telemetry = telemetry
 
@@ -146,3 +149,11 @@ class LogService:
             response.before = self._log.set_level(request.level)
             self._telemetry.emit("log.level", level_from=response.before, level_to=request.level)
         return response
+
+    async def SyncOutput(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See log.proto."""
+        async with errors_told(context):
+            if self._sync_output is None:
+                raise Unavailable("a simulated node has no output journals")
+            self._sync_output()
+        return log_pb2.SyncOutputResponse()

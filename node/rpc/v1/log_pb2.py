@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15node/rpc/v1/log.proto\x12\x0bnode.rpc.v1\" \n\x0fSetLevelRequest\x12\r\n\x05level\x18\x01 \x01(\t\"\"\n\x10SetLevelResponse\x12\x0e\n\x06\x62\x65\x66ore\x18\x01 \x01(\t2U\n\nLogService\x12G\n\x08SetLevel\x12\x1c.node.rpc.v1.SetLevelRequest\x1a\x1d.node.rpc.v1.SetLevelResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15node/rpc/v1/log.proto\x12\x0bnode.rpc.v1\" \n\x0fSetLevelRequest\x12\r\n\x05level\x18\x01 \x01(\t\"\"\n\x10SetLevelResponse\x12\x0e\n\x06\x62\x65\x66ore\x18\x01 \x01(\t\"\x13\n\x11SyncOutputRequest\"\x14\n\x12SyncOutputResponse2\xa4\x01\n\nLogService\x12G\n\x08SetLevel\x12\x1c.node.rpc.v1.SetLevelRequest\x1a\x1d.node.rpc.v1.SetLevelResponse\x12M\n\nSyncOutput\x12\x1e.node.rpc.v1.SyncOutputRequest\x1a\x1f.node.rpc.v1.SyncOutputResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,6 +35,10 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_SETLEVELREQUEST']._serialized_end=70
   _globals['_SETLEVELRESPONSE']._serialized_start=72
   _globals['_SETLEVELRESPONSE']._serialized_end=106
-  _globals['_LOGSERVICE']._serialized_start=108
-  _globals['_LOGSERVICE']._serialized_end=193
+  _globals['_SYNCOUTPUTREQUEST']._serialized_start=108
+  _globals['_SYNCOUTPUTREQUEST']._serialized_end=127
+  _globals['_SYNCOUTPUTRESPONSE']._serialized_start=129
+  _globals['_SYNCOUTPUTRESPONSE']._serialized_end=149
+  _globals['_LOGSERVICE']._serialized_start=152
+  _globals['_LOGSERVICE']._serialized_end=316
 # @@protoc_insertion_point(module_scope)

@@ -15,3 +15,11 @@ class SetLevelResponse(_message.Message):
     BEFORE_FIELD_NUMBER: _ClassVar[int]
     before: str
     def __init__(self, before: _Optional[str] = ...) -> None: ...
+
+class SyncOutputRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class SyncOutputResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...

@@ -40,6 +40,11 @@ class LogServiceStub:
                 request_serializer=node_dot_rpc_dot_v1_dot_log__pb2.SetLevelRequest.SerializeToString,
                 response_deserializer=node_dot_rpc_dot_v1_dot_log__pb2.SetLevelResponse.FromString,
                 _registered_method=True)
+        self.SyncOutput = channel.unary_unary(
+                '/node.rpc.v1.LogService/SyncOutput',
+                request_serializer=node_dot_rpc_dot_v1_dot_log__pb2.SyncOutputRequest.SerializeToString,
+                response_deserializer=node_dot_rpc_dot_v1_dot_log__pb2.SyncOutputResponse.FromString,
+                _registered_method=True)
 
 
 class LogServiceServicer:
@@ -53,6 +58,13 @@ class LogServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SyncOutput(self, request, context):
+        """SyncOutput writes all that containers have printed so far to the node's output journals, also to new ones.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_LogServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -60,6 +72,11 @@ def add_LogServiceServicer_to_server(servicer, server):
                     servicer.SetLevel,
                     request_deserializer=node_dot_rpc_dot_v1_dot_log__pb2.SetLevelRequest.FromString,
                     response_serializer=node_dot_rpc_dot_v1_dot_log__pb2.SetLevelResponse.SerializeToString,
+            ),
+            'SyncOutput': grpc.unary_unary_rpc_method_handler(
+                    servicer.SyncOutput,
+                    request_deserializer=node_dot_rpc_dot_v1_dot_log__pb2.SyncOutputRequest.FromString,
+                    response_serializer=node_dot_rpc_dot_v1_dot_log__pb2.SyncOutputResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -90,6 +107,33 @@ class LogService:
             '/node.rpc.v1.LogService/SetLevel',
             node_dot_rpc_dot_v1_dot_log__pb2.SetLevelRequest.SerializeToString,
             node_dot_rpc_dot_v1_dot_log__pb2.SetLevelResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def SyncOutput(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/node.rpc.v1.LogService/SyncOutput',
+            node_dot_rpc_dot_v1_dot_log__pb2.SyncOutputRequest.SerializeToString,
+            node_dot_rpc_dot_v1_dot_log__pb2.SyncOutputResponse.FromString,
             options,
             channel_credentials,
             insecure,
