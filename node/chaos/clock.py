@@ -83,7 +83,7 @@ class FaultyClock:
     def _read(self, true: float) -> float:
         own = self._own_at(true)
         for fault in self._pace.causes:
-            fault.count_hit()
+            fault.count_hit(is_own=not self._container)
         return own
 
     def _own_at(self, true: float) -> float:

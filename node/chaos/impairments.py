@@ -57,15 +57,17 @@ class Impairment:
     def __init__(self, fault: Fault, number: int) -> None:
         self.fault = fault
         self.number = number
-        self.hits = 0
-        self.matched = 0
+        self.hits = self.own_hits = 0
+        self.matched = self.own_matched = 0
         self._links: dict[LinkKey, float] = {}
         """For each link: a time, or whether a burst of losses goes on."""
 
-    def count_hit(self) -> None:
+    def count_hit(self, *, is_own: bool) -> None:
         """Count something that the fault has changed without ``apply``."""
         self.hits += 1
         self.matched += 1
+        self.own_hits += is_own
+        self.own_matched += is_own
 
     def apply(self, verdict: Verdict, traffic: Traffic, now: float, rng: random.Random) -> Verdict:
         """Return a new verdict, or the same object if the fault does nothing to this traffic."""

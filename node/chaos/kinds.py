@@ -60,6 +60,8 @@ class Plane(StrEnum):
 PLANE_OF = {Channel.DATA: Plane.DATA, Channel.CABLE: Plane.CABLE}
 BETWEEN_NODES = (Plane.DATA, Plane.CABLE, Plane.CONTROL)
 """The default planes of a fault, if its kind can apply to them."""
+OWN_PLANES = (Plane.CONTROL, Plane.STORE, Plane.TELEMETRY)
+"""The traffic of the nodes themselves."""
 _DATAGRAMS = (Plane.DATA, Plane.CABLE, Plane.CONTAINERS)
 _TRAFFIC = (*BETWEEN_NODES, Plane.STORE, Plane.TELEMETRY, Plane.NAMES, Plane.CONTAINERS)
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 from shoal.node.chaos.faults import Fault, Injection, Traffic
 from shoal.node.chaos.impairments import DELIVER, ORDER, Impairment, Verdict
-from shoal.node.chaos.kinds import ClockSkew, Delay, Flows, Mode, Plane, StalledWatch
+from shoal.node.chaos.kinds import OWN_PLANES, ClockSkew, Delay, Flows, Mode, Plane, StalledWatch
 from shoal.node.errors import Conflict, Unavailable
 
 FAULTS_MAX = 64
@@ -48,6 +48,9 @@ class FaultCount:
     is_over: bool
     number: int
     """Counts the injections of the node from 1. It tells two faults apart that had the same id."""
+    own_hits: int = 0
+    own_matched: int = 0
+    """The parts of both that are no container's: the node's calls, store operations, events and clock."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +71,8 @@ def _rank(active: Impairment) -> tuple[int, bool]:
 
 
 def _count(active: Impairment, *, is_over: bool) -> FaultCount:
-    return FaultCount(active.fault.id, active.hits, active.matched, is_over, active.number)
+    own = active.own_hits, active.own_matched
+    return FaultCount(active.fault.id, active.hits, active.matched, is_over, active.number, *own)
 
 
 class FaultTable:
@@ -147,9 +151,11 @@ class FaultTable:
         if not applying:
             return DELIVER
         applying.sort(key=_rank)
-        verdict, changing = DELIVER, []
+        verdict, changing, is_own = DELIVER, [], traffic.plane in OWN_PLANES
         for active in applying:
-            active.matched += not isinstance(active.fault.kind, StalledWatch)
+            if not isinstance(active.fault.kind, StalledWatch):
+                active.matched += 1
+                active.own_matched += is_own
             if verdict.mode is Mode.DROP:
                 continue
             before, verdict = verdict, active.apply(verdict, traffic, now, self._rng)
@@ -159,6 +165,7 @@ class FaultTable:
                 changing.append(active)
         for active in changing:
             active.hits += 1
+            active.own_hits += is_own
         return verdict if verdict.mode is None else Verdict(verdict.mode)
 
     def next_cut(self, plane: Plane, now: float) -> float:
@@ -172,7 +179,7 @@ class FaultTable:
         """Count an open connection that is ended because a partition cuts its plane now."""
         for active in self._cuts(plane, now):
             if active.next_cut(now) <= now:
-                active.count_hit()
+                active.count_hit(is_own=plane in OWN_PLANES)
 
     def _cuts(self, plane: Plane, now: float) -> Sequence[Impairment]:
         self._expire(now)
@@ -200,7 +207,7 @@ class FaultTable:
     def count_stall(self, now: float) -> None:
         """Count one batch of a watch, if a fault holds it back."""
         for active in self._stalls(now):
-            active.count_hit()
+            active.count_hit(is_own=True)
 
     def _stalls(self, now: float) -> Sequence[Impairment]:
         self._expire(now)

@@ -155,13 +155,20 @@ def active_fault(message: Any) -> ActiveFault:
 def fault_count_message(count: FaultCount) -> Any:
     """Convert the counts of a fault to a FaultCount message."""
     return chaos_pb2.FaultCount(
-        fault_id=count.id, hits=count.hits, matched=count.matched, is_over=count.is_over, number=count.number
+        fault_id=count.id,
+        hits=count.hits,
+        matched=count.matched,
+        is_over=count.is_over,
+        number=count.number,
+        own_hits=count.own_hits,
+        own_matched=count.own_matched,
     )
 
 
 def fault_count(message: Any) -> FaultCount:
     """Convert a FaultCount message to the counts of a fault."""
-    return FaultCount(message.fault_id, message.hits, message.matched, message.is_over, message.number)
+    own = message.own_hits, message.own_matched
+    return FaultCount(message.fault_id, message.hits, message.matched, message.is_over, message.number, *own)
 
 
 def _scope_message(scope: Scope) -> Any:

@@ -47,6 +47,14 @@ def test_counts_stay_after_a_fault_has_ended_or_was_healed_also_if_its_id_is_use
     assert table.counts(3.0) == (FaultCount("cut", 2, 2, True, 1), FaultCount("cut", 1, 1, True, 2))
 
 
+def test_the_calls_of_the_nodes_are_told_from_the_packets_of_containers() -> None:
+    table = FaultTable(random.Random(1))
+    table.inject(Injection(Partition(), Scope(), 1.0, "cut"), 0.0)
+    for traffic in (PACKET, PACKET, Traffic(Plane.CONTROL, Direction.OUTGOING, "node-2")):
+        table.judge(traffic, 0.0)
+    assert table.counts(0.0) == (FaultCount("cut", 3, 3, False, 1, own_hits=1, own_matched=1),)
+
+
 def test_only_the_last_faults_that_ended_are_kept() -> None:
     table = FaultTable(random.Random(1))
     for second in range(ENDED_MAX + 2):

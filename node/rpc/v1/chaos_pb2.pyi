@@ -208,18 +208,22 @@ class ListResponse(_message.Message):
     def __init__(self, faults: _Optional[_Iterable[_Union[Fault, _Mapping]]] = ..., counts: _Optional[_Iterable[_Union[FaultCount, _Mapping]]] = ...) -> None: ...
 
 class FaultCount(_message.Message):
-    __slots__ = ("fault_id", "hits", "matched", "is_over", "number")
+    __slots__ = ("fault_id", "hits", "matched", "is_over", "number", "own_hits", "own_matched")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     HITS_FIELD_NUMBER: _ClassVar[int]
     MATCHED_FIELD_NUMBER: _ClassVar[int]
     IS_OVER_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
+    OWN_HITS_FIELD_NUMBER: _ClassVar[int]
+    OWN_MATCHED_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     hits: int
     matched: int
     is_over: bool
     number: int
-    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ...) -> None: ...
+    own_hits: int
+    own_matched: int
+    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ...) -> None: ...
 
 class Fault(_message.Message):
     __slots__ = ("fault_id", "remaining_s", "scope", "hits", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew")
