@@ -17,7 +17,7 @@ ON_FEDORA: Mapping[str, str] = {
     "etcd-server": "etcd",
     "iproute2": "iproute",
     "nginx-common": "nginx",
-    "redis-server": "valkey-compat-redis",
+    "redis-tools": "valkey-compat-redis",
     "uidmap": "shadow-utils",
 }
 """The packages that have another name there."""

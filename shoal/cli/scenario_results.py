@@ -89,10 +89,9 @@ def print_result(scenario: Scenario, result: Result, again: str, *, as_json: boo
     if as_json:
         click.echo(msgspec.json.format(msgspec.json.encode(result.as_json()), indent=2).decode())
         return
-    if result.passed or result.samples or result.recoveries or result.services:
-        click.echo()
-        for line in summary(scenario, result):
-            click.echo(line)
+    click.echo()
+    for line in summary(scenario, result):
+        click.echo(line)
     if not result.passed:
         click.echo()
         for line in failure(result, again):

@@ -35,19 +35,19 @@ def played(scenario: Scenario, seeds: range, *, silent: bool, machines: Executor
 
 
 def until_one_fails(scenario: Scenario, seeds: range, *, silent: bool, machines: Executor | None) -> Result:
-    """Play the seeds; return the first failure, or the last result."""
-    begun, last, passed = time.monotonic(), None, 0
-    for last in played(scenario, seeds, silent=silent, machines=machines):
-        passed += last.passed
-        if not last.passed:
+    """Play the seeds until one fails. Return that run; else the first undecided one, or else the last."""
+    from shoal.report.seeds import Seeds
+
+    begun, seen = time.monotonic(), Seeds["Result"]()
+    for result in played(scenario, seeds, silent=silent, machines=machines):
+        seen.add(result)
+        if result.verdict.findings:
             break
-    assert last is not None, "at least one seed was played"
     if not silent:
-        failed = 0 if last.passed else 1
-        rest = len(seeds) - passed - failed
+        rest = len(seeds) - seen.counts.total()
         stopped = f"; {rest} were not played" if rest else ""
-        click.echo(f"{passed} seeds passed, {failed} failed{stopped} ({_rate(passed + failed, begun)}).")
-    return last
+        click.echo(f"{seen}{stopped} ({_rate(seen.counts.total(), begun)}).")
+    return seen.worst
 
 
 def _rate(count: int, begun: float) -> str:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 import click
 
 if TYPE_CHECKING:
+    from shoal.judge.verdict import Verdict
     from shoal.scenario.model import Scenario
     from shoal.scenario.stage import Stage
 
@@ -28,8 +29,8 @@ quit
 """
 
 
-def debug(scenario: Scenario, seed: int) -> bool:
-    """Play a scenario until its first failure, and let the person look around. Return whether it passed.
+def debug(scenario: Scenario, seed: int) -> Verdict:
+    """Play a scenario until its first failure, and let the person look around. Return the verdict.
 
     The first run finds the failure, and the second one stops at it. In the second one, `breakpoint()` in a
     program opens a debugger.
@@ -38,7 +39,8 @@ def debug(scenario: Scenario, seed: int) -> bool:
     from shoal.sim.kernel.fork_server import lend_terminal
     from shoal.sim.play import play
 
-    failures = play(scenario, seed).result.failures
+    verdict = play(scenario, seed).result.verdict
+    failures = verdict.findings
     lend_terminal(scenario.settings.get("python", sys.executable))
     homes = {name: container.on for name, container in scenario.containers.items()}
 
@@ -54,7 +56,7 @@ def debug(scenario: Scenario, seed: int) -> bool:
         until=failures[0].at if failures else math.inf,
         at_end=look_around,
     )
-    return not failures
+    return verdict
 
 
 class Standstill:

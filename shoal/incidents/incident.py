@@ -86,7 +86,7 @@ class Incident:
         """Return whether a run is as expected: repaired, it passes; else it fails for the right reason."""
         if mended:
             return result.passed
-        return any(self.page.fails in failure.text for failure in result.failures)
+        return any(self.page.fails in finding.sentence for finding in result.verdict.findings)
 
 
 def names() -> tuple[str, ...]:

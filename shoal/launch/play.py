@@ -14,6 +14,7 @@ from shoal.launch import lifecycle
 from shoal.launch.compose import RunningProject, read_model
 from shoal.launch.layout import ClusterOptions
 from shoal.launch.stage import LiveStage, impossible, refusal
+from shoal.scenario.chaos import drawn
 from shoal.scenario.director import Director, Emit, ignore
 from shoal.scenario.model import ExpectStep, Scenario, StoreMemberLostStep
 from shoal.scenario.project import Project
@@ -28,6 +29,7 @@ def play(
     scenario: Scenario,
     name: str = "",
     *,
+    seed: int = 0,
     emit: Emit = ignore,
     progress: lifecycle.Progress = lambda _: None,
     tell: Callable[[str], None] = lambda _: None,
@@ -35,16 +37,17 @@ def play(
 ) -> Result:
     """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
 
-    ``progress`` is called while the cluster starts, and ``tell`` while a Compose project does. In any case,
-    the cluster is as before at the end. Raises NotHere before the start if the cluster cannot play this
-    scenario, and ClusterError.
+    ``seed`` draws the faults of `chaos`. ``progress`` is called while the cluster starts, and ``tell`` while
+    a Compose project does. In any case, the cluster is as before at the end. Raises NotHere before the start
+    if the cluster cannot play this scenario, and ClusterError.
     """
+    scenario = drawn(scenario, seed)
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
         raise NotHere(f"this scenario cannot be played here: {reason}")
     if name:
-        return _run(scenario, name, emit, tell, beside)
+        return _run(scenario, seed, name, emit, tell, beside)
     with own_cluster(scenario, progress) as started:
-        return _run(scenario, started, emit, tell, beside)
+        return _run(scenario, seed, started, emit, tell, beside)
 
 
 @contextmanager
@@ -67,15 +70,17 @@ def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[st
         lifecycle.stop(name)
 
 
-def _run(scenario: Scenario, name: str, emit: Emit, tell: Callable[[str], None], beside: Beside) -> Result:
+def _run(
+    scenario: Scenario, seed: int, name: str, emit: Emit, tell: Callable[[str], None], beside: Beside
+) -> Result:
     try:
-        return asyncio.run(_play(scenario, name, emit, tell, beside))
+        return asyncio.run(_play(scenario, seed, name, emit, tell, beside))
     except asyncio.CancelledError:  # by SIGTERM or SIGHUP
         raise KeyboardInterrupt from None
 
 
 async def _play(
-    scenario: Scenario, name: str, emit: Emit, tell: Callable[[str], None], beside: Beside
+    scenario: Scenario, seed: int, name: str, emit: Emit, tell: Callable[[str], None], beside: Beside
 ) -> Result:
     playing = asyncio.current_task()
     assert playing is not None
@@ -91,4 +96,6 @@ async def _play(
             running = RunningProject(project, stage, tell)
             stage.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
-        return await Director(scenario, stage, checkers(scenario.invariants), emit=emit).play(project=start)
+        return await Director(scenario, stage, checkers(scenario.invariants), emit=emit).play(
+            seed, project=start
+        )

@@ -15,6 +15,8 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+import msgspec
+
 from shoal.judge.history import History
 from shoal.judge.verdict import Finding, MaelstromKind, Verdict
 from shoal.maelstrom.clients import Clients
@@ -38,6 +40,7 @@ from shoal.maelstrom.result import (
     Result,
     figures_of,
     measures_of,
+    run_log_of,
 )
 from shoal.maelstrom.script import Script, Unexpected
 from shoal.maelstrom.services import start_services
@@ -48,6 +51,7 @@ from shoal.maelstrom.workloads.workload import Judgement
 from shoal.node.edge.clock import SystemClock
 from shoal.node.seams import Clock, Timer
 from shoal.node.tasks import TaskScope
+from shoal.report.difference import first_difference
 from shoal.sim.loop import VirtualClock, VirtualLoop
 from shoal.sim.loop import run as run_on_virtual_time
 from shoal.sim.seeds import play_seeds
@@ -61,6 +65,8 @@ class Watch:
     """Gets what a node writes to standard error."""
     messages: Callable[[str, Message], None] | None = None
     """See Network.watch."""
+    run_log: bool = False
+    """The result gets its ``run_log`` also if the run does not fail."""
 
 
 QUIET = Watch()
@@ -122,8 +128,17 @@ def play_many(settings: Settings, choice: Choice, seeds: Iterable[int]) -> Itera
     play_one = partial(play, settings, choice)
     for result in map(play_one, seeds) if _is_real_time(settings, choice) else play_seeds(play_one, seeds):
         yield result
-        if not result.passed:
+        if result.mistakes:
             return
+
+
+def replayed(settings: Settings, choice: Choice, result: Result) -> Result:
+    """Play a failed seed again, and add the first difference between the two runs, if there is one."""
+    if not result.run_log:
+        return result
+    again = play(settings, choice, result.seed, Watch(run_log=True))
+    differs = first_difference(result.run_log, again.run_log)
+    return msgspec.structs.replace(result, run_log=(), replay_differs=differs)
 
 
 def _is_real_time(settings: Settings, choice: Choice) -> bool:
@@ -171,6 +186,7 @@ class Run:
     def __init__(self, settings: Settings, seed: int, place: Place, watch: Watch) -> None:
         self._settings = settings
         self._seed = seed
+        self._is_replay = watch.run_log
         self._place = place
         self._clock = clock = place.clock
         self._failure: asyncio.Future[Finding] = asyncio.get_running_loop().create_future()
@@ -209,11 +225,16 @@ class Run:
             await cluster.close()
         unanswered = [Finding("no answer", f"{node} does not answer the last reads", 0.0) for node in silent]
         count = len(settings.options.nodes)
+        verdict = judgement + Verdict((*unanswered, *self._judge_availability()))
+        is_compared = self._is_replay or (
+            verdict.findings and self._place.clock_kind in (VIRTUAL, NEARLY_VIRTUAL)
+        )
         return Result(
             title=f"{settings.workload}, {count} node{'s' if count > 1 else ''}, seed {self._seed}",
             seed=self._seed,
             clock=self._place.clock_kind,
-            verdict=judgement + Verdict((*unanswered, *self._judge_availability())),
+            verdict=verdict,
+            run_log=run_log_of(tuple(self._history), verdict) if is_compared else (),
             figures={
                 **figures_of(tuple(self._history), self._network.sent_between_nodes),
                 **judgement.figures,

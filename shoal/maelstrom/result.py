@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -9,7 +10,7 @@ from typing import Any
 import msgspec
 
 from shoal.judge.history import Operation, Outcome
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Finding, Line, Verdict
 
 VIRTUAL = "virtual: the same seed gives the same run"
 NEARLY_VIRTUAL = "virtual: the same seed gives nearly the same run"
@@ -36,6 +37,10 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     faults: tuple[Change, ...]
     measures: dict[str, float] = {}
     """Some figures as numbers: see measures_of, and Judgement."""
+    run_log: tuple[Line, ...] = ()
+    """Of a failed run on virtual time, until it is played again: its operations and findings."""
+    replay_differs: str = ""
+    """The first difference, if the seed failed and gave another run when it was played again."""
 
     @property
     def passed(self) -> bool:
@@ -54,7 +59,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     def as_json(self) -> dict[str, Any]:
         """Return the fields of `--json`."""
-        plain = msgspec.to_builtins(msgspec.structs.replace(self, verdict=Verdict()))
+        plain = msgspec.to_builtins(msgspec.structs.replace(self, verdict=Verdict(), run_log=()))
+        del plain["run_log"]
         mistakes = [{"kind": one.kind, "sentence": one.sentence, "at_s": one.at} for one in self.mistakes]
         return {**plain, **self.verdict.as_json(), "mistakes": mistakes}
 
@@ -93,6 +99,20 @@ def measures_of(operations: Sequence[Operation], messages: int) -> dict[str, flo
     }
 
 
+def run_log_of(operations: Sequence[Operation], verdict: Verdict) -> tuple[Line, ...]:
+    """Return what clients saw and what was found, to compare two runs of one seed."""
+    lines = []
+    for one in operations:
+        asked = " ".join(
+            str(part) for part in (one.function, one.key, one.argument) if part not in ("", None)
+        )
+        lines.append(Line(at=one.begin, who=one.client, what=f"asks {one.server}: {asked}"))
+        if math.isfinite(one.end):
+            lines.append(Line(at=one.end, who=one.client, what=f"{asked}: {one.outcome.value} {one.result}"))
+    found = [Line(at=one.at, who="judge", what=one.sentence) for one in verdict.findings]
+    return (*sorted(lines, key=lambda line: line.at), *found)
+
+
 def spread(times: Sequence[float]) -> str:
     """Describe times in seconds, the shortest first."""
     median, most = times[len(times) // 2], times[min(len(times) - 1, len(times) * 95 // 100)]
@@ -111,6 +131,9 @@ def text_of(result: Result, again: str) -> Iterator[str]:
     for reason in result.undecided:
         yield ""
         yield f"not decided: {reason}"
+    if result.replay_differs:
+        yield ""
+        yield result.replay_differs
     if not result.passed and result.faults:
         yield ""
         yield "Faults:"

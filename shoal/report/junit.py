@@ -4,16 +4,31 @@ from __future__ import annotations
 
 import re
 import xml.etree.ElementTree as ElementTree
+from collections import Counter
 from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Literal
 
-from shoal.scenario.result import Result
+from shoal.scenario.result import SET_UP, Result
 
 _UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd]")
 """Characters that XML 1.0 does not allow, even escaped."""
+UNDECIDED = "the evidence is complete"
+"""The name of the case that has the error of an undecided run."""
+PARTS = {"invariant": "invariants", "recovery": "recovery", "crash": "nothing crashes"}
+"""The cases that every run has, by the kind of their findings."""
+
+
+@dataclass(slots=True)
+class _Case:
+    name: str
+    took_s: float = 0.0
+    element: Literal["", "failure", "error", "skipped"] = ""
+    sentences: list[str] = field(default_factory=list)
 
 
 def junit(results: Sequence[Result]) -> str:
-    """Return XML with a suite for each run. It has a case for each step, the invariants and the recovery."""
+    """Return XML with a suite for each run. Each finding is a failure, and what is undecided an error."""
     root = ElementTree.Element("testsuites")
     for result in results:
         _suite(root, result)
@@ -21,29 +36,53 @@ def junit(results: Sequence[Result]) -> str:
     return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
 
 
-def _suite(root: ElementTree.Element, result: Result) -> None:
-    cases: list[tuple[str, float, str]] = [
-        (f"{step.number + 1}. {step.what}", step.ended - step.began, step.problem) for step in result.steps
+def _cases(result: Result) -> list[_Case]:
+    """Return a case for each step and each of PARTS, and one for each finding that belongs to neither."""
+    steps = [
+        (step, _Case(f"{step.number + 1}. {step.what}", step.ended - step.began)) for step in result.steps
     ]
-    for kind, name in (("invariant", "invariants"), ("recovery", "recovery"), ("crash", "nothing crashes")):
-        texts = [failure.text for failure in result.failures if failure.kind == kind]
-        cases.append((name, 0.0, "\n".join(texts)))
-    failed = sum(bool(problem) for _, _, problem in cases)
+    parts = {name: _Case(name) for name in PARTS.values()}
+    failing = [(step.what, case) for step, case in steps if step.problem]
+    for finding in result.verdict.findings:
+        own = (case for what, case in failing if what == finding.subject and not case.element)
+        name = PARTS.get(finding.kind, f"{finding.kind}: {finding.subject}")
+        case = next(own, None) or parts.setdefault(name, _Case(name))
+        case.element = "failure"
+        case.sentences.append(finding.sentence)
+    if result.undecided:
+        parts[UNDECIDED] = _Case(UNDECIDED, 0.0, "error", [*result.undecided])
+    ended_early = any(one.kind in ("invariant", "crash") or one.subject == SET_UP for one in result.failures)
+    unchecked = [
+        *((case, step.problem) for step, case in steps if step.problem),
+        *([(parts["invariants"], "no invariant was checked")] if not result.moments else []),
+        *([(parts["recovery"], "the run ended before it")] if ended_early else []),
+    ]
+    for case, reason in unchecked:
+        if not case.element:
+            case.element, case.sentences = "skipped", [reason]
+    return [*(case for _, case in steps), *parts.values()]
+
+
+def _suite(root: ElementTree.Element, result: Result) -> None:
+    cases = _cases(result)
+    counts = Counter(case.element for case in cases)
     suite = ElementTree.SubElement(
         root,
         "testsuite",
         name=f"{clean(result.title)} ({result.world}, seed {result.seed})",
         tests=str(len(cases)),
-        failures=str(failed),
+        failures=str(counts["failure"]),
+        errors=str(counts["error"]),
+        skipped=str(counts["skipped"]),
         time=f"{result.lasted_s:.3f}",
     )
-    for name, took_s, problem in cases:
-        case = ElementTree.SubElement(
-            suite, "testcase", classname=clean(result.title), name=clean(name), time=f"{took_s:.3f}"
+    for case in cases:
+        written = ElementTree.SubElement(
+            suite, "testcase", classname=clean(result.title), name=clean(case.name), time=f"{case.took_s:.3f}"
         )
-        if problem:
-            failure = ElementTree.SubElement(case, "failure", message=clean(problem.splitlines()[0]))
-            failure.text = clean(problem)
+        if case.element:
+            text = clean("\n".join(case.sentences))
+            ElementTree.SubElement(written, case.element, message=text.partition("\n")[0]).text = text
 
 
 def clean(text: str) -> str:

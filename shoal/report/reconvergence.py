@@ -13,6 +13,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from shoal.report.markup import Content, Markup, document, section, svg, table, tag
+from shoal.report.seeds import Seeds
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Recovered, Result
 
@@ -104,14 +105,16 @@ def _duration(seconds: float) -> str:
 def page(scenario: Scenario, results: Sequence[Result], again: str) -> str:
     """Return the HTML page for many seeds."""
     found = measured(results)
-    seeds, passed = len(results), sum(result.passed for result in results)
+    seeds = Seeds(results)
+    verdict = seeds.worst.verdict
     head: list[Content] = [
         tag("h1", scenario.title),
         tag("p", scenario.about.strip(), cls="about") if scenario.about else None,
         tag(
             "ul",
-            tag("li", "seeds ", tag("b", str(seeds))),
-            tag("li", "passed ", tag("b", str(passed))),
+            tag("li", tag("b", verdict.word.upper(), cls="" if verdict else "bad")),
+            tag("li", "seeds ", tag("b", str(len(results)))),
+            [tag("li", f"{word} ", tag("b", str(count))) for word, count in seeds.counts.items()],
             tag("li", "play it again ", tag("b", again)),
             cls="facts",
         ),

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from shoal.report import messages
 from shoal.scenario.descriptions import span
+from shoal.scenario.judgement import describe_rule
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Line, Result, Sample, ServiceResult
 
@@ -17,6 +18,8 @@ PRINTED_SHOWN = 5
 ANSWERS_SHOWN = 10
 """How many answers of one watched command are shown."""
 OUTAGES_SHOWN = 3
+REASONS_SHOWN = 5
+"""Findings to show under the verdict, and as many reasons why it is undecided."""
 EXCHANGES_SHOWN = 10
 """Store operations and calls to show before a broken invariant."""
 
@@ -27,7 +30,7 @@ def moment(at: float, what: str) -> str:
 
 
 def summary(scenario: Scenario, result: Result) -> Iterator[str]:
-    """Yield lines about background traffic and recovery, and the verdict."""
+    """Yield lines about the user's system, then about Shoal's own swarm, and then the verdict."""
     for number, traffic in enumerate(scenario.traffic):
         samples = [sample for sample in result.samples if sample.traffic == number]
         if not samples:
@@ -36,16 +39,36 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
         yield f"{what}: {traffic_text(samples)}"
     yield from map(service_text, result.services)
     yield from _answers(result)
+    if result.passed:
+        yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)
+    yield from _swarm(scenario, result)
+    yield f"{result.verdict.word.upper()}: {result.title} ({_played(result)}, {result.lasted_s:.1f} s)"
+    reasons = [f"at {one.at:.3f} s: {one.sentence}" for one in result.verdict.findings]
+    for some in (reasons, [f"not decided: {reason}" for reason in result.undecided]):
+        yield from (f"  {_first_line(reason)}" for reason in some[:REASONS_SHOWN])
+        if len(some) > REASONS_SHOWN:
+            yield f"  and {len(some) - REASONS_SHOWN} more: --json has all"
+
+
+def _first_line(text: str) -> str:
+    first, _, rest = text.partition("\n")
+    return f"{first} ..." if rest else first
+
+
+def _swarm(scenario: Scenario, result: Result) -> Iterator[str]:
+    """Yield lines about Shoal's nodes. Beside a user's system, good news would be read as news of that."""
+    is_subject = not (scenario.judge or scenario.compose or scenario.watch)
     for recovered in result.recoveries:
+        after = f"Shoal's swarm, after: {recovered.what}"
         if recovered.after_s is None:
-            yield f"after: {recovered.what}: not recovered in time ({recovered.reason})"
-        else:
-            yield f"after: {recovered.what}: recovered in {recovered.after_s:.1f} s"
-    if result.moments:
-        held = "all invariants held" if not result.broken else f"{result.broken[0].checker} did not hold"
-        yield f"checked {result.moments} times: {held}"
-    verdict = result.verdict.word.upper()
-    yield f"{verdict}: {result.title} ({_played(result)}, {result.lasted_s:.1f} s)"
+            yield f"{after}: not recovered in time ({recovered.reason})"
+        elif is_subject:
+            yield f"{after}: recovered in {recovered.after_s:.1f} s"
+    if result.broken:
+        yield f"Shoal's swarm, checked {result.moments} times: {result.broken[0].subject} did not hold"
+    elif result.moments and is_subject:
+        held = "no invariant was seen to break" if result.undecided else "all invariants held"
+        yield f"Shoal's swarm, checked {result.moments} times: {held}"
 
 
 def traffic_text(samples: list[Sample]) -> str:
@@ -72,7 +95,8 @@ def service_text(service: ServiceResult) -> str:
     ]
     if len(times) > OUTAGES_SHOWN:
         times[OUTAGES_SHOWN:] = [f"{len(times)} times in all"]
-    return f"{service.name} on {service.node}: {'; '.join(times) or 'no outage'}; at the end: {service.state}"
+    history = "; ".join(times) or "its container ran all the time"
+    return f"{service.name} on {service.node}: {history}; at the end: {service.state}"
 
 
 def _answers(result: Result) -> Iterator[str]:
@@ -88,6 +112,9 @@ def _answers(result: Result) -> Iterator[str]:
 
 def failure(result: Result, replay: str) -> Iterator[str]:
     """Yield lines about the first failure, the events before it, and how to repeat it."""
+    if not result.verdict.findings:
+        yield f"Play it again: {replay}"
+        return
     first = result.failures[0]
     who = "it" if result.world == "live" else f"seed {result.seed}"
     yield f"{who} failed at {first.at:.3f} s: {first.text}"
@@ -108,14 +135,17 @@ def failure(result: Result, replay: str) -> Iterator[str]:
         yield "The last changes of the store, updates from it, and failed calls:"
         for line in first.exchanges[-EXCHANGES_SHOWN:]:
             yield _line(line)
+    if result.replay_differs:
+        yield result.replay_differs
     yield f"Play it again: {replay}"
     if result.versions:
         yield f"This needs the same versions: {result.versions}"
 
 
 def _played(result: Result) -> str:
-    """Return the world and the seed; a live cluster has none."""
-    return result.world if result.world == "live" else f"{result.world}, seed {result.seed}"
+    """Return the world and the seed; a live cluster has one only for `chaos`."""
+    has_seed = result.world != "live" or result.seed
+    return f"{result.world}, seed {result.seed}" if has_seed else result.world
 
 
 def _line(line: Line) -> str:

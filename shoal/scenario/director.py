@@ -26,7 +26,7 @@ from shoal.scenario.judgement import judged
 from shoal.scenario.printed import printed_lines, with_printed
 from shoal.scenario.project_history import ProjectHistory
 from shoal.scenario.recovery import LASTING, Recovery, end_of, last_end
-from shoal.scenario.result import Line, Recovered, Result, StepResult
+from shoal.scenario.result import SET_UP, Line, Recovered, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.stage import Stage
@@ -107,7 +107,9 @@ class Director:
         printed = await printed_lines(self._stage, self._user) if not self._verdict or rules else []
         self._add(judged(rules, printed, lasted_s, simulated=self._stage.world == "simulated"))
         printed += self._outputs
-        findings = tuple(with_printed(finding, printed) for finding in self._verdict.findings)
+        # What the judge finds at the end can be the cause of what failed during the run.
+        in_order = sorted(self._verdict.findings, key=lambda finding: finding.at)
+        findings = tuple(with_printed(finding, printed) for finding in in_order)
         return Result(
             title=self._scenario.title,
             world=self._stage.world,
@@ -135,7 +137,7 @@ class Director:
         stage.begin()
         self._has_begun.set()
         if problem:
-            self._fail("step", "set-up", problem)
+            self._fail("step", SET_UP, problem)
             return
         self._say("the scenario begins")
         first = await stage.snapshot()
@@ -258,10 +260,10 @@ class Director:
         for name, text in missing.items():
             self._fail("recovery", name, text)
         if recovery_times.everything is None:
-            late = f"the swarm has not recovered {self._scenario.recovery:g} s after the last fault"
+            late = f"Shoal's swarm has not recovered {self._scenario.recovery:g} s after the last fault"
             self._fail("recovery", "end", f"{late}: {recovery_times.reason}")
         elif not missing:
-            self._say("the swarm has recovered")
+            self._say("Shoal's swarm has recovered")
         self._checkers.snapshot(await self._stage.snapshot())
 
     def _say(self, what: str) -> None:

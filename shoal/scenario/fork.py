@@ -35,7 +35,7 @@ def forked(scenario: Scenario, forks: Sequence[str]) -> Scenario:
 
 
 def _without(scenario: Scenario, number: int, at: Seconds) -> Scenario:
-    # The step is healed, and not made shorter: its description decides by how much a seed delays it.
+    # The step is healed, and not made shorter: until that moment, the run must be the same.
     steps: list[AnyStep] = [
         replace(step, id=step.id or f"step-{place}") if isinstance(step, FaultStep) else step
         for place, step in enumerate(scenario.timeline)

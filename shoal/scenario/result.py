@@ -9,6 +9,9 @@ import msgspec
 from shoal.judge.verdict import Finding, Verdict
 from shoal.judge.verdict import Line as Line
 
+SET_UP = "set-up"
+"""The subject of a finding about what comes before the timeline."""
+
 
 class Frozen(msgspec.Struct, frozen=True, kw_only=True):
     """The base of all parts of a result. Times are seconds since the start of the timeline."""
@@ -134,6 +137,10 @@ class Result(Frozen, frozen=True, kw_only=True):
     """What containers printed in the same time."""
     moments: int = 0
     """How many times the invariants were checked."""
+    run_log: tuple[Line, ...] = ()
+    """Of a failed simulation, until it is played again: its story, and all that containers printed."""
+    replay_differs: str = ""
+    """The first difference, if the seed failed and gave another run when it was played again."""
 
     @property
     def passed(self) -> bool:
@@ -157,8 +164,8 @@ class Result(Frozen, frozen=True, kw_only=True):
 
     def as_json(self) -> dict[str, Any]:
         """Return the fields of `--json`."""
-        plain = msgspec.to_builtins(msgspec.structs.replace(self, broken=(), verdict=Verdict()))
-        del plain["verdict"]
+        plain = msgspec.to_builtins(msgspec.structs.replace(self, broken=(), verdict=Verdict(), run_log=()))
+        del plain["verdict"], plain["run_log"]
         evidence = ("packets", "exchanges", "printed")
         return {
             **self.verdict.as_json(),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 import math
 import sys
 import zlib
@@ -16,8 +17,8 @@ import msgspec
 from shoal.checkers.catalogue import checkers
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.seams import Channel
+from shoal.report.difference import first_difference
 from shoal.scenario.chaos import drawn
-from shoal.scenario.descriptions import describe
 from shoal.scenario.director import Director, Emit, ignore
 from shoal.scenario.exchanges import Exchange, describe_exchange
 from shoal.scenario.model import AnyStep, Scenario
@@ -35,6 +36,8 @@ FORM_S = 1.0
 """How long the nodes have to find each other before the scenario is set up."""
 
 
+UNSEEDED = frozenset({"at", "lasts", "id", "files"})
+"""The fields of a step that do not decide its delay."""
 ROUNDING_S = 1e-5
 """Times of failures are rounded: a run until a failure includes it."""
 
@@ -52,6 +55,7 @@ class _Way:
     until: float
     at_end: AtEnd | None
     watch: Watch | None = None
+    is_replay: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +100,17 @@ def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
     return loop.run(_play(drawn(scenario, seed), seed, _Way(ignore, False, math.inf, None, watch))).result
 
 
+def replayed(scenario: Scenario, result: Result) -> Result:
+    """Play a failed seed again, and add the first difference between the two runs, if there is one."""
+    if not result.run_log:
+        return result
+    again = loop.run(
+        _play(drawn(scenario, result.seed), result.seed, _Way(ignore, False, math.inf, None, None, True))
+    )
+    differs = first_difference(result.run_log, again.result.run_log)
+    return msgspec.structs.replace(result, run_log=(), replay_differs=differs)
+
+
 def with_messages(scenario: Scenario, result: Result) -> Result:
     """Add the messages of containers before the first failure. For this, the run is played again.
 
@@ -136,8 +151,7 @@ async def _play(scenario: Scenario, seed: int, way: _Way) -> Played:
     log = world.log.telemetry("scenario")
 
     def late(step: AnyStep) -> float:
-        # The stream has the name of the step, so that the delay stays the same if another step is left out.
-        return round(random_numbers(world.seed, f"late/{describe(step)}").uniform(0.0, timing.steps_s), 6)
+        return round(random_numbers(world.seed, f"late/{_key(step)}").uniform(0.0, timing.steps_s), 6)
 
     def log_and_emit(at: float, what: str) -> None:
         log.emit("said", what=what)
@@ -159,8 +173,28 @@ async def _play(scenario: Scenario, seed: int, way: _Way) -> Played:
             result = _with_messages(result, messages.until(way.until, start), stage.printed())
         if way.at_end is not None:
             await way.at_end(stage)
+        printed = tuple(stage.printed())
         await world.end()
-    return Played(_with_story(result, world, start), world.log.text())
+    result = _with_story(result, world, start)
+    if result.verdict.findings or way.is_replay:
+        # Of equal times, what a program printed comes first: it is the cause, and the story the effect.
+        run_log = sorted((*printed, *result.story), key=lambda line: line.at)
+        result = msgspec.structs.replace(result, run_log=tuple(run_log))
+    return Played(result, world.log.text())
+
+
+def _key(step: AnyStep) -> str:
+    """Return the name of the rng that delays a step.
+
+    It stays the same if other steps are left out, if this one is moved or shortened, if the checkout lies
+    elsewhere, and if a later release adds a field with a default.
+    """
+    fields = {
+        field.encode_name: value
+        for field in msgspec.structs.fields(step)
+        if (value := getattr(step, field.name)) != field.default and field.name not in UNSEEDED
+    }
+    return f"{type(step).__struct_config__.tag}/{json.dumps(fields, sort_keys=True, default=lambda _: None)}"
 
 
 def _with_messages(result: Result, messages: tuple[Message, ...], printed: Sequence[Line]) -> Result:

@@ -91,7 +91,7 @@ class Shrinker:
             return False
         self._plays += 1
         until = math.inf if self._failure.kind in AT_THE_END else self._failure.at + MARGIN_S
-        failures = play(scenario, self._seed, until=until).result.failures
+        failures = play(scenario, self._seed, until=until).result.verdict.findings
         for failure in failures[:1]:
             if _alike(failure, self._failure):
                 self._failure = failure

@@ -10,13 +10,14 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from shoal.launch import lifecycle
+from shoal.launch.compose import read_model
 from shoal.launch.layout import ClusterOptions
 from shoal.launch.play import play as play_live
 from shoal.launch.stage import LiveStage
 from shoal.scenario.load import load
 from shoal.scenario.result import Result
 from shoal.sim.loop import VirtualLoop
-from shoal.sim.play import FORM_S
+from shoal.sim.play import FORM_S, replayed
 from shoal.sim.play import play as play_simulated
 from shoal.sim.stage import SimStage
 from shoal.sim.timing import timing_of
@@ -110,10 +111,13 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
 def play(scenario: str | Path, seed: int = 0, *, live: bool = False) -> Result:
     """Play a scenario file in a simulated world or, with ``live``, on a live cluster of its own.
 
-    Raises ScenarioError if the file is wrong. The result says what failed:
+    ``seed`` draws the faults of `chaos` in both worlds. Raises ScenarioError if the file is wrong. The
+    verdict of the result is passed, failed or undecided:
 
-    >>> play("examples/partition.yaml", seed=3).failures
-    ()
+    >>> play("examples/partition.yaml", seed=3).verdict.word
+    'passed'
     """
-    read = load(Path(scenario), simulated=not live)
-    return play_live(read) if live else play_simulated(read, seed).result
+    if live:
+        return play_live(load(Path(scenario), read_model=read_model), seed=seed)
+    read = load(Path(scenario), simulated=True)
+    return replayed(read, play_simulated(read, seed).result)

@@ -108,7 +108,7 @@ def run(name: str, mended: bool, live: bool, seed: int, as_json: bool) -> int:
     shoal incident run stale-dns --mended --live    on a live cluster
 
     Exit code 0: the run shows what it should: the failure, or with --mended that everything works. 1: it does
-    not.
+    not; 3: undecided.
     """
     import msgspec
 
@@ -121,17 +121,18 @@ def run(name: str, mended: bool, live: bool, seed: int, as_json: bool) -> int:
     scenario = found.mended if mended else found.faulty
     result = _played(scenario, None if live else seed, silent=as_json)
     right = found.shows(result, mended=mended)
+    exit_code = 0 if right else result.verdict.exit_code or 1
     if as_json:
         shown = {"incident": name, "mended": mended, "as_told": right, **result.as_json()}
         click.echo(msgspec.json.format(msgspec.json.encode(shown), indent=2).decode())
-        return 0 if right else 1
+        return exit_code
     click.echo()
     for line in summary(scenario, result):
         click.echo(line)
     if not right:
         again = "again" if live else "with another --seed"
         print_error(f"this run does not show {name} as expected: play it {again}, and please report this")
-        return 1
+        return exit_code
     if mended:
         click.echo("With the repair, everything works.")
     else:

@@ -190,7 +190,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
     shoal maelstrom test -w lin-kv --bin ./raft -- --fast
     shoal maelstrom test -w broadcast --bin ./gossip.py --in-containers
 
-    ARGUMENTS are for the program. Exit code 0: passed; 1: failed; 2: it cannot start.
+    ARGUMENTS are for the program. Exit code 0: passed; 1: failed; 2: it cannot start; 3: undecided.
     """
     from shoal.launch.cluster import ClusterError
     from shoal.maelstrom.programs.choose import choose
@@ -287,17 +287,15 @@ def _settings(options: dict[str, Any], choice: Choice) -> Settings:
 
 def _play(settings: Settings, choice: Choice, options: dict[str, Any]) -> Result:
     """Play one seed, or many until one fails."""
-    from shoal.maelstrom.play import play, play_many
+    from shoal.maelstrom.play import play, play_many, replayed
+    from shoal.report.seeds import Seeds
 
     count = options["seeds"] or options["test_count"] or 1
     if count == 1:
-        return play(settings, choice, options["seed"], _watch(options))
-    passed, result = 0, None
-    for result in play_many(settings, choice, range(options["seed"], options["seed"] + count)):
-        passed += result.passed
-    assert result is not None, "at least one seed was played"
-    click.echo(f"{passed} seeds passed, {0 if result.passed else 1} failed.\n", err=True)
-    return result
+        return replayed(settings, choice, play(settings, choice, options["seed"], _watch(options)))
+    seeds = Seeds(play_many(settings, choice, range(options["seed"], options["seed"] + count)))
+    click.echo(f"{seeds}.\n", err=True)
+    return replayed(settings, choice, seeds.worst)
 
 
 def _watch(options: dict[str, Any]) -> Watch:

@@ -40,7 +40,7 @@ def command(
     shoal play mine.yaml --python .venv/bin/python      with packages of your own
 
     At the end, and after Ctrl-C, Shoal heals the faults, removes the new networks and containers, and starts
-    the killed nodes. Exit code 0: passed; 1: failed; 2: it cannot be played on this cluster.
+    the killed nodes. Exit code 0: passed; 1: failed; 2: it cannot be played on this cluster; 3: undecided.
     """
     from msgspec import structs
 
@@ -63,14 +63,16 @@ def command(
         click.echo(what, err=True)
 
     try:
-        scenario = drawn(load(file, read_model=read_model), seed)
-        scenario = structs.replace(scenario, settings={**scenario.settings, **python})
+        written = load(file, read_model=read_model)
+        written = structs.replace(written, settings={**written.settings, **python})
+        scenario = drawn(written, seed)
         if not as_json:
             where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} nodes"
             click.echo(f"{scenario.title}: on {where}", err=True)
         result = play(
-            scenario,
+            written,
             name or "",
+            seed=seed,
             emit=emit,
             progress=starting.show,
             tell=tell,
@@ -79,7 +81,9 @@ def command(
     except (ScenarioError, NotHere) as error:
         print_error(str(error))
         return 2
-    again = suggested(f"play {shlex.quote(str(file))}" + (f" --name {name}" if name else ""))
+    given = {"--name": name, "--seed": written.chaos and str(seed), "--python": python.get("python")}
+    words = [word for option, value in given.items() if value for word in (option, value)]
+    again = suggested(f"play {shlex.join([str(file), *words])}")
     print_result(scenario, result, again, as_json=as_json)
     reports.write(scenario, result, again)
     return result.verdict.exit_code

@@ -73,7 +73,9 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     shoal sim mine.yaml --seed 412 --debug       stop at the failure
     shoal sim mine.yaml --python .venv/bin/python      with packages of your own
 
-    The same file and seed always give the same run. Exit code 0: passed; 1: failed; 2: the file is wrong.
+    The same file and seed give the same run.
+
+    Exit code 0: passed; 1: failed; 2: the file is wrong; 3: undecided.
     """
     from msgspec import structs
 
@@ -86,7 +88,7 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     from shoal.scenario.load import ScenarioError, load
     from shoal.scenario.stage import NotHere
     from shoal.sim.machines import machines_at
-    from shoal.sim.play import with_messages
+    from shoal.sim.play import replayed, with_messages
 
     trace: Path | None = options["trace"]
     _check_options(count, options)
@@ -97,7 +99,7 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
         if options["without"]:
             scenario = forked(drawn(scenario, seed), options["without"])
         if options["debug"]:
-            return 0 if debug(scenario, seed) else 1
+            return debug(scenario, seed).exit_code
         if count is None:
             result = _one(scenario, seed, trace, silent=as_json)
         else:
@@ -114,18 +116,22 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
         result = _one(
             scenario, result.seed, None, silent=True
         )  # of many seeds, those that passed keep no events
+    result = replayed(scenario, result)
     scenario = drawn(scenario, result.seed)
     again = " --without ".join([f"{again} --seed {result.seed}", *options["without"]])
     if not result.passed or reports.html is not None:
         result = structs.replace(result, versions=_versions(scenario))
-    if not result.passed and result.versions:
+    if result.verdict.findings and result.versions and not result.replay_differs:
         result = with_messages(scenario, result)
     if count is None or not result.passed or as_json:  # of many seeds that passed, none needs a report
         print_result(scenario, result, again, as_json=as_json)
-    if options["shrink"] and not result.passed:
+    exit_code = result.verdict.exit_code
+    if options["shrink"] and result.replay_differs:
+        click.echo("\nNothing is shrunk, because the run does not repeat.", err=True)
+    elif options["shrink"] and result.verdict.findings:
         scenario, result, again = _shrink(scenario, result, file, options["python"])
     reports.write(scenario, result, again)
-    return result.verdict.exit_code
+    return exit_code
 
 
 def _check_options(count: int | None, options: dict[str, Any]) -> None:
@@ -176,24 +182,26 @@ def _reconvergence(
     """Show how long the swarm needed to recover."""
     from shoal.cli.output import next_step, print_json, print_table
     from shoal.report import reconvergence
+    from shoal.report.seeds import Seeds
 
     found = reconvergence.measured(results)
-    failed = sorted(result.seed for result in results if not result.passed)
+    seeds = Seeds(results)
+    worst = seeds.worst
     all_again = f"{again} --seed {results[0].seed} --seeds {len(results)} --reconvergence"
     if as_json:
         print_json(reconvergence.figures(found))
     else:
         if found:
             print_table([head.upper() for head in reconvergence.HEADS], reconvergence.rows(found))
-        elif not failed:
+        elif worst.passed:
             click.echo("There is nothing to recover from: the scenario has no fault, pause or restart.")
-        click.echo(f"{len(results) - len(failed)} seeds passed, {len(failed)} failed.")
-        if failed:
-            next_step(f"{again} --seed {failed[0]}")
+        click.echo(f"{seeds}.")
+        if not worst.passed:
+            next_step(f"{again} --seed {worst.seed}")
         elif found and reports.html is None:
             next_step(f"{all_again} --report times.html", "to see the distribution")
     reports.write_many(scenario, results, all_again)
-    return 1 if failed else 0
+    return worst.verdict.exit_code
 
 
 def _shrink(

@@ -58,7 +58,7 @@ class Page {
     this.journal.take(message);
     if (message.about?.run) {
       const { steps, failures } = this.about.run.result, origin = this.about.origin;
-      const told = [...steps.map((one) => [one.began, one.what]), ...failures.map((one) => [one.at, `FAILED: ${one.text}`])];
+      const told = [...steps.map((one) => [one.began, one.what]), ...failures.map((one) => [one.at, one.kind === "undecided" ? one.text : `FAILED: ${one.text}`])];
       this.journal.take({ ...message, records: told.map(([at, text]) => [origin + at, "event", "", text]) });
       Object.assign(this, { mode: "paused", report: report(this), moment: isFirst ? origin + (failures[0]?.at ?? FIRST_S) : this.moment });
     }
@@ -158,18 +158,21 @@ class Page {
 
 /** A scenario expects what its faults do. So a fork that misses an expectation has not failed. */
 function failuresOf({ run, is_fork: isFork }) {
-  return run?.result.failures.filter((one) => !(isFork && one.kind === "step")) ?? [];
+  return run?.result.failures.filter((one) => one.kind !== "undecided" && !(isFork && one.kind === "step")) ?? [];
 }
 
 function verdictOf(about) {
-  const missed = about.run.result.failures.length;
-  const [look, words] = failuresOf(about).length ? ["bad", "FAILED"] : missed ? ["", `${counted(missed, "step")} not as the scenario expects`] : ["good", "PASSED"];
+  const { verdict, failures } = about.run.result, isOnlyMissed = verdict === "failed" && !failuresOf(about).length;
+  const [look, words] = isOnlyMissed ? ["", `${counted(failures.length, "step")} not as the scenario expects`]
+    : [{ passed: "good", failed: "bad", undecided: "warning" }[verdict], verdict.toUpperCase()];
   return html`<a class="chip ${look}" href="#result">${about.is_fork ? "Fork: " : ""}${words}</a>`;
 }
 
 function sentenceOf(page, swarm) {
   const failed = failuresOf(page.about).findLast((one) => page.about.origin + one.at <= page.moment + 1e-3);
   if (page.isLost && page.mode === "live") return ["bad", "The cluster or its page has stopped. This is the last that was seen."];
+  const { verdict, undecided } = page.about.run?.result ?? {};
+  if (verdict === "undecided") return ["warning", `Not decided: ${undecided[0]}`];
   return failed ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text.replace(/^at [\d.]+ s, /, "")}`] : headline(swarm);
 }
 

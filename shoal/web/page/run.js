@@ -11,7 +11,7 @@ function lines(title, story, isOpen = false) {
 
 /** It does not change with the moment, so it is made once. */
 export function report(page) {
-  const { origin, run } = page.about, { failures, steps, story, versions } = run.result;
+  const { origin, run } = page.about, { failures, steps, story, versions, replay_differs: differs } = run.result;
   const jump = (at) => html`<button @click=${() => { page.goTo(origin + at); scrollTo(0, 0); }}>${at.toFixed(2)} s</button>`;
   const failure = (one) => html`<h3 class="bad">✕ ${one.text}</h3><p>Go to ${jump(one.at)}</p>
     ${lines("What happened before", story.filter((line) => line.at <= one.at + 1e-6).slice(-STORY_BEFORE), true)}
@@ -20,7 +20,8 @@ export function report(page) {
   const step = (one) => [jump(one.began), html`${one.what}${one.said ? lines("output", [one.said]) : nothing}`, one.problem ? html`<span class="bad">✕ ${one.problem}</span>` : "✓"];
   return html`<section class="box" aria-label="Result"><h2 id="result">Result</h2><p class="about">${run.about}</p>
     <pre class="summary">${run.summary.join("\n")}</pre><p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
-    ${failures.map(failure)} ${lines("Messages before the failure", run.messages, true)}
+    ${lines("This run does not repeat", differs ? [differs] : [], true)}
+    ${failures.filter((one) => one.kind !== "undecided").map(failure)} ${lines("Messages before the failure", run.messages, true)}
     ${steps.length ? table(["At", "Step", "Result"], steps.map(step)) : nothing} ${lines(`The last ${story.length} events`, story)}</section>`;
 }
 

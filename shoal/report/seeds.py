@@ -1,0 +1,49 @@
+"""Sums up the verdicts of many seeds."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import Generic, Protocol, TypeVar
+
+from shoal.judge.verdict import Verdict, Word
+
+SEVERITY: dict[Word, int] = {"passed": 0, "undecided": 1, "failed": 2}
+
+
+class Judged(Protocol):
+    """The result of a scenario or of a Maelstrom run."""
+
+    @property
+    def verdict(self) -> Verdict:
+        """Whether the run has passed."""
+
+
+Run = TypeVar("Run", bound=Judged)
+
+
+class Seeds(Generic[Run]):
+    """Counts runs by their verdict, and keeps the one that stands for all."""
+
+    def __init__(self, runs: Iterable[Run] = ()) -> None:
+        self.counts: Counter[Word] = Counter()
+        self._worst: Run | None = None
+        for run in runs:
+            self.add(run)
+
+    def add(self, run: Run) -> None:
+        """Count one more run."""
+        self.counts[run.verdict.word] += 1
+        kept = self._worst
+        if kept is None or kept.verdict or SEVERITY[run.verdict.word] > SEVERITY[kept.verdict.word]:
+            self._worst = run
+
+    @property
+    def worst(self) -> Run:
+        """The first failed run; else the first undecided one; else the last."""
+        assert self._worst is not None, "at least one seed was played"
+        return self._worst
+
+    def __str__(self) -> str:
+        undecided = f", {self.counts['undecided']} undecided" if self.counts["undecided"] else ""
+        return f"{self.counts['passed']} seeds passed, {self.counts['failed']} failed{undecided}"
