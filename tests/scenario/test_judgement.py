@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.scenario.judgement import judged
+from shoal.scenario import judgement
 from shoal.scenario.load import ScenarioError, load, parse
 from shoal.scenario.result import Line
 
@@ -27,7 +27,7 @@ PRINTED = (
 
 def judged(rule: str) -> list[tuple[float, str]]:
     lines = [Line(at=at, who=who, what=what) for at, who, what in PRINTED]
-    found = judged(parse(HEAD % rule).judge, lines, 9.0, simulated=True).findings
+    found = judgement.judged(parse(HEAD % rule).judge, lines, 9.0, simulated=True).findings
     return [(failure.at, failure.text) for failure in found]
 
 
