@@ -37,6 +37,7 @@ from shoal.maelstrom.result import (
     REAL,
     VIRTUAL,
     Change,
+    ChangeKind,
     Result,
     figures_of,
     measures_of,
@@ -283,7 +284,7 @@ class Run:
         except Failure as failure:
             self._fail(str(failure))
         except Unexpected as unexpected:
-            self._fail(str(unexpected), "unexpected answer")
+            self._end_with(unexpected.finding)
 
     def _judge_availability(self) -> tuple[Finding, ...]:
         wanted = self._settings.availability
@@ -299,13 +300,16 @@ class Run:
     def _chance(self, part: str) -> random.Random:
         return random.Random(f"{self._seed}/{part}")
 
-    def _tell(self, text: str) -> None:
-        self._changes.append(Change(self._clock.now(), text))
+    def _tell(self, text: str, kind: ChangeKind = "network", node: str = "") -> None:
+        self._changes.append(Change(self._clock.now(), text, kind, node))
 
     def _fail(self, sentence: str, kind: MaelstromKind = BROKEN) -> None:
+        now = self._clock.now()
+        self._end_with(Finding(kind, f"at {now:.2f} s, {sentence}", now))
+
+    def _end_with(self, finding: Finding) -> None:
         if not self._failure.done():
-            now = self._clock.now()
-            self._failure.set_result(Finding(kind, f"at {now:.2f} s, {sentence}", now))
+            self._failure.set_result(finding)
 
     def _report_bug(self, name: str, error: BaseException) -> None:
         """A task of ours has failed. The run ends with its error."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, Literal
 
 import msgspec
 
@@ -17,12 +17,18 @@ NEARLY_VIRTUAL = "virtual: the same seed gives nearly the same run"
 REAL = "real time: a run with the same seed can end differently"
 IN_CONTAINERS = "real time, and real packets between containers: a run with the same seed can end differently"
 
+ChangeKind = Literal["network", "crash", "start", "pause", "resume", "heal", "note"]
+"""A heal ends all faults of the network, and all pauses. A note changes nothing."""
+
 
 class Change(msgspec.Struct, frozen=True):
     """A fault that begins or ends."""
 
     at_s: float
     text: str
+    kind: ChangeKind = "network"
+    node: str = ""
+    """The node that crashes, starts, pauses or resumes."""
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
