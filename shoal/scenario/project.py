@@ -10,10 +10,12 @@ import graphlib
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar, cast
 
+from msgspec import Struct
 from msgspec.structs import replace
 
+from shoal.scenario import deploy
 from shoal.scenario.commands import PlacedContainer
 from shoal.scenario.container_body import FOREVER
 from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork
@@ -25,6 +27,10 @@ NAME = "play"
 CLIENT = "client"
 _BASE = re.compile(r"""(?:\bFROM\s+(?:--\S+\s+)*|\bfrom=|\bARG\s+\w+=)"?([^\s,"]+)""", re.IGNORECASE)
 """A word of a Dockerfile that can be the name of an image."""
+_NAMING = ("container", "containers", "to", "source", "addresses")
+"""The fields of a scenario that can name containers."""
+
+Part = TypeVar("Part")
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,15 +48,18 @@ class Project:
         return {name: every[name] for name in order.static_order() if name in every}
 
     def node_of(self, service: str) -> str:
-        """The host of a service."""
-        return self.place.get(service, "node-1")
+        """The host of a service: that of `place`, or the first that its constraints permit."""
+        own = self.model.get("services", {}).get(service, {})
+        return self.place.get(service) or deploy.first_host(own)
 
     def containers_of(self, service: str) -> dict[str, ScenarioContainer]:
         """The containers of a service by name: web, and for more replicas web-2, web-3 ..."""
         one = self.services[service]
-        count = one.get("scale", one.get("deploy", {}).get("replicas", 1))
-        container = ScenarioContainer(on=self.node_of(service), restart=one.get("restart", "no"))
-        return {f"{service}-{number + 1}" if number else service: container for number in range(count)}
+        container = ScenarioContainer(on=self.node_of(service), restart=deploy.restart_policy(one))
+        names = (
+            f"{service}-{number + 1}" if number else _first(service) for number in range(deploy.replicas(one))
+        )
+        return dict.fromkeys(names, container)
 
     def placed(self, service: str, container: ScenarioContainer) -> PlacedContainer:
         """A container that has started. Without a policy that restarts it, it may end by itself."""
@@ -76,9 +85,18 @@ class Project:
             restart="always",
         )
         containers = {} if CLIENT in self.services else {CLIENT: client}
+        scenario = _renamed(scenario, {name: _first(name) for name in self.services if _first(name) != name})
         return replace(
             scenario, networks=networks | scenario.networks, containers=containers | scenario.containers
         )
+
+    def warnings(self) -> Iterator[str]:
+        """Yield a sentence for each service with keys under `deploy` that have no effect on the run."""
+        for name, service in self.services.items():
+            if keys := deploy.without_effect(service):
+                yield f"{name} is no swarm service here, so these keys have no effect: {', '.join(keys)}"
+            if replaced := deploy.foreign_constraints(service):
+                yield f"{name} runs on {self.node_of(name)}, as place says, instead of {', '.join(replaced)}"
 
     def builds_on(self, node: str, dockerfiles: Mapping[str, str]) -> list[str]:
         """The services whose images a host needs, each after those that its Dockerfile names."""
@@ -117,8 +135,8 @@ class Project:
         service = _without(own, "depends_on", "container_name", "profiles", "links")
         if "build" in own:
             service |= {"image": self._image_of(name), "build": _without(own["build"], "cache_from")}
-        if "deploy" in own:  # Compose prints an empty placement, and then warns of it
-            service["deploy"] = {key: value for key, value in own["deploy"].items() if value != {}}
+        if "deploy" in own:
+            service["deploy"] = deploy.for_compose(own)
         for key, options in own.get("networks", {}).items():
             more = [alias for network, alias, target in self._links() if (network, target) == (key, name)]
             more += [own["container_name"]] if "container_name" in own else []
@@ -152,6 +170,10 @@ class Project:
                 )
             if node not in node_names(scenario):
                 yield ("place", name), f'there is no node "{node}" in this scenario'
+        for name, service in self.services.items():
+            for reason in deploy.problems(name, service, self.place.get(name, ""), node_names(scenario)):
+                yield ("place", name) if name in self.place else ("compose",), reason
+                return  # all else depends on the hosts
         for key, network in self.model.get("networks", {}).items():
             if network.get("enable_ipv6"):
                 yield ("compose",), f"the network {key} has enable_ipv6, and IPv6 is not offered"
@@ -171,12 +193,10 @@ class Project:
                     yield ("place",), f"{other} and {name} share the volume {volume}: put them on one host"
         whole = self.completed(scenario)
         own = {name: one for service in self.services for name, one in self.containers_of(service).items()}
-        for number, step in enumerate(scenario.timeline):
+        for number, step in enumerate(whole.timeline):
             if isinstance(step, RestartStep) and step.loses_files and step.container in own:
                 yield ("timeline", number, "loses_files"), "this is not offered for the services of a project"
-        if any(
-            "lose-files" in chaos.kinds and own.keys() & set(chaos.containers) for chaos in scenario.chaos
-        ):
+        if any("lose-files" in chaos.kinds and own.keys() & set(chaos.containers) for chaos in whole.chaos):
             yield ("chaos",), "lose-files is not offered for the services of a project"
         yield from problems(replace(whole, compose="", place={}, containers=own | whole.containers))
 
@@ -190,6 +210,31 @@ class Project:
         for key, alias, target in self._links():
             if (other := meant.setdefault((key, alias), target)) != target:
                 yield ("compose",), f'"{alias}" means both {other} and {target}: give the link another name'
+
+
+def _first(service: str) -> str:
+    """Return the name of the first container of a service. Docker refuses names of one character."""
+    return service if len(service) > 1 else f"{service}-1"
+
+
+def _renamed(part: Part, names: Mapping[str, str], field: str = "") -> Part:
+    """Return a part of a scenario with other names of containers. ``field`` is the key that it has."""
+    changed: Any = part
+    match part:
+        case Struct() if names:
+            changed = replace(
+                part, **{key: _renamed(getattr(part, key), names, key) for key in part.__struct_fields__}
+            )
+        case dict():
+            changed = {key: _renamed(value, names) for key, value in part.items()}
+        case tuple():
+            changed = tuple(
+                names.get(one, one) if isinstance(one, str) and field in _NAMING else _renamed(one, names)
+                for one in part
+            )
+        case str() if field in _NAMING and field != "to":  # a single `to` is a name for DNS: the service's
+            changed = names.get(part, part)
+    return cast(Part, changed)
 
 
 def _partners(service: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from shoal.scenario.descriptions import describe
 from shoal.scenario.load import parse
 from shoal.scenario.project import Project
 
@@ -60,3 +61,97 @@ def test_a_link_with_two_meanings_is_refused() -> None:
 def test_an_inline_dockerfile_is_refused() -> None:
     shop = project({}, web={"build": {"dockerfile_inline": "FROM a"}})
     assert problems(shop) == ["web has dockerfile_inline, which needs BuildKit: put it into a file"]
+
+
+def placement(*constraints: str, **more: Any) -> dict[str, Any]:
+    return {"deploy": {"replicas": 2, "placement": {"constraints": list(constraints), **more}}}
+
+
+@pytest.mark.parametrize(
+    ("constraints", "host"),
+    [
+        (["node.hostname==node-2"], "node-2"),
+        (["node.Hostname == NODE-3", "node.platform.os==linux"], "node-3"),
+        (["node.hostname!=node-1", "node.hostname != node-2"], "node-3"),
+        (["node.platform.os!=windows"], "node-1"),
+    ],
+)
+def test_constraints_choose_the_host(constraints: list[str], host: str) -> None:
+    shop = project({}, web=placement(*constraints))
+    assert problems(shop) == []
+    assert [one.on for one in shop.containers_of("web").values()] == [host, host]
+    assert shop.file()["services"]["web"]["deploy"] == {"replicas": 2}
+
+
+@pytest.mark.parametrize(
+    ("place", "service", "reason"),
+    [
+        ({}, placement("node.hostname==node-7"), "no node of this scenario meets"),
+        ({}, placement("node.platform.os==windows"), "no node of this scenario meets"),
+        (
+            {"web": "node-3"},
+            placement("node.hostname==node-2"),
+            "node-3 does not meet deploy.placement of web",
+        ),
+        ({}, placement("node.labels.disk==ssd"), "as in place: {web: node-1}"),
+        ({}, placement("node.role==worker"), "has node.role==worker in deploy.placement"),
+        ({}, placement("node.hostname==db.example"), "has node.hostname==db.example in deploy.placement"),
+        ({"web": "node-2"}, placement("nonsense"), "constraint expected one operator"),
+        ({}, placement(max_replicas_per_node=1), "2 replicas and deploy.placement.max_replicas_per_node 1"),
+        ({}, placement(preferences=[{"spread": "node.labels.zone"}]), "deploy.placement.preferences"),
+        ({"web": "node-2"}, {"deploy": {"mode": "global"}}, "deploy.mode global"),
+        ({}, {"deploy": {"mode": "global-job"}}, "deploy.mode global-job"),
+    ],
+)
+def test_a_placement_that_cannot_be_obeyed_is_refused(
+    place: dict[str, str], service: dict[str, Any], reason: str
+) -> None:
+    (problem,) = problems(project(place, web=service))
+    assert reason in problem
+
+
+def test_a_placement_that_one_host_meets_is_accepted() -> None:
+    pinned = {"deploy": {"mode": "global", "placement": {"constraints": ["node.hostname==node-2"]}}}
+    assert problems(project({}, agent=pinned, web=placement(max_replicas_per_node=2))) == []
+
+
+def test_place_stands_for_a_label_and_the_run_says_so() -> None:
+    shop = project({"web": "node-2"}, web=placement("node.labels.disk==ssd"))
+    assert problems(shop) == []
+    assert list(shop.warnings()) == ["web runs on node-2, as place says, instead of node.labels.disk==ssd"]
+
+
+def test_keys_of_swarm_services_are_named() -> None:
+    keys = {"update_config": {"parallelism": 2}, "restart_policy": {"delay": "5s"}, "placement": {}}
+    shop = project({}, web={"deploy": keys}, db={"deploy": {"placement": {}, "resources": {}}})
+    assert list(shop.warnings()) == [
+        "web is no swarm service here, so these keys have no effect: "
+        "deploy.update_config, deploy.restart_policy.delay"
+    ]
+
+
+def test_the_restart_policy_of_deploy_counts() -> None:
+    shop = project(
+        {},
+        web={"deploy": {"restart_policy": {}}},
+        job={"restart": "always", "deploy": {"restart_policy": {"condition": "none"}}},
+    )
+    assert [shop.containers_of(name)[name].restart for name in ("web", "job")] == ["always", "no"]
+    assert shop.file()["services"]["web"]["deploy"] == {"restart_policy": {"condition": "any"}}
+
+
+def test_a_service_can_have_a_name_of_one_letter() -> None:
+    shop = project({}, w={"deploy": {"replicas": 2}})
+    scenario = parse("""
+        title: t
+        compose: compose.yaml
+        traffic: [{from: w, to: w}]
+        judge: [{printed: w, at_most: 0, containers: [w, w-2]}]
+        timeline: [{at: 1s, do: exec, container: w, command: [w]}]
+    """)
+    assert list(shop.problems(scenario)) == []
+    assert list(shop.containers_of("w")) == ["w-1", "w-2"]
+    whole = shop.completed(scenario)
+    assert (whole.traffic[0].source, whole.traffic[0].to) == ("w-1", "w")
+    assert (whole.judge[0].printed, whole.judge[0].containers) == ("w", ("w-1", "w-2"))
+    assert describe(whole.timeline[0]) == "docker exec w-1 w"

@@ -25,12 +25,18 @@ def command() -> None:
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
 def check(files: tuple[Path, ...]) -> int:
     """Check scenario files. Errors have a line and column."""
+    from shoal.launch.compose import read_model
     from shoal.scenario.load import ScenarioError, load
+    from shoal.scenario.stage import NotHere
 
     wrong = 0
     for file in files:
         try:
-            scenario = load(file)
+            try:
+                scenario = load(file, read_model=read_model)
+            except NotHere as error:  # only Compose reads its file, and it can need variables
+                scenario = load(file)
+                click.echo(f"{file}: its project is not checked: {error}", err=True)
         except ScenarioError as error:
             print_error(str(error))
             wrong = 2

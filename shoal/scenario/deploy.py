@@ -1,0 +1,127 @@
+"""Reads the key `deploy` of a Compose service. Each part is obeyed, refused, or named in a warning.
+
+All containers of a service run on one host, so a placement that spreads them is refused.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, TypeAlias
+
+from shoal.node.model.facts import ARCHITECTURE, SYSTEM
+from shoal.node.services.constraints import Constraint, parse
+
+Service: TypeAlias = Mapping[str, Any]
+"""A service as `docker compose config` prints it."""
+
+_HOST = re.compile(r"node-[1-9]\d{0,3}", re.IGNORECASE)
+_PLATFORM = {"node.platform.os": SYSTEM, "node.platform.arch": ARCHITECTURE}
+_OF_COMPOSE = ("replicas", "resources", "restart_policy")
+"""The keys that Compose obeys."""
+_OF_SHOAL = ("placement", "mode")
+_RETRIES = ("condition", "max_attempts")
+"""The keys of `restart_policy` that a container has."""
+_POLICIES = {"any": "always", "none": "no"}
+
+
+def replicas(service: Service) -> int:
+    """Return how many containers a service has."""
+    return int(service.get("scale", service.get("deploy", {}).get("replicas", 1)))
+
+
+def restart_policy(service: Service) -> str:
+    """Return the restart policy of a service's containers. As in Compose, `deploy` overrides `restart`."""
+    policy = service.get("deploy", {}).get("restart_policy")
+    if policy is None:
+        return str(service.get("restart", "no"))
+    condition = str(policy.get("condition", "any"))
+    return _POLICIES.get(condition, condition)
+
+
+def first_host(service: Service) -> str:
+    """Return the first host that meets the constraints of a service; node-1 if none does."""
+    known = _known_constraints(service)
+    named = (one.value.lower() for one in known if one.is_equal and one.key.lower() == "node.hostname")
+    first = (f"node-{number}" for number in range(1, len(known) + 2))
+    return next((host for host in itertools.chain(named, first) if _meets(host, known)), "node-1")
+
+
+def foreign_constraints(service: Service) -> list[str]:
+    """Return the constraints about another swarm: labels, roles, addresses, or the names of its hosts."""
+    return [text for text in _placement(service).get("constraints", ()) if _known(text) is None]
+
+
+def without_effect(service: Service) -> list[str]:
+    """Return the keys under `deploy` that only a swarm service has."""
+    deploy = service.get("deploy", {})
+    keys = [key for key, value in deploy.items() if value and key not in (*_OF_COMPOSE, *_OF_SHOAL)]
+    keys += [f"restart_policy.{key}" for key in deploy.get("restart_policy", ()) if key not in _RETRIES]
+    reserved = deploy.get("resources", {}).get("reservations", ())
+    keys += [f"resources.reservations.{key}" for key in reserved if key not in ("memory", "devices")]
+    return [f"deploy.{key}" for key in keys]
+
+
+def for_compose(service: Service) -> dict[str, Any]:
+    """Return the part of `deploy` that is left to Compose."""
+    deploy = {key: value for key, value in service["deploy"].items() if value != {} and key in _OF_COMPOSE}
+    if "restart_policy" in service["deploy"]:  # without a condition, Compose would restart nothing
+        kept = {key: value for key, value in deploy.get("restart_policy", {}).items() if key in _RETRIES}
+        deploy["restart_policy"] = {"condition": "any", **kept}
+    return deploy
+
+
+def problems(name: str, service: Service, placed: str, hosts: Sequence[str]) -> Iterator[str]:
+    """Yield why the placement of a service cannot be obeyed. ``placed`` is its host in `place`, or ""."""
+    placement, count = _placement(service), replicas(service)
+    for text in placement.get("constraints", ()):
+        try:
+            parse(text)
+        except ValueError as error:
+            yield f'{name} has "{text}" in deploy.placement: {error}'
+    known = _known_constraints(service)
+    written = ", ".join(text for text in placement.get("constraints", ()) if _known(text) is not None)
+    permitted = [host for host in hosts if _meets(host, known)]
+    if not permitted:
+        yield f"no node of this scenario meets deploy.placement of {name} ({written}): change it, or nodes"
+    elif placed in hosts and placed not in permitted:
+        yield f"{placed} does not meet deploy.placement of {name} ({written}): leave {name} out of place"
+    if (foreign := foreign_constraints(service)) and not placed:
+        yield (
+            f"{name} has {foreign[0]} in deploy.placement, but a project's hosts are only told apart by "
+            f"the names node-1, node-2 ...: say which one is meant, as in place: {{{name}: node-1}}"
+        )
+    way_out = "all containers of a service run on one host here: write one service for each host"
+    spreads = len(permitted) > 1 and not foreign  # with those, `place` names the only host that meets them
+    if service.get("deploy", {}).get("mode", "").startswith("global") and spreads:
+        yield f"{name} has deploy.mode {service['deploy']['mode']}, but {way_out}"
+    if 0 < (most := placement.get("max_replicas_per_node", 0)) < count:
+        yield f"{name} has {count} replicas and deploy.placement.max_replicas_per_node {most}, but {way_out}"
+    if placement.get("preferences") and count > 1 and spreads:
+        yield f"{name} spreads {count} replicas with deploy.placement.preferences, but {way_out}"
+
+
+def _placement(service: Service) -> Mapping[str, Any]:
+    placement: Mapping[str, Any] = service.get("deploy", {}).get("placement", {})
+    return placement
+
+
+def _known_constraints(service: Service) -> list[Constraint]:
+    return [one for one in map(_known, _placement(service).get("constraints", ())) if one is not None]
+
+
+def _known(text: str) -> Constraint | None:
+    """Return a constraint if a host's name decides whether it is met; else None."""
+    try:
+        constraint = parse(text)
+    except ValueError:
+        return None  # `problems` refuses it
+    key = constraint.key.lower()
+    is_host = key == "node.hostname" and _HOST.fullmatch(constraint.value)
+    return constraint if is_host or key in _PLATFORM else None
+
+
+def _meets(host: str, constraints: Sequence[Constraint]) -> bool:
+    facts = {**_PLATFORM, "node.hostname": host}
+    return all((facts[one.key.lower()] == one.value.lower()) == one.is_equal for one in constraints)
