@@ -11,6 +11,9 @@ from shoal.node.errors import InvalidParameter
 from shoal.scenario import model
 
 EVERYWHERE = (Plane.DATA, Plane.CABLE, Plane.CONTROL, Plane.STORE)
+CLOCK_ADVICE = (
+    "Simulate Python programs instead, or skew only a host's own clock: on: [node-2], planes: [clock]"
+)
 
 
 def injections(
@@ -33,6 +36,11 @@ def injections(
         way = Direction.OUTGOING if _is_everywhere(step, chosen) else direction
         scope = Scope(peers, way, chosen, step.networks, containers, step.to, step.protocols, step.ports)
         yield node, Injection(kind, scope, step.lasts, step.id)
+
+
+def skews_only_hosts(step: model.AnyStep) -> bool:
+    """Return whether a step is meant for the leases and timers of hosts, which every world can skew."""
+    return isinstance(step, model.ClockSkewStep) and bool(step.planes) and not step.containers
 
 
 def _ends(step: model.FaultStep, nodes: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...], Direction]]:

@@ -11,7 +11,7 @@ from shoal.node.runtime import catalogue
 from shoal.scenario import model
 from shoal.scenario.chaos_kinds import ScenarioChaos
 from shoal.scenario.containers import Program
-from shoal.scenario.faults import injections
+from shoal.scenario.faults import CLOCK_ADVICE, injections, skews_only_hosts
 from shoal.scenario.judgement import wrong_rule
 from shoal.scenario.model import FaultStep, Scenario, StoreMemberLostStep
 from shoal.scenario.services import ScenarioService
@@ -22,6 +22,8 @@ _SERVICE_PORT = re.compile(r"(\d{1,5}:)?\d{1,5}(/(tcp|udp|sctp))?")
 
 Key: TypeAlias = tuple[str | int, ...]
 Problem: TypeAlias = tuple[Key, str]
+Target: TypeAlias = tuple[Key, tuple[str, ...], tuple[str, ...]]
+"""The path to a fault, its nodes and its containers."""
 
 
 def problems(scenario: Scenario) -> Iterator[Problem]:
@@ -35,6 +37,8 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
         yield from _Names(scenario).problems()
     yield from _times(scenario)
     yield from _lives(scenario)
+    yield from _heals(scenario)
+    yield from _in_no_world(scenario)
 
 
 class _Names:
@@ -134,6 +138,8 @@ class _Names:
             yield key, "random faults need either nodes or containers"
         if not chaos.kinds:
             yield (*key, "do"), "it does nothing: write kinds of faults, such as [partition, kill]"
+        if {"partition", "one-way"} & {*chaos.kinds} and len({*chaos.nodes, *chaos.containers}) == 1:
+            yield (*key, "do"), "a cut needs two sides: name a second node or container"
         if chaos.nodes and "lose-files" in chaos.kinds:
             yield (*key, "do"), "only a container can lose its files: write containers for lose-files"
         for name, (least, most), lowest in (("every", chaos.every, 0.01), ("for", chaos.lasts, 0.0)):
@@ -166,6 +172,8 @@ class _Names:
                 yield key, "a partition has either groups, or on and peers"
             if step.one_way and len(step.groups) < 2:
                 yield (*key, "one_way"), "a one-way partition needs two groups"
+        if isinstance(step, model.ClockSkewStep) and step.rate == 1 and not step.offset:
+            yield key, "it does nothing: add rate or offset"
         if isinstance(step, model.StoreMemberLostStep):
             return  # this affects the store, not a node
         yield from self._each((*key, "containers"), step.containers, self._containers, "container")
@@ -260,6 +268,17 @@ def _lives(scenario: Scenario) -> Iterator[Problem]:
             frozen_until[node] = step.at + step.lasts
 
 
+def _heals(scenario: Scenario) -> Iterator[Problem]:
+    """Check that `heal` names only faults that come before it."""
+    known: set[str] = set()
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, FaultStep):
+            known.add(step.id or f"step-{number}")
+        for identity in step.ids if isinstance(step, model.HealStep) else ():
+            if identity not in known:
+                yield ("timeline", number, "ids"), f'no fault before this step has the id "{identity}"'
+
+
 def all_programs(scenario: Scenario) -> Iterator[tuple[Key, Program]]:
     """Yield every container and service with the path to it, also those that start later."""
     for name, container in scenario.containers.items():
@@ -306,3 +325,58 @@ def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
                 ("timeline", number, "do"),
                 f"the simulated store has no members that can be lost: {instead}",
             )
+
+
+def _in_no_world(scenario: Scenario) -> Iterator[Problem]:
+    """Yield each fault that can act neither in a simulation nor on a live cluster."""
+    needs_live = next(live_only(scenario, "remove one of the two"), None)
+    for key, nodes, containers in _disk_faults(scenario):
+        if needs_live is not None:
+            yield key, f"only a simulation has slow and full disks, but {needs_live[1]}"
+        elif not any(map(is_python, _programs_at(scenario, nodes, containers))):
+            where = ", ".join((*nodes, *containers))
+            yield key, f"only programs of the image python notice a slow or full disk, and {where} has none"
+    for key, nodes, containers in _clock_faults(scenario):
+        programs = _programs_at(scenario, nodes, containers)
+        if scenario.compose or any(_is_always_real(program) for program in programs):
+            yield key, f"real programs keep the clock of this machine. {CLOCK_ADVICE}"
+
+
+def _disk_faults(scenario: Scenario) -> Iterator[Target]:
+    for number, chaos in enumerate(scenario.chaos):
+        if {"slow-disk", "full-disk"} & {*chaos.kinds}:
+            yield ("chaos", number, "do"), chaos.nodes, chaos.containers
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, model.DiskStep):
+            yield (
+                ("timeline", number, "do"),
+                (step.node,) if step.node else (),
+                (step.container,) if step.container else (),
+            )
+
+
+def _clock_faults(scenario: Scenario) -> Iterator[Target]:
+    for number, chaos in enumerate(scenario.chaos):
+        if "clock-skew" in chaos.kinds:
+            yield ("chaos", number, "do"), chaos.nodes, chaos.containers
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, model.ClockSkewStep) and not skews_only_hosts(step):
+            nodes = () if step.containers else step.on or node_names(scenario)
+            yield ("timeline", number, "do"), nodes, step.containers
+
+
+def _programs_at(
+    scenario: Scenario, nodes: tuple[str, ...], containers: tuple[str, ...]
+) -> Iterator[Program]:
+    """Yield these containers, and all programs that can run on these nodes."""
+    runs = ((step.name, step.container) for step in scenario.timeline if isinstance(step, model.RunStep))
+    yield from (
+        one for name, one in (*scenario.containers.items(), *runs) if name in containers or one.on in nodes
+    )
+    if nodes:
+        yield from (one for _, one in all_programs(scenario) if isinstance(one, ScenarioService))
+
+
+def _is_always_real(program: Program) -> bool:
+    image = catalogue.find(program.image)
+    return image is None or not (image.is_simulated or is_python(program))

@@ -13,7 +13,10 @@ from shoal.scenario.model import Scenario
 PAGE = Path(__file__).parents[2] / "docs" / "scenarios.md"
 PIECES = re.findall(r"^```yaml\n(.*?)^```$", PAGE.read_text(), re.DOTALL | re.MULTILINE)
 NAMES = ("kv-1", "kv-2", "n1", "n2", "n3", "alice", "bob")
-REST = "networks: {app: {}}\n", "containers:\n" + "".join(f"  {name}: {{on: node-1}}\n" for name in NAMES)
+REST = (
+    "networks: {app: {}}\n",
+    "containers:\n" + "".join(f"  {name}: {{on: node-1, image: python}}\n" for name in NAMES),
+)
 
 
 @pytest.mark.parametrize("piece", PIECES, ids=lambda piece: piece.partition(":")[0])

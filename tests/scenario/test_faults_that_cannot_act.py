@@ -1,0 +1,57 @@
+"""A fault that can act in no world is refused when the file is loaded."""
+
+from __future__ import annotations
+
+import pytest
+
+from shoal.scenario.load import ScenarioError, parse
+
+PROJECT = "compose: compose.yaml\n"
+PYTHON = "containers: {db: {on: node-2, image: python}}\n"
+REDIS = "containers: {db: {on: node-2, image: redis}}\n"
+ALPINE = "containers: {db: {on: node-2}}\n"
+
+
+def step(fields: str) -> str:
+    return f"timeline: [{{at: 1s, for: 1s, {fields}}}]\n"
+
+
+def chaos(kinds: str) -> str:
+    return f"chaos: [{{containers: [db], do: [{kinds}], every: [1s, 2s], for: [1s, 2s], until: 9s}}]\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (PROJECT + step("do: disk, container: db, full: true"), "only a simulation has slow and full disks"),
+        (PROJECT + chaos("kill, slow-disk"), "only a simulation has slow and full disks"),
+        (REDIS + step("do: disk, node: node-2, delay: 1s"), 'but image "redis" has real programs'),
+        (ALPINE + step("do: disk, container: db, full: true"), "and db has none"),
+        (PYTHON + step("do: disk, node: node-1, full: true"), "and node-1 has none"),
+        (PROJECT + step("do: clock-skew, containers: [db], offset: 1h"), "real programs keep the clock"),
+        (PROJECT + step("do: clock-skew, containers: [db], planes: [clock], rate: 2"), "real programs keep"),
+        (PROJECT + step("do: clock-skew, on: [node-2], rate: 2"), "real programs keep the clock"),
+        (PROJECT + chaos("kill, clock-skew"), "real programs keep the clock"),
+        (REDIS + step("do: clock-skew, offset: 1h"), "real programs keep the clock"),
+        (PYTHON + step("do: clock-skew"), "it does nothing: add rate or offset"),
+        (PYTHON + chaos("kill, partition"), "a cut needs two sides"),
+        ("timeline: [{at: 1s, do: heal, ids: [cat]}]", 'no fault before this step has the id "cat"'),
+    ],
+)
+def test_it_is_refused(text: str, reason: str) -> None:
+    with pytest.raises(ScenarioError, match=r"line \d+, column \d+") as refusal:
+        parse(f"title: t\n{text}")
+    assert reason in str(refusal.value)
+    assert "shoal sim" not in str(refusal.value), "no world can play it"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        PROJECT + step("do: clock-skew, on: [node-2], planes: [clock], rate: 2"),
+        REDIS + step("do: clock-skew, on: [node-1], rate: 2"),
+        PYTHON + chaos("clock-skew, full-disk"),
+    ],
+)
+def test_it_is_accepted(text: str) -> None:
+    assert parse(f"title: t\n{text}").title == "t"
