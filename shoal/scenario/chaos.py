@@ -20,6 +20,7 @@ from shoal.scenario import model
 from shoal.scenario.chaos_kinds import ChaosKind, ScenarioChaos
 from shoal.scenario.containers import Seconds
 from shoal.scenario.model import Scenario
+from shoal.scenario.variant import Variant
 
 ALL_KINDS_RATE = 0.5
 """How many of the runs have all kinds of faults."""
@@ -37,7 +38,7 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
     for number, chaos in enumerate(scenario.chaos):
         steps += _Drawing(chaos, random.Random(f"{seed}/chaos/{number}")).steps()
     timeline = sorted([*scenario.timeline, *steps], key=lambda step: step.at)
-    return replace(scenario, chaos=(), timeline=tuple(timeline))
+    return replace(Variant.of(scenario), chaos=(), timeline=tuple(timeline), drawn=tuple(steps))
 
 
 class _Drawing:

@@ -11,6 +11,7 @@ from shoal.node.errors import InvalidParameter
 from shoal.scenario.containers import Seconds
 from shoal.scenario.model import AnyStep, FaultStep, HealStep, KillStep, PauseStep, Scenario, StartStep
 from shoal.scenario.recovery import end_of, last_end
+from shoal.scenario.variant import Variant
 
 
 def forks_of(scenario: Scenario) -> dict[int, float]:
@@ -43,7 +44,9 @@ def _without(scenario: Scenario, number: int, at: Seconds) -> Scenario:
     lasts = Seconds(
         max(scenario.lasts, last_end(steps), *(step.at + getattr(step, "lasts", 0.0) for step in steps))
     )
+    fork = replace(Variant.of(scenario), is_fork=True)
     if isinstance(step := steps[number], FaultStep) and step.at < at:
+        fork = replace(fork, cut_short=(*fork.cut_short, step.id))
         steps.append(HealStep(at=at, ids=(step.id,)))
     else:
         del steps[number]
@@ -52,4 +55,4 @@ def _without(scenario: Scenario, number: int, at: Seconds) -> Scenario:
                 one for one in steps[number:] if isinstance(one, StartStep) and one.subject == step.subject
             ][:1]:
                 steps.remove(start)
-    return replace(scenario, timeline=tuple(sorted(steps, key=lambda one: one.at)), lasts=lasts)
+    return replace(fork, timeline=tuple(sorted(steps, key=lambda one: one.at)), lasts=lasts)

@@ -313,7 +313,9 @@ def _with_folders(scenario: Scenario, changed: Callable[[str], str]) -> Scenario
 
 def written(scenario: Scenario) -> str:
     """Return a scenario as YAML: ``parse(written(s)) == s``."""
-    return yaml.dump(_plain(scenario), Dumper=Yaml12Dumper, sort_keys=False, allow_unicode=True, width=110)
+    keys = Scenario.__struct_encode_fields__  # a Variant has more
+    plain = {key: value for key, value in _plain(scenario).items() if key in keys}
+    return yaml.dump(plain, Dumper=Yaml12Dumper, sort_keys=False, allow_unicode=True, width=110)
 
 
 def _plain(value: object) -> Any:
