@@ -18,6 +18,8 @@ from shoal.scenario.user import User, ok
 LOOK_S = 0.25
 ANSWER_S = 3.0
 """A host that needs longer counts as lost."""
+STATES_MAX = 100
+"""How many states of one outage are kept. The last one is always the newest."""
 NO_HOST = "without its host"
 DONE = "exited (0)"
 UP = ("running", "healthy")
@@ -37,6 +39,9 @@ def changed(service: ServiceResult, state: str, at: float) -> ServiceResult:
     if outages and outages[-1].ended is None:
         if state in UP:
             outages = (*outages[:-1], replace(outages[-1], ended=at))
+        elif state != service.state:
+            later = (*outages[-1].later[: STATES_MAX - 1], (at, state))
+            outages = (*outages[:-1], replace(outages[-1], later=later))
     elif state not in UP and (service.state in UP or (not service.state and state != DONE)):
         outages = (*outages, Outage(began=at, why=state))
     return replace(service, state=state, outages=outages)

@@ -52,6 +52,8 @@ class Outage(Frozen, frozen=True, kw_only=True):
     """None if it did not come back."""
     why: str
     """Its state at the beginning of this time."""
+    later: tuple[tuple[float, str], ...] = ()
+    """Its further states in this time, each with its beginning."""
 
 
 class ServiceResult(Frozen, frozen=True, kw_only=True):

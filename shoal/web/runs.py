@@ -159,7 +159,7 @@ def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bo
         name = f"{service.name} on {service.node}"
         told.append((0.0, name, True, "runs"))
         for outage in service.outages:
-            told.append((outage.began, name, False, outage.why))
+            told += [(at, name, False, state) for at, state in ((outage.began, outage.why), *outage.later)]
             if outage.ended is not None:
                 told.append((outage.ended, name, True, "runs"))
     lanes: dict[str, list[tuple[float, bool, str]]] = {}

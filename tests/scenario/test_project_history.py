@@ -22,6 +22,11 @@ def test_a_service_is_down_until_it_is_healthy() -> None:
     )
 
 
+def test_an_outage_has_the_states_after_the_return_of_the_host() -> None:
+    (outage,) = after("healthy", NO_HOST, "starting", "unhealthy", "healthy").outages
+    assert (outage.why, outage.later) == (NO_HOST, ((2, "starting"), (3, "unhealthy")))
+
+
 def test_only_what_went_down_with_its_host_is_left_behind() -> None:
     assert "did not come back" in left_behind(after("running", NO_HOST, "exited (255)"), "no")
     assert not left_behind(after("running", NO_HOST), "no")
