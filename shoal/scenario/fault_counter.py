@@ -1,0 +1,301 @@
+"""Collects what the faults of a run touch. fault_verdict.py says what that means for the verdict.
+
+Nodes keep the counts, and lose them with their process. So they are read before a node is killed, restarted
+or frozen, and at the end.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Iterator
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from shoal.node.chaos.faults import Injection
+from shoal.node.chaos.kinds import Plane
+from shoal.node.chaos.table import ENDED_MAX, FaultCount
+from shoal.scenario import model
+from shoal.scenario.descriptions import describe
+from shoal.scenario.fault_effects import FaultEffect, Unit
+from shoal.scenario.faults import CLOCK_ADVICE, skews_only_hosts
+from shoal.scenario.stage import Stage
+from shoal.scenario.swarm_steps import CreateServiceStep
+from shoal.scenario.user import User
+from shoal.scenario.variant import drawn_steps
+
+FAULTS_MAX = 100_000
+"""How many faults are kept. Only a script can have more; then the oldest are forgotten."""
+UNREAD_MAX = ENDED_MAX // 4
+"""A node is read when it has so many faults whose last counts are unknown."""
+ROUNDING_S = 1e-6
+OWN_PLANES = {Plane.CONTROL, Plane.STORE, Plane.TELEMETRY}
+"""The traffic of Shoal's own nodes."""
+UNSYNCED = "real programs keep what they wrote and did not sync: only a simulation loses it"
+
+_UNITS: dict[Plane, Unit] = {
+    Plane.NAMES: "DNS message",
+    Plane.CLOCK: "clock reading",
+    Plane.TRACKING: "call",
+    Plane.BALANCERS: "call",
+}
+_ADVICE = {
+    Plane.NAMES: "no container asked for a name meanwhile: add traffic with kind: resolve",
+    Plane.CLOCK: "no program read this clock meanwhile: make the fault longer",
+    Plane.PORTS: "nobody asked for a published port meanwhile: add traffic to one",
+    Plane.TRACKING: "no container with connections ended meanwhile: remove one during the fault",
+    Plane.BALANCERS: "no task stopped meanwhile: scale or update a service during the fault",
+}
+_NO_PACKET = "no packet of a container met it: add traffic, make it longer, or check its nodes and names"
+_NO_CALL = "no call or change of the store met it: make it longer, or change something meanwhile"
+_NO_DISK_CALL = "no Python program met it: a slow disk delays fsync, a full one refuses writes and fsync"
+
+
+@dataclass(frozen=True, slots=True)
+class Subject:
+    """Says what a run tests."""
+
+    containers: bool
+    """It judges the user's containers. Otherwise it tests the swarm, and Shoal's own calls count."""
+    services: bool
+    """It has services: they depend on each node of the swarm, also on one without a task."""
+
+
+def subject_of(scenario: model.Scenario) -> Subject:
+    """Return what a scenario tests."""
+    asks = any(
+        isinstance(step, model.ExecStep) or (isinstance(step, model.ExpectStep) and step.source)
+        for step in scenario.timeline
+    )
+    return Subject(
+        containers=bool(asks or scenario.compose or scenario.judge or scenario.traffic or scenario.watch),
+        services=bool(scenario.services)
+        or any(isinstance(step, CreateServiceStep) for step in scenario.timeline),
+    )
+
+
+@dataclass(slots=True, eq=False)
+class _Share:
+    """One fault on one node."""
+
+    node: str
+    id: str
+    fault: _Fault
+    count: FaultCount | None = None
+    is_exact: bool = True
+
+
+@dataclass(slots=True, eq=False)
+class _Fault:
+    number: int
+    step: model.AnyStep
+    at: float
+    hosts: frozenset[str]
+    """The nodes that had containers of the user when it began."""
+    planes: tuple[Plane, ...] = ()
+    shares: list[_Share] = field(default_factory=list)
+    touched: Callable[[], int] = lambda: 0
+    """Counts for a fault that is not in the tables of nodes."""
+    warnings: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+
+
+class FaultCounter:
+    """Follows the faults of one run. ``living`` has the names of the nodes that run now."""
+
+    def __init__(self, stage: Stage, user: User, living: Collection[str]) -> None:
+        self._stage, self._user, self._living = stage, user, living
+        self._faults: dict[int, _Fault] = {}
+        self._unread: dict[str, list[_Share]] = {}
+        """For each node, the faults whose last counts are unknown, oldest first."""
+
+    # -- what happens -----------------------------------------------------------------------------
+
+    async def injected(
+        self, number: int, step: model.FaultStep, node: str, injection: Injection, warning: str
+    ) -> None:
+        """Note that a node was given a fault. ``warning`` says what it does not reach."""
+        fault = self._fault(number, step)
+        fault.planes = injection.scope.planes
+        if warning:
+            fault.warnings.append(warning)
+        if node not in self._living:
+            fault.notes.append(f"{node} was down, and did not get it")
+            return
+        fault.shares.append(_Share(node, injection.id, fault))
+        self._unread.setdefault(node, []).append(fault.shares[-1])
+        if len(self._unread[node]) >= UNREAD_MAX:
+            await self._read(node)
+
+    def done(self, number: int, step: model.AnyStep, touched: Callable[[], int] = lambda: 1) -> None:
+        """Note a fault that no node counts: that of a disk, or of a member of the store."""
+        self._fault(number, step).touched = touched
+
+    async def life_step(
+        self, number: int, step: model.LifeStep, do: Callable[[model.LifeStep], Awaitable[str]]
+    ) -> str:
+        """Let ``do`` kill, pause, restart or start something. Return its refusal, or ""."""
+        if isinstance(step, model.StartStep):
+            return await do(step)
+        at, ends_node = self._stage.now(), bool(step.node) and not isinstance(step, model.PauseStep)
+        await self._read(step.node)
+        for share in self._unread.pop(step.node, ()) if ends_node else ():
+            share.is_exact &= self._stage.world == "simulated" and isinstance(step, model.KillStep)
+            share.fault.notes.append(f"{step.node} lost it when it went down at {at:.1f} s")
+        there = sum(placed.node == step.node for placed in self._user.containers.values())
+        refusal = await do(step)
+        fault = self._fault(number, step)
+        fault.at, fault.touched = at, lambda: there if step.node else 1
+        if refusal:
+            fault.warnings.append(refusal)
+        elif step.node and isinstance(step, model.KillStep) and self._stage.world == "live":
+            fault.notes.append(UNSYNCED)
+        return refusal
+
+    def _fault(self, number: int, step: model.AnyStep) -> _Fault:
+        if number not in self._faults:
+            if len(self._faults) >= FAULTS_MAX:
+                del self._faults[next(iter(self._faults))]
+            hosts = frozenset(placed.node for placed in self._user.containers.values())
+            self._faults[number] = _Fault(number, step, self._stage.now(), hosts)
+        return self._faults[number]
+
+    async def _read(self, node: str) -> None:
+        if not (shares := list(self._unread.get(node, ()))):
+            return
+        counts: dict[str, list[FaultCount]] = {}
+        for count in await self._stage.fault_counts(node):
+            counts.setdefault(count.id, []).append(count)
+        for share in reversed(shares):  # an id can be used again, and earlier runs can have used it
+            found = counts.get(share.id)
+            share.is_exact = bool(found)
+            share.count = found.pop() if found else share.count
+        self._unread[node] = [
+            one for one in self._unread.get(node, ()) if not (one.count and one.count.is_over)
+        ]
+
+    # -- what it has touched ----------------------------------------------------------------------
+
+    async def effects(self, subject: Subject, drawn: Collection[int] = ()) -> tuple[FaultEffect, ...]:
+        """Return what each fault has touched so far. ``drawn`` are the numbers of the steps of `chaos`."""
+        await asyncio.gather(*(self._read(node) for node in list(self._unread)))
+        in_force = {share.fault for shares in self._unread.values() for share in shares if share.is_exact}
+        effects = []
+        for number, fault in sorted(self._faults.items()):
+            if isinstance(fault.step, model.FaultStep) and fault.planes:
+                effect = _of_nodes(fault, fault.step, subject, is_over=fault not in in_force)
+            else:
+                effect = _of_others(fault, subject, self._stage.now())
+            effects.append(replace(effect, is_drawn=number in drawn))
+        return tuple(effects)
+
+    async def effects_of(self, scenario: model.Scenario) -> tuple[FaultEffect, ...]:
+        """Return what each fault of a scenario has touched so far."""
+        return await self.effects(subject_of(scenario), drawn_steps(scenario))
+
+
+def _effect(fault: _Fault, unit: Unit, matched: int, advice: str) -> FaultEffect:
+    return FaultEffect(
+        step=fault.number,
+        what=describe(fault.step),
+        at=fault.at,
+        unit=unit,
+        matched=matched,
+        hits=matched,
+        idle="" if matched else advice,
+        notes=tuple(fault.notes),
+    )
+
+
+def _of_others(fault: _Fault, subject: Subject, now: float) -> FaultEffect:
+    """Return the effect of a fault that is not in the tables of nodes."""
+    step, touched = fault.step, fault.touched()
+    if isinstance(step, model.DiskStep):
+        effect = _effect(fault, "disk call", touched, _NO_DISK_CALL)
+        return replace(effect, is_over=now >= fault.at + step.lasts - ROUNDING_S)
+    if not isinstance(step, model.LifeStep):
+        return _effect(fault, "store member", touched, "")
+    if fault.warnings:
+        return _effect(fault, "container", 0, fault.warnings[0])
+    if step.node and not touched and (subject.services or not subject.containers):
+        return _effect(fault, "node", 1, "")
+    effect = _effect(fault, "container", touched, _without_containers([step.node]))
+    return effect if touched else replace(effect, notes=())
+
+
+def _of_nodes(fault: _Fault, step: model.FaultStep, subject: Subject, *, is_over: bool) -> FaultEffect:
+    """Return the effect of a fault from the counts of its nodes."""
+    packets, calls, uncounted = _Sum(), _Sum(), _Sum()
+    for share in fault.shares:
+        if (count := share.count) is None:
+            continue
+        packets.add(count.matched - count.own_matched, count.hits - count.own_hits)
+        (calls if _own_counts(fault, step, share.node, subject) else uncounted).add(
+            count.own_matched, count.own_hits
+        )
+    if packets.matched or not calls.matched:
+        counted, unit, swarm_hits = (
+            packets,
+            _UNITS.get(fault.planes[0], "packet"),
+            calls.hits + uncounted.hits,
+        )
+    else:
+        counted, unit, swarm_hits = calls, _UNITS.get(fault.planes[0], "call"), uncounted.hits
+    effect = _effect(fault, unit, counted.matched, _advice(fault, step, subject))
+    effect = replace(
+        effect,
+        hits=counted.hits,
+        swarm_hits=0 if isinstance(step, model.ClockSkewStep) else swarm_hits,
+        is_lower_bound=not all(share.is_exact for share in fault.shares),
+        is_over=is_over,
+    )
+    warning = "; ".join(dict.fromkeys(fault.warnings))
+    if not warning:
+        return effect
+    if not isinstance(step, model.ClockSkewStep):
+        return replace(effect, unreached=warning)
+    if skews_only_hosts(step):
+        return replace(effect, notes=(warning, *effect.notes))
+    return replace(effect, unreached=f"{warning}. {CLOCK_ADVICE}")
+
+
+@dataclass(slots=True)
+class _Sum:
+    matched: int = 0
+    hits: int = 0
+
+    def add(self, matched: int, hits: int) -> None:
+        self.matched += matched
+        self.hits += hits
+
+
+def _own_counts(fault: _Fault, step: model.FaultStep, node: str, subject: Subject) -> bool:
+    """Return whether what a fault does to a node's own calls or clock tests anything."""
+    if not subject.containers or set(fault.planes) <= OWN_PLANES or skews_only_hosts(step):
+        return True
+    # A node that loses the store, or its lease, takes its containers out of DNS and routing.
+    return bool({Plane.STORE, Plane.CLOCK} & {*fault.planes}) and (subject.services or node in fault.hosts)
+
+
+def _advice(fault: _Fault, step: model.FaultStep, subject: Subject) -> str:
+    """Return why a fault may have touched nothing, and what to do."""
+    if unknown := [share.node for share in fault.shares if share.count is None or not share.is_exact]:
+        return f"the last counts of {', '.join(unknown)} are unknown: keep the node up meanwhile"
+    if not fault.shares:
+        return "its nodes were down: choose another time"
+    if set(fault.planes) <= OWN_PLANES:
+        return _NO_CALL
+    if not subject.services and not step.containers:
+        for side in _sides(step):
+            if side and not fault.hosts & {*side}:
+                return _without_containers(side)
+    return _ADVICE.get(fault.planes[0], _NO_PACKET)
+
+
+def _sides(step: model.FaultStep) -> Iterator[tuple[str, ...]]:
+    yield from (step.on, step.peers)
+    yield from step.groups if isinstance(step, model.PartitionStep) else ()
+
+
+def _without_containers(nodes: Collection[str]) -> str:
+    return f"no container is on {' or '.join(nodes)}: put one there (`on`, or `place` in a project)"

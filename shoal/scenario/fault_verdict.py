@@ -1,0 +1,54 @@
+"""Decides whether a run can pass with what its faults have touched.
+
+A written fault must touch something. Of the faults that `chaos` draws, one must.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from shoal.judge.verdict import Verdict
+from shoal.scenario.fault_effects import FaultEffect, counted
+from shoal.scenario.model import Scenario
+from shoal.scenario.variant import Variant
+
+SENTENCES_MAX = 10
+"""How many faults are given as reasons why a run is undecided."""
+
+
+def fault_verdict(scenario: Scenario, effects: Sequence[FaultEffect], *, is_whole: bool) -> Verdict:
+    """Return why faults leave a run undecided. ``is_whole``: the timeline was played to its end."""
+    variant = scenario if isinstance(scenario, Variant) else None
+    reasons = unreached(effects)
+    reasons += [
+        idle_text(one)
+        for one in effects
+        if one.idle and one.is_over and not one.is_drawn and not one.unreached
+        if variant is None or not variant.is_cut_short(scenario.timeline[one.step])
+    ]
+    if is_whole and variant is not None and variant.drawn is not None and not variant.is_fork:
+        reasons += _idle_chaos([effect for effect in effects if effect.is_drawn])
+    if len(reasons) > SENTENCES_MAX:
+        reasons[SENTENCES_MAX:] = [
+            f"the same holds for {counted(len(reasons) - SENTENCES_MAX, 'more fault')}"
+        ]
+    return Verdict(undecided=tuple(reasons))
+
+
+def unreached(effects: Sequence[FaultEffect]) -> list[str]:
+    """Return a sentence for each fault that cannot act in this world."""
+    return [
+        *dict.fromkeys(f'"{one.what}" cannot act here: {one.unreached}' for one in effects if one.unreached)
+    ]
+
+
+def idle_text(effect: FaultEffect) -> str:
+    """Say that a fault touched nothing, and what to do."""
+    return f'"{effect.what}" at {effect.at:.1f} s touched nothing: {effect.idle}'
+
+
+def _idle_chaos(drawn: Sequence[FaultEffect]) -> Iterator[str]:
+    if not drawn:
+        yield "chaos drew no fault with this seed: make `every` shorter, or `until` later"
+    elif not any(effect.matched for effect in drawn):
+        yield f'no fault of chaos touched anything; the first is "{drawn[0].what}": {drawn[0].idle}'
