@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+from collections.abc import Callable
 
 from shoal.node.containers.container_records import ContainerRecords
 from shoal.node.containers.exit_records import ExitRecords
@@ -62,6 +63,7 @@ class ContainerSupervisor:
         self._exit_records = ExitRecords(records, self.remove, clock, tasks)
         self._health_monitor = HealthMonitor(clock, rng, self.emit)
         self._shutting_down = False
+        self.before_start: list[Callable[[str], None]] = []  # they get the id of the container
 
     # -- start ------------------------------------------------------------------------------------
 
@@ -76,6 +78,8 @@ class ContainerSupervisor:
         try:
             running = instance.running_sandbox = await self._sandboxes.build(container)
             instance.console.log_bytes_max = kept_bytes(container.spec.host_config)
+            for listener in self.before_start:
+                listener(container.id)
             instance.task = await self._start_program(container, instance, running)
             if container.spec.network_mode.startswith(JOINED_PREFIX):
                 container = await self._records.share_hostname(container.id, running.hostname)

@@ -116,6 +116,10 @@ class NodeClient:
         response = await self._call(self._log.SetLevel, log_pb2.SetLevelRequest(level=level))
         return str(response.before)
 
+    async def sync_output(self) -> None:
+        """Let the node write all that its containers have printed so far to its output journals."""
+        await self._call(self._log.SyncOutput, log_pb2.SyncOutputRequest())
+
     # -- inspection -------------------------------------------------------------------------------
 
     async def status(self) -> NodeStatus:

@@ -2,6 +2,7 @@
 
 program --write--> Console --+--> log (lines with times; the oldest are dropped first)
                              +--> readers: attach, logs -f
+                             +--> taps: all output, as it is written
 """
 
 from __future__ import annotations
@@ -106,6 +107,10 @@ class Console:
         """How many lines have been dropped from the log."""
         self.listeners: list[Callable[[], None]] = []
         """They are called after each new line of the log."""
+        self.taps: list[Callable[[Stream, bytes], None]] = []
+        """They get all output as it is written, whatever the log keeps."""
+        self.pipes: dict[int, Callable[[], None]] = {}
+        """By file descriptor: each writes what waits in one pipe of a real program."""
         self.log_bytes_max = LOG_BYTES_MAX
         self._parts: dict[Stream, bytes] = {}
         self._readers: dict[Reader, None] = {}
@@ -117,15 +122,23 @@ class Console:
         now = rfc3339(self._clock.wall())
         for reader in list(self._readers):
             reader.receive(Output(stream, data, now))
+        for tap in self.taps:
+            tap(stream, data)
         pending = self._parts.pop(stream, b"") + data
-        while pending:
-            line, newline, _ = pending.partition(b"\n")
-            if not newline and len(line) < LINE_BYTES_MAX:
-                self._parts[stream] = line
+        begin = 0
+        while begin < len(pending):
+            limit = begin + LINE_BYTES_MAX
+            end = pending.find(b"\n", begin, limit) + 1 or limit
+            if end > len(pending):
+                self._parts[stream] = pending[begin:]
                 return
-            whole = (line + newline)[:LINE_BYTES_MAX]
-            self._keep(Output(stream, whole, now))
-            pending = pending[len(whole) :]
+            self._keep(Output(stream, pending[begin:end], now))
+            begin = end
+
+    def pull(self) -> None:
+        """Take all that the program has written so far, without waiting for slow readers."""
+        for empty in self.pipes.values():
+            empty()
 
     def _keep(self, line: Output) -> None:
         self._log.append(line)

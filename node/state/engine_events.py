@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 
 from shoal.node.model.event import EngineEvent
 from shoal.node.model.ids import short
@@ -56,6 +56,8 @@ class Events:
         self._telemetry = telemetry
         self._remembered: deque[EngineEvent] = deque(maxlen=REMEMBERED_MAX)
         self._listeners: dict[Listener, None] = {}
+        self.taps: list[Callable[[EngineEvent], None]] = []
+        """They get each event at once."""
 
     def emit(
         self, kind: str, action: str, actor: str, attributes: dict[str, str], scope: str = "local"
@@ -66,6 +68,8 @@ class Events:
             kind=kind, action=action, actor=actor, attributes=attributes, scope=scope, time_ns=now_ns
         )
         self._remembered.append(event)
+        for tap in self.taps:
+            tap(event)
         for listener in list(self._listeners):
             listener.emit(event)
         if not action.startswith("exec_"):  # each health probe would be three lines

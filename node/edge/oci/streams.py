@@ -10,6 +10,8 @@ from typing import Literal
 from shoal.node.runtime.console import Console
 
 READ_BYTES_MAX = 65_536
+PIPE_BYTES_MAX = 1_048_576
+"""The most that a pipe can hold (pipe(7), pipe-max-size)."""
 
 
 async def copy_output(opened: int, stream: Literal[1, 2], console: Console) -> None:
@@ -18,18 +20,35 @@ async def copy_output(opened: int, stream: Literal[1, 2], console: Console) -> N
     try:
         while True:
             await _ready(opened, loop.add_reader, loop.remove_reader)
-            try:
-                data = os.read(opened, READ_BYTES_MAX)
-            except BlockingIOError:
-                continue
-            except OSError:
-                return  # the last program has closed the terminal
-            if not data:
+            if _copy_piece(opened, stream, console) == 0:
                 return
-            console.write(stream, data)
             await console.drain()
+    except asyncio.CancelledError:
+        empty_pipe(opened, stream, console)
+        raise
     finally:
+        console.pipes.pop(opened, None)
         os.close(opened)
+
+
+def empty_pipe(opened: int, stream: Literal[1, 2], console: Console) -> None:
+    """Copy all that a program has written so far, without waiting for slow readers."""
+    left = PIPE_BYTES_MAX  # a program that still runs could write without end
+    while left > 0 and (size := _copy_piece(opened, stream, console)):
+        left -= size
+
+
+def _copy_piece(opened: int, stream: Literal[1, 2], console: Console) -> int | None:
+    """Copy one piece of output, and return its size: 0 at the end, None if there is none now."""
+    try:
+        data = os.read(opened, READ_BYTES_MAX)
+    except BlockingIOError:
+        return None
+    except OSError:
+        return 0  # the last program has closed the terminal
+    if data:
+        console.write(stream, data)
+    return len(data)
 
 
 async def read_pieces(opened: int) -> AsyncIterator[bytes]:

@@ -12,6 +12,7 @@ import struct
 import termios
 import time
 from collections.abc import Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,7 @@ from shoal.node.edge.oci.bundle import capability_sets, merged, user_ids
 from shoal.node.edge.oci.confinement import allowed
 from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
 from shoal.node.edge.oci.machine import Machine
-from shoal.node.edge.oci.streams import copy_output, write_input
+from shoal.node.edge.oci.streams import copy_output, empty_pipe, write_input
 from shoal.node.errors import Failed
 from shoal.node.model.container import ExecSpec, ProcessRow
 from shoal.node.model.output import STDERR, STDOUT
@@ -72,12 +73,16 @@ class KernelTask:
             os.close(ours.pop(0))
             os.close(theirs[0])
             theirs[0] = os.open(os.devnull, os.O_RDONLY)
+        if not tty:  # the program can print before the keeper answers
+            console.pipes[ours[-2]] = partial(empty_pipe, ours[-2], STDOUT, console)
+            console.pipes[ours[-1]] = partial(empty_pipe, ours[-1], STDERR, console)
         try:
             answer, opened = await self._keeper.ask(
                 what, [*files, *theirs], name=self._name, terminal=tty, **fields
             )
         except KeeperError as error:
             for each in ours:
+                console.pipes.pop(each, None)
                 os.close(each)
             self.ended.cancel()
             raise _refusal(str(error), self._process, EXEC if what == "exec" else CREATE) from None
@@ -89,6 +94,7 @@ class KernelTask:
             (terminal,) = opened
             os.set_blocking(terminal, False)
             self._input = os.dup(terminal)
+            console.pipes[terminal] = partial(empty_pipe, terminal, STDOUT, console)
             self._copy((terminal, STDOUT, console))
         else:
             self._input = ours.pop(0) if open_stdin else None

@@ -1,0 +1,189 @@
+"""Writes all output of a node's containers into files that followers have created: one event in each line.
+
+    program --pipe--> console --> DIRECTORY/output-journals/NAME --> shoal/launch/output_follower.py
+
+A file outlives a node that is killed, and can be read while the node is frozen. A node that starts finds it
+before any container runs. A follower holds a lock on its file; without one, the node deletes the file. The
+node also deletes a file that it cannot write any more. This tells the follower that output is missing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import fcntl
+import os
+import time
+from collections import Counter, deque
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import msgspec
+
+from shoal.node.agent import Agent
+from shoal.node.containers.defaults import BUILD_LABEL
+from shoal.node.containers.output_tap import named, tap_output
+from shoal.node.errors import Failed
+from shoal.node.model.output_events import CONTAINER_BYTES_MAX, Named, OutputEvent, Started, Wrote
+
+JOURNALS = "output-journals"
+"""The folder in the directory of a node."""
+FILE_BYTES_MAX = 1 << 30
+TICK_S = 0.01
+TICKS = 4
+"""What is in a pipe at one tick is read before the third tick after it: each takes a turn of the loop."""
+LOCK_TICKS = 100
+"""After so many ticks, the node checks whether followers still live."""
+
+
+class Opened(msgspec.Struct, frozen=True, tag=True, array_like=True):
+    """A node writes to the journal from now on: it has started, or it has found the file."""
+
+    containers: tuple[Named, ...]
+    """All that it has now."""
+    running: tuple[str, ...]
+    """The ids of those whose earlier output is missing."""
+
+
+class Closed(msgspec.Struct, frozen=True, tag=True, array_like=True):
+    """The node has ended, and all output of its containers is in the journal."""
+
+    at: float
+
+
+class Resumed(msgspec.Struct, frozen=True, tag=True, array_like=True):
+    """The node was frozen until now, and all earlier output is in the journal."""
+
+    at: float
+
+
+Record = OutputEvent | Opened | Closed | Resumed
+
+
+def append(descriptor: int, record: Record) -> int:
+    """Add a record to a journal, and return its size. Raises OSError."""
+    # The first newline ends a record that a killed node has left unfinished.
+    line = b"\n%b\n" % msgspec.json.encode(record)
+    if os.write(descriptor, line) < len(line):
+        raise OSError("the disk is full")
+    return len(line)
+
+
+@dataclass(slots=True)
+class _File:
+    descriptor: int
+    size: int
+    written: Counter[str] = field(default_factory=Counter)
+    """The bytes of output, by container."""
+
+
+class OutputJournals:
+    """Writes the journals of one node. Without a follower it does nothing."""
+
+    def __init__(self, directory: Path) -> None:
+        self._folder = directory / JOURNALS
+        self._files: dict[Path, _File] = {}
+        self._agent: Agent | None = None
+        self._ticks: deque[float] = deque(maxlen=TICKS)
+        self._ticking: asyncio.TimerHandle | None = None
+        self._starts: dict[str, tuple[float, float]] = {}
+        """By container: when its last start began, and when the node could read its pipes."""
+
+    def follow(self, agent: Agent) -> None:
+        """Begin, before the agent starts."""
+        self._agent = agent
+        tap_output(agent.instances, agent.container_records, agent.events, time.monotonic, self._write)
+        agent.supervisor.before_start.append(self._starting)
+        self._open_new()
+
+    def sync(self) -> None:
+        """Find new journals, and write all that programs have printed so far. Raises Failed."""
+        try:
+            self._open_new()
+        except OSError as error:
+            raise Failed(f"an output journal cannot be opened: {error}") from None
+        self._read_pipes()
+
+    def close(self) -> None:
+        """Write the rest, after all programs have ended."""
+        self._read_pipes()
+        for path in list(self._files):
+            self._append(path, Closed(time.monotonic()))
+        while self._files:
+            os.close(self._files.popitem()[1].descriptor)
+
+    def _read_pipes(self) -> None:
+        if self._agent is not None and self._files:
+            for instance in self._agent.instances.by_id.values():
+                instance.console.pull()
+
+    def _open_new(self) -> None:
+        assert self._agent is not None
+        for path in sorted(set(self._folder.glob("*.jsonl")) - self._files.keys()):
+            try:
+                descriptor = os.open(path, os.O_WRONLY | os.O_APPEND)
+            except FileNotFoundError:
+                continue  # its follower has just ended
+            self._files[path] = _File(descriptor, os.fstat(descriptor).st_size)
+            running = (identity for identity, one in self._agent.instances.by_id.items() if one.running)
+            records = self._agent.container_records.all()
+            containers = (named(one) for one in records if BUILD_LABEL not in one.spec.labels)
+            self._append(path, Opened(tuple(containers), tuple(running)))
+        if self._ticking is None:
+            self._ticks.clear()
+            self._tick(0)
+
+    def _starting(self, identity: str) -> None:
+        if self._files:
+            self._starts[identity] = time.monotonic(), float("inf")
+
+    def _write(self, event: OutputEvent) -> None:
+        if not self._files:
+            return
+        if isinstance(event, Started) and event.container in self._starts:
+            self._starts[event.container] = self._starts[event.container][0], event.at
+        if isinstance(event, Wrote):
+            late_s = round(event.at - self._unread_since(event.container), 3)
+            event = msgspec.structs.replace(event, late_s=late_s)
+        for path, file in list(self._files.items()):
+            if isinstance(event, Wrote):
+                if file.written[event.container] > CONTAINER_BYTES_MAX:
+                    continue  # the follower has the same limit, and has seen it exceeded
+                file.written[event.container] += len(event.data)
+            self._append(path, event)
+
+    def _unread_since(self, container: str) -> float:
+        """Return the earliest time at which a program can have written what is read now."""
+        since = self._ticks[0]
+        began, readable = self._starts.get(container, (since, since))
+        return min(since, began) if since <= readable else since
+
+    def _append(self, path: Path, record: Record) -> None:
+        file = self._files[path]
+        try:
+            file.size += append(file.descriptor, record)
+        except OSError:
+            self._delete(path)
+        else:
+            if file.size > FILE_BYTES_MAX:
+                self._delete(path)
+
+    def _delete(self, path: Path) -> None:
+        os.close(self._files.pop(path).descriptor)
+        path.unlink(missing_ok=True)
+
+    def _tick(self, number: int) -> None:
+        """Note that the event loop runs. A busy machine delays it, and with it the times of lines."""
+        self._ticks.append(time.monotonic())
+        if number % LOCK_TICKS == 0:
+            self._starts = {key: one for key, one in self._starts.items() if self._is_recent(key, one[1])}
+            for path, file in list(self._files.items()):
+                with suppress(BlockingIOError):  # its follower lives
+                    fcntl.flock(file.descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    self._delete(path)
+        loop = asyncio.get_running_loop()
+        self._ticking = loop.call_later(TICK_S, self._tick, number + 1) if self._files else None
+
+    def _is_recent(self, container: str, readable: float) -> bool:
+        assert self._agent is not None
+        return readable >= self._ticks[0] and container in self._agent.instances.by_id

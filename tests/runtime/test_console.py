@@ -1,0 +1,73 @@
+"""The console cuts output into the lines of a log, and gives all of it to taps."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import tracemalloc
+from functools import partial
+
+import pytest
+
+from shoal.node.edge.clock import SystemClock
+from shoal.node.edge.oci.streams import copy_output, empty_pipe
+from shoal.node.model.output import STDOUT
+from shoal.node.runtime.console import LINE_BYTES_MAX, Console
+
+LONG = b"x" * LINE_BYTES_MAX
+
+
+def logged(console):
+    return [line.data for line in console.logged(0)]
+
+
+@pytest.mark.parametrize(
+    ("pieces", "lines"),
+    [
+        ([b"a\n\nb", b"c\nd"], [b"a\n", b"\n", b"bc\n"]),
+        ([LONG], [LONG]),
+        ([LONG[1:], b"\n"], [LONG[1:] + b"\n"]),
+        ([b"a\n" + LONG + b"\n" + LONG + b"yz"], [b"a\n", LONG, b"\n", LONG]),
+    ],
+)
+def test_a_log_has_whole_lines_and_parts_of_long_ones(pieces, lines):
+    console, tapped = Console(SystemClock()), []
+    console.taps.append(lambda stream, data: tapped.append(data))
+    for piece in pieces:
+        console.write(STDOUT, piece)
+    assert logged(console) == lines
+    assert tapped == pieces
+
+
+def test_a_write_does_not_copy_its_rest_for_each_line():
+    console, data = Console(SystemClock()), (b"y" * 999 + b"\n") * 1000
+    console.log_bytes_max = 1000
+    tracemalloc.start()
+    try:
+        console.write(STDOUT, data)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert console.forgotten == 999
+    assert peak < len(data) / 10
+
+
+def test_output_that_waits_in_a_pipe_is_not_lost():
+    async def copy():
+        console = Console(SystemClock())
+        ours, theirs = os.pipe()
+        os.set_blocking(ours, False)
+        console.pipes[ours] = partial(empty_pipe, ours, STDOUT, console)
+        copying = asyncio.create_task(copy_output(ours, STDOUT, console))
+        await asyncio.sleep(0)
+        os.write(theirs, b"asked for\n")
+        console.pull()
+        assert logged(console) == [b"asked for\n"]
+        os.write(theirs, b"last words\n")
+        copying.cancel()
+        await asyncio.wait([copying])
+        os.close(theirs)
+        assert logged(console) == [b"asked for\n", b"last words\n"]
+        assert not console.pipes
+
+    asyncio.run(copy())
