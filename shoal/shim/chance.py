@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import _random
 import os
+import posix
 import sys
 from typing import Any
 
@@ -12,22 +13,31 @@ _chance = _random.Random(0)
 
 def urandom(size: int) -> bytes:
     """See os.urandom."""
+    if size < 0:
+        raise ValueError("negative argument not allowed")
     return _chance.getrandbits(8 * size).to_bytes(size, "big") if size else b""
+
+
+class Random(_random.Random):
+    """Replaces _random.Random, the base of random.Random. Without a seed, C would ask the kernel for one."""
+
+    __module__ = "_random"
+
+    def __init__(self, seed: Any = None) -> None:
+        Random.seed(self, seed)
+
+    def seed(self, n: Any = None, /) -> None:
+        """See random.seed."""
+        super().seed(_chance.getrandbits(256) if n is None else n)
 
 
 def install() -> None:
     """Replace the system's random numbers. The module random may not be imported before."""
-    os.urandom = urandom
-    os.getrandom = lambda size, flags=0: urandom(size)
+    for module in (os, posix):
+        vars(module).update(urandom=urandom, getrandom=lambda size, flags=0: urandom(size))
     sys.modules["_uuid"] = None  # type: ignore[assignment]  # uuid1 reads the machine's clock there
-    import random
-
-    real_seed = random.Random.seed
-
-    def seed(self: random.Random, a: Any = None, version: int = 2) -> None:
-        real_seed(self, _chance.getrandbits(256) if a is None else a, version)
-
-    random.Random.seed = seed  # type: ignore[method-assign]
+    _random.Random = Random  # type: ignore[misc]
+    import random  # noqa: F401 - once for all programs
 
 
 def begin(seed: str) -> int:

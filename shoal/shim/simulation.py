@@ -21,7 +21,7 @@ from . import full_disk
 READABLE, WRITABLE, FINISHED, ENDED = 1, 2, 4, 8
 """What an open file is ready for. FINISHED: no more data come. ENDED: it takes no more, or has failed."""
 
-ANSWER_BYTES_MAX = 1 << 18
+ANSWER_BYTES_MAX = 1 << 19
 DATA_BYTES_MAX = 32_768
 """What one call carries at most."""
 PENDING_CALLS_MAX = 200

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import errno
+import marshal
 from collections.abc import Callable
 from typing import TypeVar
 
 from shoal.node.stack.errors import os_error
-from shoal.sim.kernel.calls import ANSWER_DATA_BYTES_MAX, DATA_BYTES_MAX
+from shoal.sim.kernel.calls import ANSWER_DATA_BYTES_MAX
 from shoal.sim.kernel.channels import Channel, Data
 
 CHANNELS_MAX = 4_096
@@ -69,20 +70,25 @@ class ChannelTable:
         """Return what has changed, and give the program the data that have come."""
         news: dict[int, News] = {}
         size = 0
+        postponed: dict[int, None] = {}
         while self._changed:  # taking data can send packets, which may be news for another channel
             batch, self._changed = self._changed, {}
             for number in batch:
                 channel = self._channels.get(number)
                 if channel is None:
                     continue
+                if size >= ANSWER_DATA_BYTES_MAX and not channel.has_receive_call:
+                    postponed[number] = None
+                    continue
                 data: Data = None
                 if channel.is_read and size < ANSWER_DATA_BYTES_MAX and (data := channel.take()):
                     channel.is_read = False
-                    size += len(data) if isinstance(data, bytes) else DATA_BYTES_MAX
+                    size += len(data) if isinstance(data, bytes) else len(marshal.dumps(data))
                 if not data and number in news:
                     data = news[number][3]
                 channel.told = channel.ready
                 news[number] = number, channel.told, channel.room, data
+        self._changed = postponed
         return list(news.values())
 
     def close(self) -> None:

@@ -25,6 +25,8 @@ class Channel:
 
     room = 0
     """How many bytes the program can send without asking."""
+    has_receive_call = True
+    """Whether the program can ask for data that did not fit into an answer. Otherwise the news wait."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self.changed = changed
@@ -52,6 +54,8 @@ class Channel:
 class Answered(Channel):
     """Data that came at once and are all there is: the addresses of a name."""
 
+    has_receive_call = False
+
     def __init__(self, changed: Callable[[], None]) -> None:
         super().__init__(changed)
         self._data: Data = None
@@ -73,6 +77,8 @@ class Answered(Channel):
 
 class Input(Channel):
     """The program's standard input."""
+
+    has_receive_call = False
 
     def __init__(self, changed: Callable[[], None]) -> None:
         super().__init__(changed)

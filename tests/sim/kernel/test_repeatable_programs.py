@@ -78,3 +78,23 @@ def test_the_order_of_futures_does_not_follow_from_their_addresses() -> None:
             swarm.run(f"after-{others}", "python", "-c", FUTURES, others, image="python").wait()
         first, second = (line.text for line in swarm.logs)
     assert first == second
+
+
+RESEEDS = """
+import _random, random
+random.seed()
+mine, in_c = random.Random(), _random.Random()
+print(random.random(), mine.random(), in_c.random())
+mine.seed(None), in_c.seed()
+print(mine.random(), in_c.random(), random.Random(1).random())
+"""
+
+
+def test_a_generator_that_is_seeded_anew_follows_the_seed() -> None:
+    def printed(seed: int) -> list[str]:
+        with shoal.simulated(nodes=1, seed=seed) as swarm:
+            return swarm.run("box", image="python").execute("python", "-c", RESEEDS).text.split()
+
+    first = printed(1)
+    assert printed(1) == first
+    assert {*printed(2)} & {*first} == {"0.13436424411240122"}

@@ -1,0 +1,42 @@
+"""Any number of name lookups can run at once."""
+
+from __future__ import annotations
+
+import pytest
+
+import shoal
+from shoal.sim.kernel.channel_table import ChannelTable
+from shoal.sim.kernel.channels import Answered
+
+CONNECTS = """
+import asyncio
+async def main():
+    await asyncio.start_server(lambda reader, writer: None, port=80, backlog=500)
+    print(len(await asyncio.gather(*[asyncio.open_connection("box", 80) for _ in range(200)])))
+asyncio.run(main())
+"""
+THREADS = """
+import socket
+from concurrent.futures import ThreadPoolExecutor
+with ThreadPoolExecutor(100) as pool:
+    print(len([*pool.map(socket.gethostbyname, ["box"] * 200)]))
+"""
+
+
+@pytest.mark.usefixtures("jails")
+@pytest.mark.parametrize("program", [CONNECTS, THREADS], ids=["asyncio", "threads"])
+def test_many_lookups_run_at_once(program: str) -> None:
+    with shoal.simulated(nodes=1) as swarm:
+        swarm.create_network("app")
+        assert (
+            swarm.run("box", image="python", network="app").execute("python", "-c", program).text == "200\n"
+        )
+
+
+def test_addresses_that_do_not_fit_into_an_answer_come_with_the_next() -> None:
+    table, addresses = ChannelTable(lambda: None), [f"10.0.0.{number}" for number in range(200)]
+    for number in range(100):
+        table.add(number, Answered(table.changes(number))).put(addresses)
+    first = table.news()
+    assert table.has_news
+    assert [data for _, _, _, data in first + table.news()] == [addresses] * 100
