@@ -105,3 +105,12 @@ def test_files_in_memory_have_the_options_that_were_asked_for(real: Docker) -> N
     mounted = says(real, "grep /fast /proc/mounts", "--tmpfs", "/fast:size=1m,exec")
     assert "size=1024k" in mounted
     assert "noexec" not in mounted
+
+
+def test_the_shared_memory_of_a_host_has_only_what_containers_put_there(real: Docker, tmp_path: Path) -> None:
+    """The keeper has the secrets of all containers in its own /dev/shm."""
+    (tmp_path / "link").symlink_to("/dev/shm")
+    assert says(real, "ls /x; mkdir /x/state; echo mine >/x/state/note", "-v", "/dev/shm:/x") == ""
+    for source, folder in (("/dev", "/x/shm"), (tmp_path / "link", "/x"), ("/dev/shm/state/..", "/x")):
+        assert says(real, f"cd {folder}; ls . state", "-v", f"{source}:/x") == ".:\nstate\n\nstate:\nnote\n"
+    assert says(real, "ls /x; rm /x/note", "-v", "/dev/shm/state:/x") == "note\n"

@@ -18,6 +18,8 @@ from shoal.linux import syscalls
 
 PLACE = "/dev/shm"  # noqa: S108 - the keeper has mounted it for itself alone
 """Short paths, and gone with the keeper."""
+SHARED = f"{PLACE}/shared"
+"""What containers get that mount /dev/shm of their host: PLACE itself has the secrets of all."""
 USER_FILES = ("etc/passwd", "etc/group")
 USER_FILE_BYTES_MAX = 32_768
 VOLATILE_MARK = "work/work/incompat/volatile"

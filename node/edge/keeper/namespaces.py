@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 
 from shoal.linux import namespaces, syscalls
-from shoal.node.edge.keeper import control_groups
+from shoal.node.edge.keeper import control_groups, files
 
 
 def make(maps: namespaces.IdMaps) -> None:
@@ -58,4 +58,6 @@ def mount_own() -> None:
     syscalls.mount("tmpfs", control_groups.PLACE, "tmpfs", harmless, "size=64k")  # crun stops at version 1
     if control_groups.is_divided():
         syscalls.mount("cgroup2", control_groups.PLACE, "cgroup2", harmless)
-    syscalls.mount("tmpfs", "/dev/shm", "tmpfs", harmless, "mode=0700")  # noqa: S108
+    syscalls.mount("tmpfs", files.PLACE, "tmpfs", harmless, "mode=0700")
+    os.mkdir(files.SHARED)
+    os.chmod(files.SHARED, 0o1777)

@@ -7,14 +7,28 @@ the whole home directory, could do all that this user can do. So these are refus
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+import os
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from msgspec.structs import replace
+
+from shoal.node.edge.keeper.files import PLACE, SHARED
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.mount import MountPoint
 
 SOCKETS = ("docker.sock", "podman.sock", "containerd.sock", "supervisor.sock", "systemd/private")
 """Who can open one of these controls containers, clusters or services of this machine."""
+
+
+def in_keeper(mounts: Sequence[MountPoint]) -> Iterator[MountPoint]:
+    """Yield the mounts with the sources that the keeper binds. None shows the keeper's own /dev/shm."""
+    for mount in mounts:
+        real = Path(os.path.realpath(mount.source or "/"))
+        is_shared = real.is_relative_to(PLACE)
+        yield replace(mount, source=str(SHARED / real.relative_to(PLACE))) if is_shared else mount
+        if real == Path(PLACE).parent and mount.recursive:
+            yield replace(mount, source=SHARED, destination=f"{mount.destination}/{Path(PLACE).name}")
 
 
 class BindSources:

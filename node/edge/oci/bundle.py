@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from shoal.node.edge.keeper.files import private_file
+from shoal.node.edge.oci.bind_sources import in_keeper
 from shoal.node.edge.oci.confinement import Confinement, confinement
 from shoal.node.edge.oci.machine import Machine
 from shoal.node.edge.oci.root_trees import RootTree
@@ -64,7 +65,7 @@ def config(program: ProgramSpec, prepared: Prepared) -> dict[str, Any]:
             *_system_mounts(host, rights, prepared.machine),
             *_tree_mounts(prepared.tree),
             *_etc_mounts(program, directory),
-            *map(_user_mount, program.container.mounts),
+            *map(_user_mount, in_keeper(program.container.mounts)),
             *_private_mounts(program, directory),
             *(_mount(there, "bind", here, ["bind"]) for here, there in devices(host)),
             *([_mount(INIT, "bind", str(prepared.init), ["bind", "ro"])] if prepared.init else []),

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from shoal.node.edge.oci.bind_sources import in_keeper
 from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
 from shoal.node.edge.oci.root_trees import RootTree
 from shoal.node.edge.oci.streams import read_pieces, write_input
@@ -91,7 +92,7 @@ class KernelFiles:
         binds = [(str(bind.source), bind.destination, True) for bind in tree.binds]
         binds += [
             (one.source, one.destination, one.read_only)
-            for one in self.container.mounts
+            for one in in_keeper(self.container.mounts)
             if one.source and not one.subpath
         ]
         layers = [str(layer) for layer in tree.layers]

@@ -18,7 +18,7 @@ from pathlib import Path
 from shoal.node.chaos.undisturbed import Undisturbed
 from shoal.node.datapath.counters import Counters
 from shoal.node.edge.oci import bundle
-from shoal.node.edge.oci.bind_sources import BindSources
+from shoal.node.edge.oci.bind_sources import BindSources, in_keeper
 from shoal.node.edge.oci.files import KernelFiles, KernelVolumes, write
 from shoal.node.edge.oci.host_network import HostNetwork
 from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
@@ -202,7 +202,7 @@ class CrunRuntime:
         container, host = program.container, program.container.spec.host_config
         tree = await self.trees.of_container(program.image)
         layers = [str(layer) for layer in tree.layers]
-        folders = [one.source for one in container.mounts if one.create_source or one.name]
+        folders = [one.source for one in in_keeper(container.mounts) if one.create_source or one.name]
         copies = [[one.destination, one.source] for one in container.mounts if one.copy_up]
         found, _ = await keeper.ask("mount_root", directory=str(directory), layers=layers)
         await self._bind_sources.check(container.mounts)  # again, for links may have changed
