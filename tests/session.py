@@ -182,6 +182,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if _is_worker(config):
         items.sort(key=lambda item: {"images": 0, "e2e": 1}.get(item.path.parent.name, 2))
     _skip_for_old_docker(items)
+    _leave_out_passed(config, items)
     for item in items:
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
@@ -205,6 +206,25 @@ def _skip_for_old_docker(items: list[pytest.Item]) -> None:
     for item in items:
         if item.nodeid.partition("@")[0] in listed:
             item.add_marker(pytest.mark.skip(reason=reason))
+
+
+def _leave_out_passed(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Deselect the tests that --passed-list names."""
+    if (file := config.getoption("passed_list")) and file.exists():
+        passed = set(file.read_text().splitlines())
+        config.hook.pytest_deselected(items=[item for item in items if _name(item.nodeid) in passed])
+        items[:] = [item for item in items if _name(item.nodeid) not in passed]
+
+
+def _name(nodeid: str) -> str:
+    """The id of a test, without the group that xdist appends."""
+    return nodeid if nodeid.endswith("]") else nodeid.rpartition("@")[0] or nodeid
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """CI uses it, so that root does not repeat what an ordinary user has passed."""
+    text = "leave out the tests in this file, and add those that pass"
+    parser.addoption("--passed-list", type=Path, metavar="FILE", help=text)
 
 
 def pytest_collection_finish() -> None:
@@ -270,7 +290,10 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    """Name what was left behind."""
+    """Name what was left behind, and note what has passed."""
+    if file := config.getoption("passed_list"):
+        with file.open("a") as listed:
+            listed.writelines(f"{_name(one.nodeid)}\n" for one in terminalreporter.stats.get("passed", ()))
     left = config.stash.get(LEFT_BEHIND, {})
     if left:
         terminalreporter.section("FAILED: processes left behind (ended now)", red=True)
