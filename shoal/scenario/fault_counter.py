@@ -120,7 +120,8 @@ class FaultCounter:
         if warning:
             fault.warnings.append(warning)
         if node not in self._living:
-            fault.notes.append(f"{node} was down, and did not get it")
+            if self._needs(step, node):
+                fault.notes.append(f"{node} was down, and did not get it")
             return
         fault.shares.append(_Share(node, injection.id, fault))
         self._unread.setdefault(node, []).append(fault.shares[-1])
@@ -140,6 +141,8 @@ class FaultCounter:
         at, ends_node = self._stage.now(), bool(step.node) and not isinstance(step, model.PauseStep)
         await self._read(step.node)
         for share in self._unread.pop(step.node, ()) if ends_node else ():
+            if not self._needs(share.fault.step, step.node):
+                continue
             share.is_exact &= self._stage.world == "simulated" and isinstance(step, model.KillStep)
             share.fault.notes.append(f"{step.node} lost it when it went down at {at:.1f} s")
         there = sum(placed.node == step.node for placed in self._user.containers.values())
@@ -151,6 +154,13 @@ class FaultCounter:
         elif step.node and isinstance(step, model.KillStep) and self._stage.world == "live":
             fault.notes.append(UNSYNCED)
         return refusal
+
+    def _needs(self, step: model.AnyStep, node: str) -> bool:
+        """Return whether a node applies a fault. All nodes get one between containers, but only theirs do."""
+        if not (isinstance(step, model.FaultStep) and step.containers and step.to):
+            return True
+        placed = (self._user.containers.get(name) for name in (*step.containers, *step.to))
+        return any(one is None or one.node == node for one in placed)
 
     def _fault(self, number: int, step: model.AnyStep) -> _Fault:
         if number not in self._faults:

@@ -6,11 +6,22 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from shoal.node.chaos import kinds
 from shoal.node.chaos.faults import Direction, Injection, Scope, cut_from
-from shoal.node.chaos.kinds import Kind, Plane
+from shoal.node.chaos.kinds import Flows, Kind, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario import model
 
 EVERYWHERE = (Plane.DATA, Plane.CABLE, Plane.CONTROL, Plane.STORE)
+WITHOUT_PEERS = {Plane.NAMES, Plane.TELEMETRY, Plane.TRACKING, Plane.BALANCERS}
+"""The traffic of these planes goes to no other node."""
+_WITH_NETWORKS = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
+_WITH_FLOWS = {*_WITH_NETWORKS, Plane.PORTS}
+"""Injection itself refuses flows on the containers plane."""
+_ONE_WAY = {
+    Plane.PORTS: Direction.INCOMING,
+    Plane.TELEMETRY: Direction.OUTGOING,
+    Plane.TRACKING: Direction.OUTGOING,
+    Plane.BALANCERS: Direction.OUTGOING,
+}
 CLOCK_ADVICE = (
     "Simulate Python programs instead, or skew only a host's own clock: on: [node-2], planes: [clock]"
 )
@@ -29,6 +40,8 @@ def injections(
             raise InvalidParameter(f'there is no container "{name}"{where}')
     kind, planes = _kind_of(step)
     chosen = step.planes or planes or kinds.default_planes(kind, selects_packets=step.selects_packets)
+    if reason := _empty_scope(step, chosen):
+        raise InvalidParameter(reason)
     for node, peers, direction in _ends(step, nodes):
         containers = tuple(name for name in step.containers if node in homes.get(name, ()))
         if step.containers and not containers:
@@ -41,6 +54,23 @@ def injections(
 def skews_only_hosts(step: model.AnyStep) -> bool:
     """Return whether a step is meant for the leases and timers of hosts, which every world can skew."""
     return isinstance(step, model.ClockSkewStep) and bool(step.planes) and not step.containers
+
+
+def _empty_scope(step: model.FaultStep, planes: Sequence[Plane]) -> str:
+    """Return why no traffic of its planes can meet a fault, or ""."""
+    direction = Direction.OUTGOING if getattr(step, "one_way", False) else step.direction
+    for plane in planes:
+        if plane in WITHOUT_PEERS and (step.peers or getattr(step, "groups", ())):
+            return (
+                f"traffic of the {plane} plane goes to no other node: name only the nodes that have the fault"
+            )
+        if direction is not Direction.BOTH and _ONE_WAY.get(plane, direction) is not direction:
+            return f"the {plane} plane has no {direction} traffic: leave out the direction"
+    if step.networks and not _WITH_NETWORKS & {*planes}:
+        return f"traffic of the {planes[0]} plane is in no network: leave out the networks"
+    if getattr(step, "flows", Flows.ALL) is not Flows.ALL and not _WITH_FLOWS & {*planes}:
+        return f"the {planes[0]} plane does not tell new connections from old ones: leave out the flows"
+    return ""
 
 
 def _ends(step: model.FaultStep, nodes: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...], Direction]]:

@@ -18,7 +18,7 @@ from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Partition, Plane
 from shoal.scenario.containers import Seconds
 from shoal.scenario.fault_text import describe
-from shoal.scenario.faults import EVERYWHERE
+from shoal.scenario.faults import EVERYWHERE, WITHOUT_PEERS
 from shoal.scenario.model import PartitionStep
 from shoal.suggestions import suggested
 
@@ -92,7 +92,8 @@ def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) 
         scope["direction"] = Direction.OUTGOING if one_way else Direction.BOTH
     if len(sides) == 1:
         scope["on"] = sides[0]
-        scope["peers"] = () if scope["planes"] == (Plane.STORE,) else _others(name, sides[0])
+        is_alone = scope["planes"] and {*scope["planes"]} <= {Plane.STORE, *WITHOUT_PEERS}
+        scope["peers"] = () if is_alone else _others(name, sides[0])
     step = PartitionStep(mode=mode, flows=flows, flap=flap, **scope)
     if not sides and not step.selects_packets:
         raise ClusterError("say what is cut off: nodes, as in node-1, or --container")
