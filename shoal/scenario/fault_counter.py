@@ -289,17 +289,16 @@ def _own_counts(fault: _Fault, step: model.FaultStep, node: str, subject: Subjec
 
 def _advice(fault: _Fault, step: model.FaultStep, subject: Subject) -> str:
     """Return why a fault may have touched nothing, and what to do."""
-    if unknown := [share.node for share in fault.shares if share.count is None or not share.is_exact]:
-        return f"the last counts of {', '.join(unknown)} are unknown: keep the node up meanwhile"
     if not fault.shares:
         return "its nodes were down: choose another time"
-    if set(fault.planes) <= OWN_PLANES:
-        return _NO_CALL
-    if not subject.services and not step.containers:
+    is_own = set(fault.planes) <= OWN_PLANES
+    if not (is_own or subject.services or step.containers):
         for side in _sides(step):
             if side and not fault.hosts & {*side}:
                 return _without_containers(side)
-    return _ADVICE.get(fault.planes[0], _NO_PACKET)
+    if unknown := [share.node for share in fault.shares if share.count is None or not share.is_exact]:
+        return f"the last counts of {', '.join(unknown)} are unknown: keep the node up meanwhile"
+    return _NO_CALL if is_own else _ADVICE.get(fault.planes[0], _NO_PACKET)
 
 
 def _sides(step: model.FaultStep) -> Iterator[tuple[str, ...]]:
