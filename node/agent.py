@@ -21,8 +21,10 @@ from shoal.node.chaos.failpoints import NameServerFailpoint, NewsFailpoint, Publ
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.lan_link import LanLink
 from shoal.node.chaos.outside import FaultyOutside, FaultyTelemetry
+from shoal.node.chaos.places import Places
 from shoal.node.chaos.store import FaultyStore
 from shoal.node.chaos.table import FaultTable
+from shoal.node.chaos.transit import Transit
 from shoal.node.chaos.underlay import FaultyUnderlay
 from shoal.node.chaos.undisturbed import Undisturbed
 from shoal.node.config import NodeConfig
@@ -140,7 +142,6 @@ class Agent:
             seams.underlay, self.faults, seams.clock, self.address_book, counters.swallow, counters.lose
         )
         self.switchboard = Switchboard(self.underlay.send, self.counters)
-        ContainerFaults(self.switchboard, self.faults, seams.clock, self.clock.now, config.name, self.ledgers)
         self.host = self._sandbox(config.name)
         firewall = Firewall(
             self.host,
@@ -149,6 +150,16 @@ class Agent:
             NewsFailpoint(self.faults, seams.clock, Plane.TRACKING),
         )
         self.machine = Machine(config, self.switchboard, self.host, firewall, self.rng)
+        self.container_faults = ContainerFaults(
+            self.switchboard,
+            self.faults,
+            seams.clock,
+            self.clock.now,
+            Places(config.name, self.ledgers, lambda one: self.instances.of(one).running_sandbox is not None),
+            self.underlay.senders,
+            Transit(self.host, firewall, lambda: (one.sandbox for one in self.balancers.running.values())),
+        )
+        self.own.listeners.append(lambda _: self.container_faults.containers_changed())
 
     def _build_drivers(self) -> None:
         config, seams = self.config, self.seams
@@ -368,7 +379,9 @@ def _real_runtimes(agent: Agent) -> Sequence[Runtime]:
     seams, address = agent.seams, agent.config.underlay_address
     if seams.new_runtime is None:
         return ()
-    undisturbed = Undisturbed(agent.switchboard, agent.faults, seams.clock, agent.address_book, address)
+    undisturbed = Undisturbed(
+        agent.switchboard, agent.faults, agent.container_faults, seams.clock, agent.address_book, address
+    )
     return (seams.new_runtime(agent.clock, agent.rng, agent.counters, undisturbed),)
 
 

@@ -5,26 +5,32 @@
 
 So they also apply between two containers of one host, and to real programs: each interface has a port. The
 name server of a container, 127.0.0.11, is not behind a port, and still answers.
+
+A fault between containers must know both ends. The sender's port knows the receiver only if the frame has its
+own address, and not that of a service, a host or a group. The receiver's port always knows the sender
+(senders.py, transit.py). So it applies each such fault that the sender's port could not apply.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from functools import partial
+from itertools import product
 
-from shoal.node.chaos.faults import Direction, Fault, IpProtocol, Traffic
-from shoal.node.chaos.impairments import DELIVER
+from shoal.node.chaos.delay_line import DelayLine
+from shoal.node.chaos.faults import Direction, Fault, IpProtocol, Scope, Traffic
+from shoal.node.chaos.impairments import DELIVER, Verdict
 from shoal.node.chaos.kinds import ClockSkew, Mode, Plane
+from shoal.node.chaos.places import NO_PLACE, Place, Places, names_of, namespace_owner
+from shoal.node.chaos.senders import REFUSAL, Senders
 from shoal.node.chaos.table import FaultTable
+from shoal.node.chaos.transit import Transit
 from shoal.node.chaos.underlay import HELD_MAX
 from shoal.node.datapath.segment import Port
 from shoal.node.datapath.switchboard import ETHERNET_BYTES, Switchboard, lose, pass_on
-from shoal.node.model.address import parse_ipv4
 from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import short
 from shoal.node.seams import Clock, Timer
-from shoal.node.state.ledger import Ledger
 from shoal.node.wire import ethernet, icmp, ipv4
 from shoal.node.wire.malformed import Malformed
 
@@ -35,60 +41,6 @@ _PROTOCOLS = {
     ipv4.PROTOCOL_UDP: IpProtocol.UDP,
     ipv4.PROTOCOL_ICMP: IpProtocol.ICMP,
 }
-
-
-@dataclass(frozen=True, slots=True)
-class ContainerPlace:
-    """Names a container, its node, and one of its networks."""
-
-    container: str
-    node: str
-    network: str
-
-
-NO_PLACE = ContainerPlace("", "", "")
-
-
-class ContainerPlaces:
-    """Finds the names of containers by port and by address, also after a restart or a new address."""
-
-    def __init__(self, node: str, ledgers: Mapping[str, Ledger]) -> None:
-        self._node = node
-        self._ledgers = ledgers
-        self._revisions: tuple[int, ...] = ()
-        self._ports: dict[str, ContainerPlace] = {}
-        self._addresses: dict[bytes, ContainerPlace] = {}
-
-    def at_port(self, port: str) -> ContainerPlace | None:
-        """Return the container of this node that has a port; None if it is no container's."""
-        self._refresh()
-        return self._ports.get(port)
-
-    def at_address(self, address: bytes) -> ContainerPlace:
-        """Return the container with this IPv4 address; NO_PLACE if there is none."""
-        self._refresh()
-        return self._addresses.get(address, NO_PLACE)
-
-    def _refresh(self) -> None:
-        revisions = tuple(ledger.view.revision for ledger in self._ledgers.values())
-        if revisions == self._revisions:
-            return
-        self._revisions, self._ports, self._addresses = revisions, {}, {}
-        own = self._ledgers["local"].view.containers
-        for ledger in self._ledgers.values():
-            for endpoint in ledger.view.all_endpoints():
-                if endpoint.is_balancer:
-                    continue
-                record, network = own.get(endpoint.container), ledger.view.networks.get(endpoint.network)
-                place = ContainerPlace(
-                    record.name if record is not None else endpoint.name,
-                    endpoint.node,
-                    network.name if network is not None else "",
-                )
-                if endpoint.node == self._node:
-                    self._ports[f"{short(endpoint.container)}/{endpoint.interface}"] = place
-                if endpoint.address:
-                    self._addresses[parse_ipv4(endpoint.address.partition("/")[0])] = place
 
 
 class ContainerFaults:
@@ -103,83 +55,196 @@ class ContainerFaults:
         table: FaultTable,
         clock: Clock,
         now: Callable[[], float],
-        node: str,
-        ledgers: Mapping[str, Ledger],
+        places: Places,
+        senders: Senders,
+        transit: Transit,
     ) -> None:
+        self.listeners: list[Callable[[], None]] = []
+        """Called when disturbed_ports() has changed although the faults have not."""
         self._board = board
         self._table = table
         self._clock = clock
         self._now = now
-        self._places = ContainerPlaces(node, ledgers)
+        self._places = places
+        self._senders = senders
+        self._transit = transit
+        self._line = DelayLine(clock)
         self._end: Timer | None = None
-        self._stop_observing: Callable[[], None] | None = None
+        self._disturbed: frozenset[str] = frozenset()
         table.listeners.append(self._update)
 
     def _update(self) -> None:
-        """Begin or end to intercept: after every injection and healing, and when the last fault ends."""
+        """Begin or end to intercept: after every injection and healing, and when a fault ends."""
         if self._end is not None:
             self._end.cancel()
-            self._end = None
-        end = self._table.last_end(Plane.CONTAINERS, self._clock.now())
-        if end is not None:
-            self._end = self._clock.call_at(end, self._update)
-            if self._stop_observing is None:
-                self._board.intercept = self._intercept
-                self._stop_observing = self._board.observers.add(lambda *_: None)
-        elif self._stop_observing is not None:
-            self._board.intercept = None
-            self._stop_observing()
-            self._stop_observing = None
+        faults = self._faults()
+        end = min((fault.end for fault in faults), default=None)
+        self._end = None if end is None else self._clock.call_at(end, self._update)
+        self._board.intercept = self._intercept if faults else None
+        self._senders.are_followed = any(fault.scope.is_between for fault in faults)
+        if not self._senders.are_followed:
+            self._senders.current = None
+            self._transit.forget()
+
+    def _faults(self) -> list[Fault]:
+        in_force = (seen.fault for seen in self._table.list(self._clock.now()))
+        return [fault for fault in in_force if Plane.CONTAINERS in fault.scope.planes]
+
+    def disturbed_ports(self) -> frozenset[str]:
+        """Return the ports whose frames must all pass the switchboard, because a fault may touch them."""
+        named = [set(fault.scope.containers) for fault in self._faults()]
+        ports = self._places.names_by_port() if named else {}
+        self._disturbed = frozenset(
+            port for port, names in ports.items() if any(not one or one.intersection(names) for one in named)
+        )
+        return self._disturbed
+
+    def containers_changed(self) -> None:
+        """Tell the listeners if a container has got a name that a fault names, or has lost it."""
+        before = self._disturbed
+        if self.listeners and self._board.intercept is not None and self.disturbed_ports() != before:
+            for listener in self.listeners:
+                listener()
+
+    # -- whose frame it is, and which faults it meets ---------------------------------------------
 
     def _intercept(self, port: Port, frame: bytes, _now: float, is_outgoing: bool) -> bool:
         """See Intercept in node/datapath/switchboard.py."""
         place = self._places.at_port(port.name)
         if place is None:
+            place = self._leaves_router(port, frame) if is_outgoing else self._enters_router(port, frame)
+        if not place.names:
             return False
-        now = self._clock.now()
-        verdict = self._table.judge(self._traffic(place, port, frame, is_outgoing=is_outgoing), now)
+        if is_outgoing:
+            sent = self._senders.current = self._sent(place, port, frame)
+            verdict = self._table.judge(sent, self._clock.now())
+        else:
+            verdict = self._judge_arrival(place, port, frame)
         if verdict is DELIVER:
             return False
+        self._apply(verdict, port, frame, is_outgoing=is_outgoing)
+        return True
+
+    def _sent(self, place: Place, port: Port, frame: bytes) -> Traffic:
+        """Describe a frame as the port of its sender sees it."""
+        other = self._places.at_address(read_ends(frame)[1], place)
+        return _traffic(Direction.OUTGOING, place, other, port, frame)
+
+    def _judge_arrival(self, place: Place, port: Port, frame: bytes) -> Verdict:
+        source = read_ends(frame)[0]
+        arrival = _traffic(Direction.INCOMING, place, NO_PLACE, port, frame)
+        judged, senders = self._senders_of(self._places.at_address(source, place), place, port, frame)
+        views = []
+        for sent in senders:
+            both = sent.ports + arrival.ports  # a published port has another number at each end
+            views.append(replace(arrival, peer=sent.node, to=sent.names, ports=both))
+            views.append(replace(sent, peer=place.node, to=place.names, bytes=arrival.bytes, ports=both))
+
+        def met_as(scope: Scope) -> Traffic | None:
+            if not scope.is_between:
+                return arrival if scope.covers(arrival) else None
+            if any(scope.covers(sent) for sent in judged):
+                return None
+            return next((view for view in views if scope.covers(view)), None)
+
+        return self._table.judge_as(met_as, self._clock.now())
+
+    def _senders_of(
+        self, addressed: Place, receiver: Place, port: Port, frame: bytes
+    ) -> tuple[Sequence[Traffic], Sequence[Traffic]]:
+        """Return how the ports of its senders have judged a frame, and its senders.
+
+        ``addressed`` has the frame's source address. It is a second sender if a container has routed the
+        frame, or if the switchboard answers ARP in its place.
+        """
+        current = self._senders.current
+        if not self._senders.are_followed or (current is not None and not current.names):
+            return (), ()
+        senders = [] if current is None else [current]
+        if addressed.names and (current is None or addressed.names[0] not in current.names):
+            senders.append(self._sent(addressed, port, frame))
+        others = [one for one in senders if (one.node, one.names) != (receiver.node, receiver.names)]
+        # Without a sender, the frame is from a node that has no such fault: it may have restarted.
+        return (() if current is None else others), others
+
+    def _enters_router(self, port: Port, frame: bytes) -> Place:
+        """Keep the sender of a frame for later. Return the containers that get it in the host network."""
+        transit, router = self._transit, self._transit.router_at(port.name)
+        if router is None or (piece := transit.read(frame)) is None:
+            return NO_PLACE
+        if self._senders.are_followed:
+            transit.entered(router, piece, self._senders.current)
+        place = self._places.in_host_network() if router is transit.host else NO_PLACE
+        return place if place.names and transit.ends_at_host(piece.flow) else NO_PLACE
+
+    def _leaves_router(self, port: Port, frame: bytes) -> Place:
+        """Find the sender of a frame again. Return the containers that send it in the host network."""
+        transit, router = self._transit, self._transit.router_at(port.name)
+        self._senders.current = None
+        if router is None or (piece := transit.read(frame)) is None:
+            return NO_PLACE
+        came = transit.came_as(router, piece.flow)
+        if came is None:
+            return NO_PLACE
+        if router is transit.host and transit.is_from_host(came):
+            return self._places.in_host_network()
+        self._senders.current = transit.sender_of(router, came, is_error=piece.is_error)
+        if self._senders.current is None and came != piece.flow and not piece.is_error:
+            # It came from a node without the fault, or a proxy has had it since before the fault began.
+            first = self._places.at_address(came.source[0], NO_PLACE)
+            if first.names:
+                self._senders.current = replace(self._sent(first, port, frame), peer="", to=())
+        return NO_PLACE
+
+    # -- what happens to it -----------------------------------------------------------------------
+
+    def _apply(self, verdict: Verdict, port: Port, frame: bytes, *, is_outgoing: bool) -> None:
         counters = self._board.counters
         if verdict.mode is not None or (verdict.delay_s > 0 and counters.held >= HELD_MAX):
             lose(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
             if verdict.mode is Mode.REJECT and (answer := refusal(frame)) is not None:
                 counters.copies += 1
-                pass_on(self._board, port, answer, self._now(), is_outgoing=not is_outgoing)
-            return True
-        go_on = partial(self._pass_on, port, verdict.spoil(frame), verdict.copies, is_outgoing)
+                self._pass_on(port, answer, REFUSAL, 1, not is_outgoing)
+            return
+        sender = self._senders.current
+        go_on = partial(self._pass_on, port, verdict.spoil(frame), sender, verdict.copies, is_outgoing)
         if verdict.delay_s > 0:
             counters.held += 1
-            self._clock.call_at(now + verdict.delay_s, partial(self._release, go_on))
+            self._line.add(verdict.due, partial(self._release, go_on))
         else:
             go_on()
-        return True
 
     def _release(self, go_on: Callable[[], None]) -> None:
         self._board.counters.held -= 1
         go_on()
 
-    def _pass_on(self, port: Port, frame: bytes, copies: int, is_outgoing: bool) -> None:
+    def _pass_on(
+        self, port: Port, frame: bytes, sender: Traffic | None, copies: int, is_outgoing: bool
+    ) -> None:
         self._board.counters.copies += copies - 1
+        before = self._senders.current  # a flooded frame may still be on its way to further ports
         for _ in range(copies):
+            self._senders.current = sender
             pass_on(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
+        self._senders.current = before
 
-    def _traffic(self, place: ContainerPlace, port: Port, frame: bytes, *, is_outgoing: bool) -> Traffic:
-        source, destination, protocol, ports = read_ends(frame)
-        other = self._places.at_address(destination if is_outgoing else source)
-        vtep = port.segment.vtep if port.segment is not None else None
-        return Traffic(
-            Plane.CONTAINERS,
-            Direction.OUTGOING if is_outgoing else Direction.INCOMING,
-            other.node,
-            len(frame) - ETHERNET_BYTES,
-            place.network,
-            vtep.vni if vtep is not None else 0,
-            container=place.container,
-            to=other.container,
-            protocol=protocol,
-            ports=ports,
-        )
+
+def _traffic(direction: Direction, place: Place, other: Place, port: Port, frame: bytes) -> Traffic:
+    _, _, protocol, ports = read_ends(frame)
+    vtep = port.segment.vtep if port.segment is not None else None
+    return Traffic(
+        Plane.CONTAINERS,
+        direction,
+        other.node,
+        len(frame) - ETHERNET_BYTES,
+        place.network,
+        vtep.vni if vtep is not None else 0,
+        node=place.node,
+        names=place.names,
+        to=other.names,
+        protocol=protocol,
+        ports=ports,
+    )
 
 
 def read_ends(frame: bytes) -> tuple[bytes, bytes, IpProtocol | None, tuple[int, ...]]:
@@ -220,10 +285,22 @@ def refusal(frame: bytes) -> bytes | None:
 
 def unreached(fault: Fault, containers: Iterable[ContainerRecord]) -> str:
     """Return a sentence about the running containers of a node that a fault cannot reach, or ""."""
-    real = [one.name for one in containers if one.runtime == REAL_RUNTIME and one.state.status == "running"]
-    real = [name for name in real if not fault.scope.containers or name in fault.scope.containers]
-    if not isinstance(fault.kind, ClockSkew) or not real:
-        return ""
-    return (
-        f"the clock of real programs stays right: they use that of this machine ({', '.join(sorted(real))})"
-    )
+    known = {one.id: one for one in containers}
+    running = [one for one in known.values() if one.state.status == "running"]
+
+    def is_among(container: ContainerRecord, names: tuple[str, ...]) -> bool:
+        return bool(set(names_of(container.name, is_task=bool(container.spec.task))) & set(names))
+
+    scope = fault.scope
+    chosen = [one for one in running if not scope.containers or is_among(one, scope.containers)]
+    if isinstance(fault.kind, ClockSkew):
+        real = ", ".join(sorted(one.name for one in chosen if one.runtime == REAL_RUNTIME))
+        return real and f"the clock of real programs stays right: they use that of this machine ({real})"
+    others = [one for one in running if is_among(one, scope.to)]
+    for one, other in product(chosen if scope.containers else (), others):
+        if one is not other and namespace_owner(one, known) == namespace_owner(other, known):
+            return (
+                f"{one.name} and {other.name} share a network namespace, and no fault reaches "
+                "what they send each other: give each a network of its own"
+            )
+    return ""

@@ -57,10 +57,12 @@ class Traffic:
     vni: int = 0
     established: bool | None = None
     """Whether its connection has sent something before; None if that is unknown."""
-    container: str = ""
-    """The container whose port a frame passes. This and the following are known on its plane only."""
-    to: str = ""
-    """The container at the other end, "" if there is none."""
+    node: str = ""
+    """The node of the container that sends or gets a frame. This and the following are of that plane only."""
+    names: tuple[str, ...] = ()
+    """All names of that container, and of those that share its network namespace."""
+    to: tuple[str, ...] = ()
+    """The same for the other end; none if that is no container."""
     protocol: IpProtocol | None = None
     ports: tuple[int, ...] = ()
     """Source and destination port of TCP or UDP."""
@@ -76,23 +78,25 @@ class Scope:
     networks: tuple[str, ...] = ()
     """Names, or VNIs as text; none means all traffic, also that without a network."""
     containers: tuple[str, ...] = ()
-    """Names of containers of the node; none means all. It needs the containers or the clock plane."""
+    """Names of containers, tasks or services; none means all. It needs the containers or the clock plane."""
     to: tuple[str, ...] = ()
     """Names of containers at the other end, on any node; none means everybody."""
     protocols: tuple[IpProtocol, ...] = ()
     ports: tuple[int, ...] = ()
     """Ports of TCP or UDP, at either end."""
+    hosts: tuple[str, ...] = ()
+    """The nodes on which ``containers`` are meant; none means all. See ``is_between``."""
 
     def __post_init__(self) -> None:
-        if len(self.peers) > PEERS_MAX:
-            raise InvalidParameter(f"a fault names at most {PEERS_MAX} nodes, not {len(self.peers)}")
+        if (nodes := max(len(self.peers), len(self.hosts))) > PEERS_MAX:
+            raise InvalidParameter(f"a fault names at most {PEERS_MAX} nodes, not {nodes}")
         if len(self.networks) > NETWORKS_MAX:
             raise InvalidParameter(f"a fault names at most {NETWORKS_MAX} networks, not {len(self.networks)}")
-        if "" in self.peers:
+        if "" in (*self.peers, *self.hosts):
             raise InvalidParameter("a fault names a node without a name")
         if not self.planes:
             raise InvalidParameter(f"a fault needs a plane: {', '.join(Plane)}")
-        if self.selects_packets:
+        if self.selects_packets or self.hosts:
             self._check_packets()
 
     def _check_packets(self) -> None:
@@ -116,6 +120,14 @@ class Scope:
         """Return whether the fault is only for some containers, protocols or ports."""
         return bool(self.containers or self.to or self.protocols or self.ports)
 
+    @property
+    def is_between(self) -> bool:
+        """Return whether it is a fault of containers that names their other end.
+
+        All nodes need such a fault: any of them may get or pass on a packet whose addresses were translated.
+        """
+        return Plane.CONTAINERS in self.planes and bool(self.to or self.peers)
+
     def covers(self, traffic: Traffic) -> bool:
         """Return whether the fault applies to this traffic."""
         return (
@@ -123,8 +135,9 @@ class Scope:
             and self.direction in (Direction.BOTH, traffic.direction)
             and (not self.peers or traffic.peer in self.peers or traffic.plane is Plane.STORE)
             and (not self.networks or traffic.network in self.networks or str(traffic.vni) in self.networks)
-            and (not self.containers or traffic.container in self.containers)
-            and (not self.to or traffic.to in self.to)
+            and (not self.containers or any(name in self.containers for name in traffic.names))
+            and (not self.to or any(name in self.to for name in traffic.to))
+            and (not self.hosts or traffic.node in self.hosts)
             and (not self.protocols or traffic.protocol in self.protocols)
             and (not self.ports or any(port in self.ports for port in traffic.ports))
         )

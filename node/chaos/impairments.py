@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 import random
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from shoal.node.chaos import kinds
 from shoal.node.chaos.faults import Fault, Traffic
@@ -23,8 +23,8 @@ ORDER = (
 LINKS_MAX = 4096
 """Links for which one fault keeps state. Beyond this number, the oldest is forgotten."""
 
-LinkKey = tuple[str, str, str]
-"""Plane, direction, and peer or container: they identify one direction of one link."""
+LinkKey = tuple[str, str, tuple[str, ...]]
+"""Plane, direction, and peer or containers: they identify one direction of one link."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +37,12 @@ class Verdict:
     copies: int = 1
     flipped_bit: int | None = None
     """The number of the bit to flip in the carried frame, modulo the frame's length in bits."""
+    due: float = field(default=0.0, compare=False)
+    """When the delay ends. Packets are sorted by it, because now + delay_s is rounded anew for each."""
+
+    def until(self, due: float, now: float) -> Verdict:
+        """Return the same verdict with a delay that ends at ``due``."""
+        return replace(self, delay_s=due - now, due=due)
 
     def spoil(self, data: bytes, header_bytes: int = 0) -> bytes:
         """Return the data with one bit flipped, if there is one to flip, behind ``header_bytes``."""
@@ -71,6 +77,7 @@ class Impairment:
 
     def apply(self, verdict: Verdict, traffic: Traffic, now: float, rng: random.Random) -> Verdict:
         """Return a new verdict, or the same object if the fault does nothing to this traffic."""
+        comes = max(now, verdict.due)  # after the delays of the faults before this one
         match self.fault.kind:
             case kinds.Partition(mode, flows):
                 wanted = flows is Flows.ESTABLISHED  # if it is unknown, it is neither
@@ -89,20 +96,20 @@ class Impairment:
                 if rng.random() < rate:
                     return replace(verdict, copies=2)
             case kinds.Bandwidth(bits_per_s, queue_bytes):
-                wait = max(0.0, self._known(traffic) - now)
-                if wait * bits_per_s / 8 + traffic.bytes > queue_bytes:
+                wait, size = max(0.0, self._known(traffic) - comes), traffic.bytes * verdict.copies
+                if wait * bits_per_s / 8 + size > queue_bytes:
                     return replace(verdict, mode=Mode.DROP)
-                leaves = now + wait + traffic.bytes * 8 / bits_per_s
+                leaves = comes + wait + size * 8 / bits_per_s
                 self._remember(traffic, leaves)
-                return replace(verdict, delay_s=verdict.delay_s + (leaves - now))
+                return verdict.until(leaves, now)
             case kinds.Delay(delay_s, jitter_s):
                 wait = delay_s + (rng.uniform(-jitter_s, jitter_s) if jitter_s else 0.0)
-                due = max(now + verdict.delay_s + wait, self._known(traffic))  # the order stays
+                due = max(comes + wait, self._known(traffic))  # the order stays
                 self._remember(traffic, due)
-                return replace(verdict, delay_s=due - now)
+                return verdict.until(due, now)
             case kinds.Reorder(rate, hold_s):
                 if rng.random() < rate:
-                    return replace(verdict, delay_s=verdict.delay_s + hold_s)
+                    return verdict.until(comes + hold_s, now)
         return verdict  # the clock and the watches ask the table for their faults themselves
 
     def _loses(self, rate: float, burst: float, traffic: Traffic, rng: random.Random) -> bool:
@@ -116,13 +123,19 @@ class Impairment:
         return bad
 
     def _known(self, traffic: Traffic) -> float:
-        return self._links.get(_link(traffic), 0.0)
+        return self._links.get(self._link(traffic), 0.0)
 
     def _remember(self, traffic: Traffic, state: float) -> None:
-        link = _link(traffic)
+        link = self._link(traffic)
         if link not in self._links and len(self._links) >= LINKS_MAX:
             del self._links[next(iter(self._links))]
         self._links[link] = state
+
+    def _link(self, traffic: Traffic) -> LinkKey:
+        if not traffic.names:
+            return traffic.plane, traffic.direction, (traffic.peer,)
+        other = traffic.to[:1] if self.fault.scope.is_between else ()
+        return traffic.plane, traffic.direction, (traffic.node, traffic.names[0], *other)
 
     # -- flapping partitions ----------------------------------------------------------------------
 
@@ -142,7 +155,3 @@ class Impairment:
 
     def _turn(self, now: float, period_s: float) -> float:
         return self.fault.start + (math.floor((now - self.fault.start) / period_s) + 1) * period_s
-
-
-def _link(traffic: Traffic) -> LinkKey:
-    return traffic.plane, traffic.direction, traffic.container or traffic.peer

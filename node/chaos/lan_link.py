@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
 
+from shoal.node.chaos.delay_line import DelayLine
 from shoal.node.chaos.faults import Direction, Traffic
 from shoal.node.chaos.impairments import DELIVER, Verdict
 from shoal.node.chaos.kinds import Plane
@@ -37,6 +38,7 @@ class LanLink:
     def __init__(self, table: FaultTable, clock: Clock) -> None:
         self._table = table
         self.clock = clock
+        self.line = DelayLine(clock)
         self._held = 0
 
     def judge(self, direction: Direction, size: int) -> Verdict:
@@ -62,7 +64,7 @@ class LanLink:
 
         self._held += 1
         if verdict.delay_s > 0:
-            self.clock.call_at(self.clock.now() + verdict.delay_s, release)
+            self.line.add(verdict.due, release)
         else:
             release()
 
@@ -156,7 +158,7 @@ class FaultyDatagrams:
                     to.put_nowait(data)
 
         if verdict.delay_s > 0:
-            self._link.clock.call_at(self._link.clock.now() + verdict.delay_s, arrive)
+            self._link.line.add(verdict.due, arrive)
         else:
             arrive()
 

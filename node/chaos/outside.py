@@ -14,6 +14,7 @@ import errno
 from collections.abc import Awaitable, Callable
 
 from shoal.node.chaos.changes import wait_for_change
+from shoal.node.chaos.delay_line import DelayLine
 from shoal.node.chaos.failpoints import judge_port
 from shoal.node.chaos.faults import Direction, Traffic
 from shoal.node.chaos.kinds import Mode, Plane
@@ -80,6 +81,7 @@ class FaultyTelemetry:
         self._inner = inner
         self._table = table
         self._clock = clock
+        self._line = DelayLine(clock)
         self._held = 0
 
     def emit(self, event: str, **fields: object) -> None:
@@ -91,7 +93,7 @@ class FaultyTelemetry:
             self._inner.emit(event, **fields)
         elif self._held < HELD_MAX:
             self._held += 1
-            self._clock.call_at(self._clock.now() + verdict.delay_s, lambda: self._release(event, fields))
+            self._line.add(verdict.due, lambda: self._release(event, fields))
 
     def passes(self) -> bool:
         """Return whether events get out of the node at this moment."""

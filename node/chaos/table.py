@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from shoal.node.chaos.faults import Fault, Injection, Traffic
+from shoal.node.chaos.faults import Fault, Injection, Scope, Traffic
 from shoal.node.chaos.impairments import DELIVER, ORDER, Impairment, Verdict
 from shoal.node.chaos.kinds import OWN_PLANES, ClockSkew, Delay, Flows, Mode, Plane, StalledWatch
 from shoal.node.errors import Conflict, Unavailable
@@ -140,20 +140,33 @@ class FaultTable:
     def judge(self, traffic: Traffic, now: float, *, can_wait: bool = True) -> Verdict:
         """Return what happens to one packet, call or operation. Faults apply in the order of ORDER.
 
-        ``can_wait`` is False if the caller cannot delay it: then no delay applies, and none counts it.
+        ``can_wait`` is False if the caller cannot delay it: then no delay counts it.
         """
         if not self._active:
             return DELIVER
         self._expire(now)
-        applying = [active for active in self._active.values() if active.fault.scope.covers(traffic)]
-        if not can_wait:
-            applying = [active for active in applying if not isinstance(active.fault.kind, Delay)]
+        applying = [
+            (active, traffic) for active in self._active.values() if active.fault.scope.covers(traffic)
+        ]
+        return self._apply(applying, now, can_wait=can_wait)
+
+    def judge_as(self, met_as: Callable[[Scope], Traffic | None], now: float) -> Verdict:
+        """Like judge, but ``met_as`` decides whether a scope covers the packet, and as which traffic."""
+        self._expire(now)
+        met = ((active, met_as(active.fault.scope)) for active in self._active.values())
+        return self._apply([(active, traffic) for active, traffic in met if traffic is not None], now)
+
+    def _apply(
+        self, applying: Sequence[tuple[Impairment, Traffic]], now: float, *, can_wait: bool = True
+    ) -> Verdict:
         if not applying:
             return DELIVER
-        applying.sort(key=_rank)
-        verdict, changing, is_own = DELIVER, [], traffic.plane in OWN_PLANES
-        for active in applying:
-            if not isinstance(active.fault.kind, StalledWatch):
+        verdict, changing, is_own = DELIVER, [], applying[0][1].plane in OWN_PLANES
+        for active, traffic in sorted(applying, key=lambda one: _rank(one[0])):
+            kind = active.fault.kind
+            # A delay without effect still draws its jitter: stored recordings depend on the rng's state.
+            counts = not isinstance(kind, StalledWatch) and (can_wait or not isinstance(kind, Delay))
+            if counts:
                 active.matched += 1
                 active.own_matched += is_own
             if verdict.mode is Mode.DROP:
@@ -161,7 +174,7 @@ class FaultTable:
             before, verdict = verdict, active.apply(verdict, traffic, now, self._rng)
             if verdict.mode is not before.mode:
                 changing = [active]  # nobody notices what the others did to a packet that is lost
-            elif verdict is not before and verdict.mode is None:
+            elif counts and verdict is not before and verdict.mode is None:
                 changing.append(active)
         for active in changing:
             active.hits += 1
@@ -188,12 +201,6 @@ class FaultTable:
             for active in self._active.values()
             if plane in active.fault.scope.planes and getattr(active.fault.kind, "flows", None) is Flows.ALL
         ]
-
-    def last_end(self, plane: Plane, now: float) -> float | None:
-        """Return when the last fault of a plane ends; None if there is none."""
-        self._expire(now)
-        ends = (a.fault.end for a in self._active.values() if plane in a.fault.scope.planes)
-        return max(ends, default=None)
 
     def next_change(self, now: float) -> float:
         """Return when a fault ends or flaps next; inf if no fault is in force."""

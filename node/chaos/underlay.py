@@ -11,9 +11,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
+from shoal.node.chaos.delay_line import DelayLine
 from shoal.node.chaos.faults import Direction, Traffic
-from shoal.node.chaos.impairments import DELIVER, Verdict
+from shoal.node.chaos.impairments import Verdict
 from shoal.node.chaos.kinds import PLANE_OF, Mode
+from shoal.node.chaos.senders import MARK, Senders, split_trailer, with_trailer
 from shoal.node.chaos.table import FaultTable
 from shoal.node.seams import Channel, Clock, Underlay
 
@@ -64,6 +66,8 @@ class FaultyUnderlay:
         self._lost = lost
         self._lost_arriving = lost_arriving
         self._established: dict[tuple[Channel, str, int], None] = {}
+        self._line = DelayLine(clock)
+        self.senders = Senders()
         self.copied = 0
         self.held = 0
 
@@ -82,9 +86,9 @@ class FaultyUnderlay:
         if verdict.mode is Mode.DROP:
             self._lost()
             return True
-        if verdict is DELIVER:
-            return self._inner.send(channel, destination, flow_hash, datagram)
         carried = verdict.spoil(datagram, ENCAPSULATION_BYTES)
+        if self.senders.are_followed and self._names.node_at(destination):  # a kernel would refuse the mark
+            carried = with_trailer(carried, self.senders.trailer())
         if verdict.delay_s > 0:
             return self._later(verdict, lambda: self._send_late(channel, destination, flow_hash, carried))
         for _ in range(verdict.copies - 1):
@@ -103,7 +107,14 @@ class FaultyUnderlay:
     def listen(self, receive: Callable[[Channel, str, bytes], None]) -> None:
         """See node/seams.py. UDP sends no errors back, so a rejected datagram is dropped here."""
 
+        def hand_on(channel: Channel, source: str, datagram: bytes, trailer: bytes) -> None:
+            self.senders.take(trailer)
+            receive(channel, source, datagram)
+
         def receive_judged(channel: Channel, source: str, datagram: bytes) -> None:
+            trailer = b""
+            if datagram[7:8] == MARK:
+                datagram, trailer = split_trailer(datagram)
             if self._table.empty:
                 receive(channel, source, datagram)
                 return
@@ -114,11 +125,11 @@ class FaultyUnderlay:
                 return
             carried = verdict.spoil(datagram, ENCAPSULATION_BYTES)
             if verdict.delay_s > 0:
-                self._later(verdict, lambda: receive(channel, source, carried))
+                self._later(verdict, lambda: hand_on(channel, source, carried, trailer))
                 return
             self.copied += verdict.copies - 1
             for _ in range(verdict.copies):
-                receive(channel, source, carried)
+                hand_on(channel, source, carried, trailer)
 
         self._inner.listen(receive_judged)
 
@@ -135,7 +146,7 @@ class FaultyUnderlay:
             for _ in range(verdict.copies):
                 act()
 
-        self._clock.call_at(self._clock.now() + verdict.delay_s, release)
+        self._line.add(verdict.due, release)
         return True
 
     def _judge(

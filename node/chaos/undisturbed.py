@@ -1,6 +1,7 @@
 """Says which containers may exchange frames past the switchboard: nobody looks on, and nothing is broken.
 
-    an observer, a fault of containers ------------> no container of this node
+    an observer -----------------------------------> no container of this node
+    a fault of containers -------------------------> none that has it
     a fault between this node and another one -----> none with containers of that node
     else: all on the same segment
 
@@ -14,6 +15,7 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
+from shoal.node.chaos.container_ports import ContainerFaults
 from shoal.node.chaos.faults import Direction, Traffic
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultTable
@@ -44,16 +46,24 @@ class Undisturbed:
     """Watches the observers and faults of a node. ``address`` is the node's own underlay address."""
 
     def __init__(
-        self, board: Switchboard, faults: FaultTable, clock: Clock, names: Names, address: str
+        self,
+        board: Switchboard,
+        faults: FaultTable,
+        of_containers: ContainerFaults,
+        clock: Clock,
+        names: Names,
+        address: str,
     ) -> None:
         self.listeners: list[Callable[[], None]] = []
         self._board = board
         self._faults = faults
+        self._of_containers = of_containers
         self._clock = clock
         self._names = names
         self.address = address
         self._end: Timer | None = None
         faults.listeners.append(self._change)
+        of_containers.listeners.append(self._tell)
         board.observers.listeners.append(self._tell)
 
     def _change(self) -> None:
@@ -75,13 +85,13 @@ class Undisturbed:
         """What the node permits now."""
         if self._board.observers.emit is not None:
             return NONE
-        ports, nodes = {}, {}
+        ports, nodes, disturbed = {}, {}, self._of_containers.disturbed_ports()
         for segment in self._board.segments.values():
             if segment.vtep is not None and segment.vtep.flood:
                 continue  # the LAN between the hosts: who is where is learned from frames
             name = self._name(segment)
             for port in segment.bridge.ports.values():
-                if port.up and not port.isolated and port.macvlan is None:
+                if port.up and not port.isolated and port.macvlan is None and port.name not in disturbed:
                     ports[port.name] = name, port.mac
             others = () if segment.vtep is None else segment.vtep.peers
             nodes[name] = (self.address, *(one for one in others if not self._is_disturbed(segment, one)))

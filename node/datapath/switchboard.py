@@ -62,7 +62,7 @@ class Switchboard:
         self.segments: dict[str, Segment] = {}
         self.observers = counters.observers
         self.intercept: Intercept | None = None
-        """See above. It is asked only if there are observers, so that it costs nothing at other times."""
+        """See above."""
         self._send = send
         self._tunnels = Tunnels()
         self._work: deque[tuple[Port, bytes]] = deque()
@@ -133,8 +133,8 @@ class Switchboard:
             return
         if (emit := self.observers.emit) is not None and not judged:
             emit(now, port.sends, frame)
-            if self.intercept is not None and self.intercept(port, frame, now, True):
-                return
+        if self.intercept is not None and not judged and self.intercept(port, frame, now, True):
+            return
         port.frames_in += 1
         bridge = segment.bridge
         source = frame[6:12]
@@ -282,9 +282,9 @@ class Switchboard:
         if len(frame) > port.mtu + ETHERNET_BYTES:
             self._drop(Drop.FRAME_TOO_BIG, segment, port.name, frame, now)
             return
+        if self.intercept is not None and not judged and self.intercept(port, frame, now, False):
+            return
         if self.observers.emit is not None:
-            if self.intercept is not None and not judged and self.intercept(port, frame, now, False):
-                return
             self.observers.hand_over(now, port.takes, frame)
         self.counters.delivered += 1
         port.frames_out += 1

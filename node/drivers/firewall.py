@@ -88,6 +88,11 @@ class Firewall:
         """Protocol number and port of everything that is published."""
         return list(self._published)
 
+    def is_published(self, protocol: int, destination: End) -> bool:
+        """Whether an address and port of the host lead to a container."""
+        holders = self._published.get((protocol, destination[1]), {})
+        return destination[0] in holders or (ZERO_IPV4 in holders and self._is_own(destination[0]))
+
     def publish(self, protocol: str, host: End, serving: End, *, for_containers: bool = False) -> None:
         """Send what comes from outside to a port of the host to a container. The address may be 0.0.0.0.
 
@@ -135,10 +140,7 @@ class Firewall:
                 return Refusal(
                     Drop.NO_INTERNET, True, icmp.PORT_UNREACHABLE if is_question else icmp.NET_UNREACHABLE
                 )
-        holders = self._published.get((packet.protocol, number))
-        if holders is None or packet.fragment_offset:
-            return None
-        if not (packet.destination in holders or (ZERO_IPV4 in holders and self._is_own(packet.destination))):
+        if packet.fragment_offset or not self.is_published(packet.protocol, (packet.destination, number)):
             return None
         passage = self._port_gate(packet.source, _is_established(packet))
         if passage.lost or passage.refused:

@@ -181,6 +181,7 @@ def _scope_message(scope: Scope) -> Any:
         to=scope.to,
         protocols=scope.protocols,
         ports=scope.ports,
+        hosts=scope.hosts,
     )
 
 
@@ -193,7 +194,9 @@ def _scope(message: Any, kind: Kind) -> Scope:
     protocols = tuple(map(IpProtocol, message.protocols))
     packets = tuple(message.containers), tuple(message.to), protocols, tuple(message.ports)
     planes = planes or default_planes(kind, selects_packets=any(packets))
-    return Scope(tuple(message.peers), direction, planes, tuple(message.networks), *packets)
+    return Scope(
+        tuple(message.peers), direction, planes, tuple(message.networks), *packets, tuple(message.hosts)
+    )
 
 
 def _kind_message(kind: Kind) -> dict[str, Any]:

@@ -14,11 +14,14 @@ import asyncio
 import contextlib
 import errno
 
+from shoal.node.model.address import parse_ipv4
 from shoal.node.seams import Clock, Conversation, Stream
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import TextAddress, UdpSocket
 from shoal.node.stack.streams import TcpStream
+from shoal.node.stack.translation.flow import End, Flow
 from shoal.node.tasks import TaskScope
+from shoal.node.wire.ipv4 import PROTOCOL_TCP, PROTOCOL_UDP
 
 CLIENTS_MAX = 4096
 BACKLOG = 4096
@@ -47,7 +50,7 @@ class TcpProxy:
 
     async def connect(self) -> Conversation:
         """Connect a program of the real machine to the container. Raises OSError."""
-        return await self._sandbox.connect_tcp(*self._serving)
+        return await _connect_for(None, self._sandbox, self._serving)
 
     async def _accept(self) -> None:
         while True:
@@ -67,7 +70,7 @@ class TcpProxy:
     async def _serve(self, client: TcpStream) -> None:
         try:
             async with self._handshakes:
-                server = await self._sandbox.connect_tcp(*self._serving)
+                server = await _connect_for(client, self._sandbox, self._serving)
         except OSError:
             client.close()
             return
@@ -79,6 +82,32 @@ class TcpProxy:
         for task in list(self._clients):
             task.cancel()
         self._sandbox.close()
+
+
+async def _connect_for(client: TcpStream | None, host: Sandbox, serving: TextAddress) -> TcpStream:
+    """Connect to a container for a client; None is a program of the real machine. Raises OSError."""
+    relays = host.stack.rules.relays
+    came = None if client is None else _flow(PROTOCOL_TCP, client.remote, client.local)
+    with relays.opening(_end(serving), came):
+        server = host.begin_tcp(serving)
+    goes = _flow(PROTOCOL_TCP, server.local, serving)
+    relays.add(goes, came, lambda: not server.is_over)
+    if client is not None and came is not None:
+        relays.add(came.reversed, goes.reversed, lambda: not client.is_over)
+    try:
+        await server.connected()
+    except (OSError, asyncio.CancelledError):
+        server.abort()
+        raise
+    return server
+
+
+def _end(address: TextAddress) -> End:
+    return parse_ipv4(address[0]), address[1]
+
+
+def _flow(protocol: int, source: TextAddress, destination: TextAddress) -> Flow:
+    return Flow(protocol, _end(source), _end(destination))
 
 
 async def join(one: Stream, other: Stream) -> None:
@@ -138,11 +167,18 @@ class UdpProxy:
                     continue
                 towards = self._sandbox.udp_socket()
                 towards.connect(*self._serving)
+                self._record(client, towards)
                 task = self._tasks.start(self._answer(towards, client), f"proxy for {client[0]}/udp")
                 self._clients[client] = towards, task
             self._heard[client] = self._clock.now()
             with contextlib.suppress(OSError):  # an ICMP error for an earlier datagram
                 self._clients[client][0].send(data)
+
+    def _record(self, client: TextAddress, towards: UdpSocket) -> None:
+        came = _flow(PROTOCOL_UDP, client, self._socket.local)
+        goes, relays = _flow(PROTOCOL_UDP, towards.local, self._serving), self._sandbox.stack.rules.relays
+        relays.add(goes, came, lambda: towards.is_open)
+        relays.add(came.reversed, goes.reversed, lambda: towards.is_open)
 
     async def _answer(self, towards: UdpSocket, client: TextAddress) -> None:
         while True:
@@ -180,7 +216,7 @@ class RealWorldProxy:
         """As a TcpProxy's."""
         if self._protocol == "udp":
             return Datagrams(self._sandbox, self._serving)
-        return await self._sandbox.connect_tcp(*self._serving)
+        return await _connect_for(None, self._sandbox, self._serving)
 
     def close(self) -> None:
         """End all connections."""
@@ -197,6 +233,8 @@ class Datagrams:
         """Raises OSError."""
         self._socket = host.udp_socket()
         self._socket.connect(*serving)
+        goes = _flow(PROTOCOL_UDP, self._socket.local, serving)
+        host.stack.rules.relays.add(goes, None, lambda: self._socket.is_open)
 
     async def read(self) -> bytes:
         """The next datagram."""

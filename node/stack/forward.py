@@ -10,7 +10,7 @@ The translator works before and after: it changes destinations before routing, a
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.drops import Drop
@@ -19,6 +19,7 @@ from shoal.node.stack.fragments import split
 from shoal.node.stack.icmp import Icmp
 from shoal.node.stack.interface import Interface
 from shoal.node.stack.routes import RouteTable
+from shoal.node.stack.translation.relays import Relays
 from shoal.node.stack.translation.translator import ArrivedPacket, TranslationTableFull, Translator
 from shoal.node.wire import icmp
 from shoal.node.wire.ipv4 import Packet
@@ -64,6 +65,7 @@ class Rules:
     judge: Filter | None = None
     hide_as: HideAs | None = None
     translator: Translator | None = None
+    relays: Relays = field(default_factory=Relays)
 
 
 class Forwarder:

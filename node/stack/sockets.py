@@ -58,6 +58,11 @@ class Socket:
         self.exposed: Closable | None = None
         """Set while real programs can reach the socket."""
 
+    @property
+    def is_open(self) -> bool:
+        """Whether the socket has not been closed."""
+        return self in self._owned
+
     def close(self) -> None:
         """Close the socket; whoever waits gets EBADF. Harmless if closed already."""
         if self in self._owned:

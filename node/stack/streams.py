@@ -46,6 +46,11 @@ class TcpStream(Socket):
         return self._connection.state in HANDSHAKING
 
     @property
+    def is_over(self) -> bool:
+        """Whether the connection has ended. After close() it still sends what it has."""
+        return self._connection.state is State.CLOSED
+
+    @property
     def error(self) -> int:
         """Why it has ended, as an errno; 0 if it ended normally or is still open."""
         return self._connection.error if self._connection.state is State.CLOSED else 0

@@ -8,19 +8,18 @@ options --> FaultStep --> (node, injection), ... --> the first node chooses the 
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 from urllib.parse import quote
 
 import click
-import msgspec
 
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.output import Command, json_option, name_option, next_step, print_json, say_what_watching_costs
 from shoal.cli.parameter_types import CONTAINER, NODE, TIME
 from shoal.launch.cluster import Cluster, ClusterError, NodeEntry, existing
-from shoal.launch.engine import Engine, EngineError, containers_of, meant_by, name_of
+from shoal.launch.engine import Engine, EngineError, containers_of, name_of, task_names
 from shoal.node.chaos.faults import Direction, Injection, IpProtocol
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.errors import InvalidParameter
@@ -125,8 +124,8 @@ def inject(
         return
     words = describe(step)
     click.echo(f"{words[0].upper()}{words[1:]} (fault {identity}).", err=True)
-    if note:
-        click.echo(note, err=True)
+    for sentence in filter(None, (note, *_shared_namespaces(entries, step))):
+        click.echo(sentence, err=True)
     if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
         say_what_watching_costs(cluster)
     command, why = after or ("chaos heal", "to end it now; it also ends by itself")
@@ -156,7 +155,6 @@ def _injections(cluster: Cluster, entries: list[NodeEntry], step: FaultStep) -> 
         if node not in able:
             again = suggested(f"restart {node}", cluster.name)
             raise ClusterError(f'{node} is not running: "{again}" starts it')
-    step = _with_tasks(entries, step)
     try:
         node_injections = list(injections(step, able, _homes(cluster, entries, step)))
     except InvalidParameter as error:
@@ -170,38 +168,40 @@ def _injections(cluster: Cluster, entries: list[NodeEntry], step: FaultStep) -> 
     return node_injections
 
 
-def _with_tasks(entries: list[NodeEntry], step: FaultStep) -> FaultStep:
-    """Replace names of services and tasks, such as web and web.1, by those of their running containers."""
-    if not (step.containers or step.to):
-        return step
-    listed = [one for entry in entries for one in containers_of(entry) or ()]
-    containers, to = (
-        tuple(dict.fromkeys(full for name in names for full in meant_by(name, listed)))
-        for names in (step.containers, step.to)
-    )
-    return msgspec.structs.replace(step, containers=containers, to=to)
-
-
 def _homes(cluster: Cluster, entries: list[NodeEntry], step: FaultStep) -> dict[str, list[str]]:
     """Return the nodes of each container that the step names. Raises ClusterError.
 
-    Nodes on other machines do not list their containers here, so each may have any.
+    Nodes on other machines do not list their containers here, so each may have any. Each may get a task, too.
     """
     homes: dict[str, list[str]] = {name: [] for name in (*step.containers, *step.to)}
     for entry in entries if homes else ():
         node, listed = entry.config.name, containers_of(entry, ended=True)
-        modes = {name_of(one): one["HostConfig"]["NetworkMode"] for one in listed or ()}
         for name, nodes in homes.items():
-            if listed is None or name in modes:
+            if any(name in task_names(one) for one in listed or ()):
+                nodes += [one.config.name for one in entries]
+            elif listed is None or name in map(name_of, listed):
                 nodes.append(node)
-            if modes.get(name) == "host":
-                raise ClusterError(f'"{name}" uses the network of its host: choose a fault with --on {node}')
-            if modes.get(name, "").startswith("container:"):
-                raise ClusterError(f'"{name}" uses the network of another container: name that one')
     if missing := next((name for name, nodes in homes.items() if not nodes), None):
         known = suggested("ps --all", cluster.name)
         raise ClusterError(f'no running node has a container "{missing}": "{known}" lists all')
     return homes
+
+
+def _shared_namespaces(entries: list[NodeEntry], step: FaultStep) -> Iterator[str]:
+    """Say which other traffic a fault hits, because it cannot be told from that of a named container."""
+    named = {*step.containers, *step.to}
+    for entry in entries if named else ():
+        for one in containers_of(entry) or ():
+            mode = one["HostConfig"]["NetworkMode"]
+            if named.isdisjoint((name_of(one), *task_names(one))):
+                continue
+            if mode == "host":
+                yield (
+                    f'"{name_of(one)}" uses the network of {entry.config.name}: '
+                    "the fault also hits all other programs in that network."
+                )
+            elif mode.startswith("container:"):
+                yield f'"{name_of(one)}" uses the network of another container: the fault hits both.'
 
 
 def _check_planes(cluster: Cluster, node_injections: Sequence[tuple[str, Injection]]) -> None:

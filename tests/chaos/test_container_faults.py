@@ -158,7 +158,7 @@ def test_frames_are_intercepted_only_while_a_fault_of_containers_is_in_force() -
         board = world.agent("node-1").switchboard
 
         def is_intercepted() -> bool:
-            return board.intercept is not None and board.observers.emit is not None
+            return board.intercept is not None
 
         fault(world, "node-1", Partition())
         assert not is_intercepted()
@@ -168,7 +168,6 @@ def test_frames_are_intercepted_only_while_a_fault_of_containers_is_in_force() -
         assert is_intercepted()
         await settle(world, 1.1)
         assert board.intercept is None
-        assert board.observers.emit is None
 
     play(scenario, nodes=1)
 

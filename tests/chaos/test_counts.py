@@ -55,6 +55,13 @@ def test_the_calls_of_the_nodes_are_told_from_the_packets_of_containers() -> Non
     assert table.counts(0.0) == (FaultCount("cut", 3, 3, False, 1, own_hits=1, own_matched=1),)
 
 
+def test_a_delay_does_not_count_what_its_caller_cannot_delay() -> None:
+    table = FaultTable(random.Random(1))
+    table.inject(Injection(Delay(1.0), DATA, 1.0), 0.0)
+    table.judge(PACKET, 0.0, can_wait=False)
+    assert counted(table, 0.0) == [(0, 0)]
+
+
 def test_only_the_last_faults_that_ended_are_kept() -> None:
     table = FaultTable(random.Random(1))
     for second in range(ENDED_MAX + 2):

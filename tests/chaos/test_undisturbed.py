@@ -37,7 +37,12 @@ async def swarm(world: World, clock: Clock | None = None) -> tuple[Undisturbed, 
     agent = world.agent("node-1")
     addresses = [world.agent(node).config.underlay_address for node in NODES]
     undisturbed = Undisturbed(
-        agent.switchboard, agent.faults, clock or agent.seams.clock, agent.address_book, addresses[0]
+        agent.switchboard,
+        agent.faults,
+        agent.container_faults,
+        clock or agent.seams.clock,
+        agent.address_book,
+        addresses[0],
     )
     (vtep,) = (one.vtep for one in agent.switchboard.segments.values() if one.name == "app")
     assert vtep is not None
@@ -102,15 +107,24 @@ def test_whoever_looks_on_sees_all_frames_of_the_node() -> None:
     play(scenario, nodes=3)
 
 
-def test_a_fault_of_one_container_brings_all_frames_of_its_node_back() -> None:
+def test_a_fault_of_one_container_brings_its_frames_back_and_follows_its_name() -> None:
     async def scenario(world: World) -> None:
         undisturbed, _, _ = await swarm(world)
         faults, clock = world.agent("node-1").faults, world.agent("node-1").seams.clock
-        scope = Scope(planes=(Plane.CONTAINERS,), containers=("on-node-1",))
+        await start(world, "node-1", "other", "app")
+        containers = world.agent("node-1").containers
+        ids = {containers.find(name).id[:12]: name for name in ("on-node-1", "other")}
+        heard: list[set[str]] = []
+        undisturbed.listeners.append(
+            lambda: heard.append(
+                {ids[port[:12]] for port in undisturbed.permission().ports if port[:12] in ids}
+            )
+        )
+        scope = Scope(planes=(Plane.CONTAINERS,), containers=("on-node-1", "later"))
         fault = faults.inject(Injection(Delay(0.1), scope, 5.0), clock.now())
-        assert undisturbed.permission() == NONE
+        await containers.rename("other", "later")
         faults.heal([fault.id], clock.now())
-        assert undisturbed.permission() != NONE
+        assert heard == [{"other"}, set(), {"on-node-1", "other"}]
 
     play(scenario, nodes=3)
 

@@ -118,6 +118,11 @@ class Balancer:
         told = rewrite.error_about(packet, source=destination, destination=source)
         return replace(told, source=source[0], destination=destination[0], ttl=packet.ttl - 1)
 
+    def came_as(self, leaving: Flow) -> Flow:
+        """Return what a flow that leaves the balancer was before its translation."""
+        row = self._rows.get(_key(leaving.reversed))
+        return leaving if row is None else row.becomes.reversed
+
     def conversations(self, now: float) -> list[Conversation]:
         """All that are active, the oldest first."""
         return [

@@ -1,0 +1,152 @@
+"""Finds the containers behind a port of the switchboard, or behind an address."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+
+from shoal.node.model.address import parse_cidr, parse_ipv4
+from shoal.node.model.container import ContainerRecord
+from shoal.node.model.ids import short
+from shoal.node.model.network import NetworkRecord
+from shoal.node.state.ledger import Ledger
+
+HOST = "host"
+"""The network mode of containers that use the network namespace of their host."""
+JOINED = "container:"
+
+
+@dataclass(frozen=True, slots=True)
+class Place:
+    """Describes a network interface: who uses it, on which node, in which network."""
+
+    names: tuple[str, ...]
+    """All names of its containers. There are several if they share a network namespace."""
+    node: str
+    network: str = ""
+    network_id: str = ""
+    owner: str = ""
+    """The id of the container that it belongs to, or HOST."""
+
+
+NO_PLACE = Place((), "")
+
+
+def names_of(container: str, *, is_task: bool) -> tuple[str, ...]:
+    """Return what a fault may call a container: web.1.ID is also the task web.1, and of the service web."""
+    if not is_task:
+        return (container,)
+    service, _, rest = container.partition(".")
+    slot = rest.partition(".")[0]
+    return (container, f"{service}.{slot}", service) if slot.isdecimal() else (container, service)
+
+
+def namespace_owner(container: ContainerRecord, containers: Mapping[str, ContainerRecord]) -> str:
+    """Return the id of the container whose network namespace a container uses, or HOST."""
+    for _ in containers:  # containers that name each other never start, but they can be created
+        mode = container.spec.network_mode
+        if not mode.startswith(JOINED):
+            break
+        term = mode.removeprefix(JOINED).removeprefix("/")
+        found = [one for one in containers.values() if one.name == term]
+        found += [one for one in containers.values() if one.id.startswith(term)]
+        container = next(iter(found), container)
+    return HOST if container.spec.network_mode == HOST else container.id
+
+
+class Places:
+    """Follows the endpoints of containers, also through restarts and changes of address.
+
+    ``is_up`` says whether a container of this node has its network namespace now.
+    """
+
+    def __init__(
+        self, node: str, ledgers: Mapping[str, Ledger], is_up: Callable[[ContainerRecord], bool]
+    ) -> None:
+        self._node = node
+        self._ledgers = ledgers
+        self._is_up = is_up
+        self._revisions: tuple[int, ...] = ()
+        self._ports: dict[str, Place] = {}
+        self._addresses: dict[bytes, dict[str, Place]] = {}
+        """By address, then by the id of the network: two networks may have the same subnet."""
+        self._networks: dict[str, NetworkRecord] = {}
+        self._guests: dict[str, list[ContainerRecord]] = {}
+        """The containers that use the namespace of another one, by its owner."""
+
+    def at_port(self, port: str) -> Place | None:
+        """Return the containers of this node that have a port; None if it is no container's."""
+        self._refresh()
+        place = self._ports.get(port)
+        return None if place is None else self._with_guests(place)
+
+    def in_host_network(self) -> Place:
+        """Return the containers that use the network namespace of this host; they may be none."""
+        self._refresh()
+        return self._with_guests(Place((), self._node, HOST, owner=HOST))
+
+    def at_address(self, address: bytes, seen_from: Place) -> Place:
+        """Return the containers with this IPv4 address; NO_PLACE if there are none."""
+        self._refresh()
+        holders = self._addresses.get(address)
+        if holders is None:
+            return NO_PLACE
+        place = holders.get(seen_from.network_id)
+        if place is None and not _has(self._networks.get(seen_from.network_id), address):
+            place = next(iter(holders.values()))  # a router leads there
+        return NO_PLACE if place is None else self._with_guests(place)
+
+    def names_by_port(self) -> dict[str, tuple[str, ...]]:
+        """Return the names of all containers that use each port, or will when they start."""
+        self._refresh()
+        return {
+            port: place.names + _all_names(self._guests.get(place.owner, []))
+            for port, place in self._ports.items()
+        }
+
+    def _with_guests(self, place: Place) -> Place:
+        guests = self._guests.get(place.owner)
+        if guests is None:
+            return place
+        return replace(place, names=place.names + _all_names([one for one in guests if self._is_up(one)]))
+
+    def _refresh(self) -> None:
+        revisions = tuple(ledger.view.revision for ledger in self._ledgers.values())
+        if revisions == self._revisions:
+            return
+        self._revisions = revisions
+        self._ports, self._addresses, self._networks, self._guests = {}, {}, {}, {}
+        own = self._ledgers["local"].view.containers
+        for container in own.values():
+            if (owner := namespace_owner(container, own)) != container.id:
+                self._guests.setdefault(owner, []).append(container)
+        for ledger in self._ledgers.values():
+            self._networks.update(ledger.view.networks)
+            for endpoint in ledger.view.all_endpoints():
+                if endpoint.is_balancer:
+                    continue
+                record, network = own.get(endpoint.container), ledger.view.networks.get(endpoint.network)
+                place = Place(
+                    _all_names([record]) if record else names_of(endpoint.name, is_task=bool(endpoint.task)),
+                    endpoint.node,
+                    network.name if network is not None else "",
+                    endpoint.network,
+                    endpoint.container,
+                )
+                if endpoint.node == self._node:
+                    self._ports[f"{short(endpoint.container)}/{endpoint.interface}"] = place
+                if endpoint.address:
+                    address = parse_ipv4(endpoint.address.partition("/")[0])
+                    self._addresses.setdefault(address, {})[endpoint.network] = place
+
+
+def _all_names(containers: list[ContainerRecord]) -> tuple[str, ...]:
+    return tuple(name for one in containers for name in names_of(one.name, is_task=bool(one.spec.task)))
+
+
+def _has(network: NetworkRecord | None, address: bytes) -> bool:
+    """Return whether an address is in a subnet of a network."""
+    subnets = () if network is None else network.subnets
+    number = int.from_bytes(address, "big")
+    cidrs = (parse_cidr(one.subnet) for one in subnets if one.subnet and ":" not in one.subnet)
+    return any((number ^ int.from_bytes(first, "big")) >> (32 - prefix) == 0 for first, prefix in cidrs)

@@ -1,0 +1,120 @@
+"""Follows the sender of a packet through the host and the balancers of a node, which change its addresses.
+
+    frame + sender --> entered() --> NAT, balancer or docker-proxy --> leaving() --> new frame + sender
+
+A router may hold a packet back, for ARP or for further fragments, and a proxy sends packets of its own. So
+the sender is kept for the flow that came in, and the router's own tables say which flow that was.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import NamedTuple, TypeVar
+
+from shoal.node.chaos.faults import Traffic
+from shoal.node.drivers.firewall import Firewall
+from shoal.node.stack.balancing_sandbox import BalancingSandbox
+from shoal.node.stack.sandbox import Sandbox
+from shoal.node.stack.translation.flow import End, Flow, flow_of, quoted_flow
+from shoal.node.wire import ethernet, ipv4
+from shoal.node.wire.malformed import Malformed
+
+FLOWS_MAX = 16_384
+"""Then the flow that has been silent longest is forgotten. Its next packet enters it again."""
+FRAGMENTED_MAX = 256
+
+Key = TypeVar("Key")
+Value = TypeVar("Value")
+
+
+class Piece(NamedTuple):
+    """Describes an IPv4 packet, or one of its fragments."""
+
+    flow: Flow
+    """Of an ICMP error: the direction opposite to the packet that it quotes."""
+    is_error: bool
+    is_first: bool
+
+
+class Transit:
+    """Knows the routers of one node. ``balancers()`` lists the sandboxes of its balancers."""
+
+    def __init__(self, host: Sandbox, firewall: Firewall, balancers: Callable[[], Iterable[Sandbox]]) -> None:
+        self.host = host
+        self._firewall = firewall
+        self._balancers = balancers
+        self._senders: dict[tuple[str, int, End, int, bool], Traffic | None] = {}
+        self._fragmented: dict[tuple[bytes, bytes, int, int], Piece] = {}
+
+    def forget(self) -> None:
+        """Forget all flows."""
+        self._senders.clear()
+        self._fragmented.clear()
+
+    def router_at(self, port: str) -> Sandbox | None:
+        """Return the host or balancer that has a port; None if it is neither's."""
+        name = port.rpartition("/")[0]
+        return next((one for one in (self.host, *self._balancers()) if one.name == name), None)
+
+    def read(self, frame: bytes) -> Piece | None:
+        """Return the flow of a frame; None if it carries no IPv4, or a fragment before the first."""
+        if frame[12:14] != ethernet.IPV4:
+            return None
+        try:
+            packet = ipv4.parse(frame[ethernet.HEADER_BYTES :])
+        except Malformed:
+            return None  # the router drops it, and counts that
+        whole = packet.source, packet.destination, packet.protocol, packet.identification
+        if packet.fragment_offset:
+            return self._fragmented.get(whole)
+        quoted = quoted_flow(packet)
+        portless = Flow(packet.protocol, (packet.source, 0), (packet.destination, 0))
+        flow = quoted.reversed if quoted else flow_of(packet) or portless
+        if packet.is_fragment:
+            _put(self._fragmented, whole, Piece(flow, bool(quoted), is_first=False), FRAGMENTED_MAX)
+        return Piece(flow, bool(quoted), is_first=True)
+
+    def entered(self, router: Sandbox, piece: Piece, sender: Traffic | None) -> None:
+        """Record the sender of a packet that a router gets."""
+        if piece.is_first:
+            _put(self._senders, _key(router, piece.flow, is_error=piece.is_error), sender, FLOWS_MAX)
+
+    def came_as(self, router: Sandbox, flow: Flow) -> Flow | None:
+        """Return the flow whose data a router sends as ``flow``; None if it is no container's."""
+        if isinstance(router, BalancingSandbox):
+            return router.balancer.came_as(flow)
+        flow = self._firewall.translator.came_as(flow)
+        if not self.is_from_host(flow):
+            return flow
+        if (relay := self.host.stack.rules.relays.find(flow)) is not None:
+            return relay.came
+        return None if self._firewall.is_published(flow.protocol, flow.source) else flow
+
+    def sender_of(self, router: Sandbox, came: Flow, *, is_error: bool) -> Traffic | None:
+        """Return the sender of the last packet that a router got in a flow; None if it is unknown."""
+        return self._senders.get(_key(router, came, is_error=is_error))
+
+    def is_from_host(self, flow: Flow) -> bool:
+        """Return whether the source of a flow is an address of the host."""
+        return self.host.stack.own.hold(flow.source[0])
+
+    def ends_at_host(self, flow: Flow) -> bool:
+        """Return whether a packet that the host gets is for one of its programs, and goes no further."""
+        if self.host.stack.own.is_group(flow.destination[0]):
+            return True
+        if self._firewall.is_published(flow.protocol, flow.destination):
+            return False
+        answered = self.came_as(self.host, flow.reversed)
+        return answered is not None and self.is_from_host(answered)
+
+
+def _key(router: Sandbox, flow: Flow, *, is_error: bool) -> tuple[str, int, End, int, bool]:
+    """It has no destination address: a UDP proxy does not know at which one a datagram has arrived."""
+    return router.name, flow.protocol, flow.source, flow.destination[1], is_error
+
+
+def _put(table: dict[Key, Value], key: Key, value: Value, size_max: int) -> None:
+    table.pop(key, None)
+    if len(table) >= size_max:
+        del table[next(iter(table))]
+    table[key] = value

@@ -1,0 +1,56 @@
+"""Records whose data the proxies of a host pass on, so that a fault can tell who has sent a packet.
+
+client ===== came =====> docker-proxy ===== goes =====> container
+client <==== goes ====== docker-proxy <==== came ====== container
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from shoal.node.stack.translation.flow import End, Flow
+
+SWEEP_MIN = 256
+"""From this size on, the table drops the relays of closed sockets whenever it has doubled."""
+
+
+class Relay(NamedTuple):
+    """Says where the data of one socket of a proxy comes from."""
+
+    came: Flow | None
+    """None: from a program of the real machine."""
+    is_open: Callable[[], bool]
+    """Whether the socket may still send. A TCP connection does so for a while after it was closed."""
+
+
+class Relays:
+    """Holds a relay for each socket of a proxy. The host's limit of sockets limits it."""
+
+    def __init__(self) -> None:
+        self._relays: dict[tuple[int, int, End], Relay] = {}
+        """By protocol, own port and remote end: a socket may send from any address of the host."""
+        self._opening: dict[End, Relay] = {}
+        self._sweep_at = SWEEP_MIN
+
+    def add(self, goes: Flow, came: Flow | None, is_open: Callable[[], bool]) -> None:
+        """Record that the packets of ``goes`` carry the data of ``came``."""
+        if len(self._relays) >= self._sweep_at:
+            self._relays = {key: relay for key, relay in self._relays.items() if relay.is_open()}
+            self._sweep_at = max(SWEEP_MIN, 2 * len(self._relays))
+        self._relays[goes.protocol, goes.source[1], goes.destination] = Relay(came, is_open)
+
+    @contextmanager
+    def opening(self, server: End, came: Flow | None) -> Iterator[None]:
+        """Stand in for the relay of a connection whose SYN is sent before its caller knows the own port."""
+        self._opening[server] = Relay(came, lambda: True)
+        try:
+            yield
+        finally:
+            del self._opening[server]
+
+    def find(self, goes: Flow) -> Relay | None:
+        """Return the relay of a flow that the host sends; None if no proxy sends it."""
+        relay = self._relays.get((goes.protocol, goes.source[1], goes.destination))
+        return relay if relay is not None and relay.is_open() else self._opening.get(goes.destination)
