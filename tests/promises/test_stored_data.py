@@ -28,6 +28,8 @@ RELEASES = sorted(file.name.partition(".")[0] for file in Path(__file__).with_na
 LAST = "c56313d1"
 SHOWN_OTHERWISE = r"/Runtime: was 'shoal', is 'simulated'|/IPAM/Options: was None, is \{\}|/logs: .* is ''$"
 """Since 0.1.0: the name of the runtime, the form of no options, and logs, which it did not store."""
+COUNTED_OTHERWISE = r"/chaos list/\d/hits: was 10, is 5"
+"""Since c56313d1: a delay no longer counts the answers to calls that it does not delay."""
 
 
 def lost(before, now, path=""):
@@ -141,7 +143,8 @@ def test_recordings_and_saved_moments_play_to_the_same_state(place):
             now = json.loads(place.shoal(f"rewind {moment} --json"))
             now["node-1"] = shown(place.path / "home/old/node-1/engine.sock")
             now |= {command: json.loads(place.shoal(f"{command} --json")) for command in ("ps", "chaos list")}
-            assert list(lost(place.json(f"simulated/{moment}.json"), now)) == []
+            changed = lost(place.json(f"simulated/{moment}.json"), now)
+            assert [one for one in changed if not re.fullmatch(COUNTED_OTHERWISE, one)] == []
 
 
 def test_layers_and_the_files_of_real_containers_open(place, layers):
