@@ -42,7 +42,16 @@ def injections(
     chosen = step.planes or planes or kinds.default_planes(kind, selects_packets=step.selects_packets)
     if reason := _empty_scope(step, chosen):
         raise InvalidParameter(reason)
-    for node, peers, direction in _ends(step, nodes):
+    ends = list(_ends(step, nodes))
+    _, peers, direction = ends[0]
+    if chosen == (Plane.CONTAINERS,) and (step.to or peers) and all(end[1] == peers for end in ends):
+        hosts = tuple(end[0] for end in ends)
+        packets = step.containers, step.to, step.protocols, step.ports
+        scope = Scope(peers, direction, chosen, step.networks, *packets, () if hosts == (*nodes,) else hosts)
+        for node in nodes:  # see Scope.is_between
+            yield node, Injection(kind, scope, step.lasts, step.id)
+        return
+    for node, peers, direction in ends:
         containers = tuple(name for name in step.containers if node in homes.get(name, ()))
         if step.containers and not containers:
             continue

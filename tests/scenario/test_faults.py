@@ -49,7 +49,7 @@ CONTAINERS = "containers: {web: {on: node-1}, db: {on: node-2}}\n"
 
 
 def test_a_fault_of_containers_goes_to_their_nodes() -> None:
-    text = "  - {at: 0s, do: loss, rate: 0.1, for: 9s, containers: [web, db], to: [db], ports: [80]}\n"
+    text = "  - {at: 0s, do: loss, rate: 0.1, for: 9s, containers: [web, db], ports: [80]}\n"
     step = parse(f"title: t\n{CONTAINERS}timeline:\n{text}").timeline[0]
     assert isinstance(step, FaultStep)
     found = {node: injection.scope for node, injection in injections(step, NODES, HOMES)}
@@ -57,10 +57,18 @@ def test_a_fault_of_containers_goes_to_their_nodes() -> None:
         "node-1": ("web",),
         "node-2": ("db",),
     }
-    assert all(
-        (scope.to, scope.ports, scope.planes) == (("db",), (80,), (Plane.CONTAINERS,))
-        for scope in found.values()
-    )
+    assert all((scope.ports, scope.planes) == ((80,), (Plane.CONTAINERS,)) for scope in found.values())
+
+
+@pytest.mark.parametrize(
+    ("more", "hosts"), [("to: [db]", ()), ("on: [node-1], peers: [node-2]", ("node-1",))]
+)
+def test_a_fault_between_containers_goes_to_all_nodes(more: str, hosts: tuple[str, ...]) -> None:
+    text = f"  - {{at: 0s, do: loss, rate: 0.1, for: 9s, containers: [web], {more}}}\n"
+    step = parse(f"title: t\n{CONTAINERS}timeline:\n{text}").timeline[0]
+    assert isinstance(step, FaultStep)
+    found = {node: (one.scope.containers, one.scope.hosts) for node, one in injections(step, NODES, HOMES)}
+    assert found == dict.fromkeys(NODES, (("web",), hosts))
 
 
 @pytest.mark.parametrize(
