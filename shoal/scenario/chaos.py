@@ -89,7 +89,7 @@ class _Drawing:
             case "duplicate":
                 return model.DuplicateStep(at=at, lasts=lasts, on=on, containers=containers, rate=rate)
             case "clock-skew":
-                offset = Seconds(round(self._rng.uniform(-SKEW_S_MAX, SKEW_S_MAX), 1))
+                offset = Seconds(round(self._rng.uniform(-SKEW_S_MAX, SKEW_S_MAX), 1) or 0.1)  # 0 is no fault
                 return model.ClockSkewStep(at=at, lasts=lasts, on=on, containers=containers, offset=offset)
             case "slow-disk" | "full-disk":
                 step = model.DiskStep(at=at, lasts=lasts, node="".join(on), container="".join(containers))

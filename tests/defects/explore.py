@@ -78,7 +78,7 @@ def once(defect: Defect, seed: int, invariants: tuple[str, ...] = ()) -> Find:
             result = play(played, seed).result
     except (AssertionError, LookupError, NodeError) as error:  # a node that falls takes its world with it
         return Find(defect.name, defect.scenario, seed, "crash", 0.0, f"{type(error).__name__}: {error}")
-    if result.passed:
+    if not result.verdict.findings:
         return Find(defect.name, defect.scenario, seed)
     first = min(result.failures, key=lambda failure: TELLING.index(failure.kind))
     by = first.name if first.kind == "invariant" else first.kind

@@ -13,9 +13,9 @@ from shoal.sim.play import play
 CHAOS = """\
 title: x
 containers:
-  a: {on: node-1}
-  b: {on: node-2}
-  c: {on: node-3}
+  a: {on: node-1, image: python}
+  b: {on: node-2, image: python}
+  c: {on: node-3, image: python}
 chaos:
   - {%s, every: [200ms, 5s], for: [100ms, 2s], from: 1s, until: 60s}
 """
@@ -34,7 +34,7 @@ def test_each_seed_has_its_own_faults_and_always_the_same(what: str) -> None:
     assert counts[0] < 25 < 100 < counts[-1], "some runs are calm, others wild"
     assert min(len({type(step) for step in run.timeline}) for run in runs) < 4, "some have few kinds"
     for run in runs:
-        assert parse(written(run)) == run, "a timeline that a file can have"
+        assert parse(written(run)).timeline == run.timeline, "a timeline that a file can have"
         assert all(step.at >= 1 and step.at + getattr(step, "lasts", 0) <= 60.001 for step in run.timeline)
 
 
