@@ -82,6 +82,8 @@ class FaultTable:
         self._rng = rng
         self.listeners: list[Callable[[], None]] = []
         """Called after every injection and healing, so that open watches and clocks can react at once."""
+        self.is_bypassed = False
+        """Whether the kernel may still forward frames past the newest faults (undisturbed.py)."""
         self._active: dict[str, Impairment] = {}
         self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
         self._injected = 0

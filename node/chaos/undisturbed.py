@@ -81,6 +81,10 @@ class Undisturbed:
         for listener in self.listeners:
             listener()
 
+    def set_bypassed(self, is_bypassed: bool) -> None:
+        """Say whether the kernel may still follow an earlier permission."""
+        self._faults.is_bypassed = is_bypassed
+
     def permission(self) -> Permission:
         """What the node permits now."""
         if self._board.observers.emit is not None:

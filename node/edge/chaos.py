@@ -8,6 +8,7 @@ from typing import Any, Protocol
 
 from shoal.node.chaos.container_ports import unreached
 from shoal.node.chaos.faults import Fault, Injection, is_hidden
+from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault, FaultCount
 from shoal.node.edge.messages import active_fault_message, fault_count_message, injection
 from shoal.node.edge.rpc_errors import errors_told
@@ -15,9 +16,18 @@ from shoal.node.model.container import ContainerRecord
 from shoal.node.rpc.v1 import chaos_pb2
 from shoal.node.seams import Clock, Telemetry, Timer
 
+IN_FORCE_S = 2.0
+"""How long Inject waits for the kernel. Its callers wait 3 s (client.py)."""
+POLL_S = 0.01
+BYPASSED = "the kernel still forwards packets past this fault, because the machine is overloaded: try again"
+
 
 class Faults(Protocol):
     """The faults of a node. See FaultTable (node/chaos/table.py)."""
+
+    @property
+    def is_bypassed(self) -> bool:
+        """Whether the kernel may still forward frames past the newest faults."""
 
     def inject(self, injection: Injection, now: float) -> Fault:
         """Start a fault."""
@@ -68,8 +78,17 @@ class ChaosService:
                 duration_s=request.duration_s,
             )
             self._ends[fault.id] = self._clock.call_at(fault.end, partial(self._ended, fault.id))
-            response.warning = unreached(fault, self._containers())
+            response.warning = unreached(fault, self._containers()) or await self._bypassed(fault)
         return response
+
+    async def _bypassed(self, fault: Fault) -> str:
+        """Wait until all frames of a fault come to the node. Return a warning if they do not in time."""
+        deadline = self._clock.now() + IN_FORCE_S
+        while self._table.is_bypassed and {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes}:
+            if self._clock.now() >= deadline:
+                return BYPASSED
+            await self._clock.sleep(POLL_S)
+        return ""
 
     async def List(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         """See chaos.proto."""

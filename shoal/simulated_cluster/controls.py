@@ -28,6 +28,8 @@ from shoal.simulated_cluster.recording import Heal, Inject
 class RecordedFaults:
     """Changes the faults of a node by inputs. See Faults (node/edge/chaos.py)."""
 
+    is_bypassed = False
+
     def __init__(self, driver: Driver, agent: Agent) -> None:
         self._driver = driver
         self._agent = agent

@@ -147,12 +147,20 @@ def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: D
 
 
 @pytest.mark.exhaustive
-def test_a_fabric_that_answers_late_is_not_given_up(pair: Cluster) -> None:
+def test_a_fabric_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Cluster) -> None:
     grows("direct")
     fabric = existing(NAME).fabric_process
     assert send_signal(fabric, signal.SIGSTOP)  # as on a machine that is overloaded
-    shoal("chaos", "delay", "1ms", "--on", "node-1", "--for", "1s", "--name", NAME)  # waits for it in vain
-    assert send_signal(fabric, signal.SIGCONT)
+    try:
+        told = shoal("chaos", "partition", "node-1", "node-2", "--plane", "data", "--name", NAME)
+        listed = shoal("chaos", "list", "--name", NAME)
+    finally:
+        assert send_signal(fabric, signal.SIGCONT)
+    assert told.returncode == 0, told.stderr
+    assert "node-1: the kernel still forwards packets past this fault" in told.stderr
+    assert "node-2" in listed.stdout, "the nodes answer meanwhile"
+    assert not any("member.lapsed" in node.config.log_path.read_text() for node in pair.nodes)
+    assert shoal("chaos", "heal", "--name", NAME).returncode == 0
     grows("direct")
 
 

@@ -4,7 +4,8 @@
     Wires --- who has just sent to whom --------------+--> a statement --> the fabric (node/edge/fabric)
 
 Nothing is direct before a frame has gone through the switchboard. When less is permitted than before, this
-waits until the kernel has changed its map: whoever looks on afterwards misses no frame.
+waits until the kernel has changed its map: whoever looks on afterwards misses no frame. It waits only
+briefly, because the whole node stands still meanwhile. If the fabric is later, faults count as bypassed.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ import asyncio
 import os
 import select
 import socket
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -31,6 +33,8 @@ from shoal.node.stack.interface import TrafficCounter
 ANSWER_S = 15.0
 """The fabric answers within a millisecond or two, but on an overloaded machine it may wait for a processor.
 Who gives it up never gets it back."""
+BLOCK_S = 0.1
+"""The longest wait that blocks the event loop: well below the shortest lease, 0.5 s."""
 GATHER_S = 0.01
 """New pairs wait so long for others."""
 COUNT_S = 1.0
@@ -114,7 +118,9 @@ class DirectTraffic:
         self._counters = counters
         self._direct: set[int] = set()
         self._permitted = NONE
-        self._asked = self._answered = 0
+        self._asked = self._answered = self._awaited = 0
+        self._giving_up: asyncio.TimerHandle | None = None
+        """Runs while the answer to statement ``_awaited`` is overdue."""
         self._loop = asyncio.get_running_loop()
         self._gathering: asyncio.TimerHandle | None = None
         self._counting = self._loop.call_later(COUNT_S, self._count_again)
@@ -162,13 +168,34 @@ class DirectTraffic:
             self._lose(f"it takes no messages: {error.strerror}")
 
     def state_now(self) -> None:
-        """The same, and wait until the kernel does what it says."""
+        """The same, and if the permission has changed, wait up to BLOCK_S until the kernel follows it."""
+        before = self._permitted
         self._state()
-        while not self.is_closed and self._answered < self._asked:
-            if self._poll.poll(ANSWER_S * 1000):
-                self._hear()
-            else:
-                self._lose(f"it does not answer within {ANSWER_S:g} s")
+        if self._permitted == before:
+            return
+        self._awaited = self._asked
+        if self._giving_up is None and not self._wait(BLOCK_S):  # a fabric that is late blocks only once
+            self._undisturbed.set_bypassed(True)
+            self._giving_up = self._loop.call_later(ANSWER_S, self._give_up)
+
+    def _wait(self, seconds: float) -> bool:
+        """Block until the awaited answer has come or the fabric has gone; False after the timeout."""
+        deadline = time.monotonic() + seconds
+        while not self.is_closed and self._answered < self._awaited:
+            if not self._poll.poll(max(0.0, deadline - time.monotonic()) * 1000):
+                return False
+            self._hear()
+        return True
+
+    def _give_up(self) -> None:
+        if not self._wait(BLOCK_S):  # this node may have been frozen, and not the fabric
+            self._lose(f"it does not answer within {ANSWER_S:g} s")
+
+    def _end_waiting(self) -> None:
+        if self._giving_up is not None:
+            self._giving_up.cancel()
+            self._giving_up = None
+            self._undisturbed.set_bypassed(False)
 
     def _hear(self) -> None:
         try:
@@ -183,6 +210,8 @@ class DirectTraffic:
             self._follow(set(message["direct"]))
         else:
             self._answered = message["number"]
+            if self._answered >= self._awaited:
+                self._end_waiting()
 
     def _follow(self, direct: set[int]) -> None:
         """Interfaces with direct traffic may send large frames: cutting them here would cost much time."""
@@ -230,6 +259,7 @@ class DirectTraffic:
         if self.is_closed:
             return
         self._counting.cancel()
+        self._end_waiting()
         if self._gathering is not None:
             self._gathering.cancel()
         self._wires.noticed = None
