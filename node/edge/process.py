@@ -43,6 +43,7 @@ from shoal.node.edge.joining import joined
 from shoal.node.edge.log_output import LogOutput
 from shoal.node.edge.oci.root_trees import IMAGES_CACHE
 from shoal.node.edge.oci.runtime import CrunRuntime
+from shoal.node.edge.output_journal import OutputJournals
 from shoal.node.edge.outside import RealOutside
 from shoal.node.edge.plugins import HttpPlugins
 from shoal.node.edge.rpc_server import RpcServer, Services
@@ -148,6 +149,8 @@ async def _start(
         lambda port, reason: telemetry.emit("port.not_open", port=port, reason=reason),
     )
     plugins = HttpPlugins(config.plugin_directories)
+    journals = OutputJournals(config.directory)
+    parts.callback(journals.close)
     runtime = _runtime(config, telemetry)
     parts.push_async_callback(runtime.close)
     stores = EtcdStores(config, shown)
@@ -161,6 +164,7 @@ async def _start(
     parts.push_async_callback(telemetry.close)
     parts.push_async_callback(agent.stop)
     _tell_more(agent)
+    journals.follow(agent)
     await agent.start()
     if config.store and not agent.membership.joined:
         await check_store(config.store, credentials, clock.wall())
@@ -169,7 +173,7 @@ async def _start(
     calls = RpcServer(
         config.listens_at,
         config.control_port,
-        _services(agent, control, clock, telemetry, underlay),
+        _services(agent, control, clock, telemetry, underlay, journals),
         Admission(credentials, agent.telemetry) if credentials is not None else None,
     )
     await calls.start()
@@ -187,7 +191,12 @@ async def _start(
 
 
 def _services(
-    agent: Agent, control: GrpcControl, clock: SystemClock, telemetry: Watchers, underlay: UdpUnderlay
+    agent: Agent,
+    control: GrpcControl,
+    clock: SystemClock,
+    telemetry: Watchers,
+    underlay: UdpUnderlay,
+    journals: OutputJournals,
 ) -> Services:
     read_state = agent.checker_state.read_with_records
     overrun, captures = lambda: underlay.overrun, agent.captures
@@ -199,7 +208,7 @@ def _services(
         add_InspectionServiceServicer_to_server: InspectionService(
             agent.status, read_state, agent.faults, clock, overrun, captures, agent.overview.read
         ),
-        add_LogServiceServicer_to_server: LogService(telemetry.log, agent.telemetry),
+        add_LogServiceServicer_to_server: LogService(telemetry.log, agent.telemetry, journals.sync),
     }
 
 
