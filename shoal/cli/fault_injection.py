@@ -25,8 +25,8 @@ from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.errors import InvalidParameter
 from shoal.node.swarm.address_book import LAN
 from shoal.scenario.descriptions import describe
-from shoal.scenario.faults import injections
-from shoal.scenario.model import FaultStep, PartitionStep
+from shoal.scenario.faults import injections, sides
+from shoal.scenario.model import ClockSkewStep, FaultStep, PartitionStep
 from shoal.suggestions import suggested
 
 
@@ -118,13 +118,21 @@ def inject(
     cluster = existing(name)
     entries = running_nodes(cluster)
     node_injections = _injections(cluster, entries, step)
-    identity = _inject_on_all(entries, node_injections)
-    if as_json:
-        print_json({"id": identity, "nodes": [node for node, _ in node_injections], "what": describe(step)})
-        return
+    # A wrong clock acts on the host itself, also if the real programs there keep the right time.
+    identity, unreached = _inject_on_all(entries, node_injections, may_miss=isinstance(step, ClockSkewStep))
+    warnings = [
+        *unreached,
+        *_shared_namespaces(entries, step),
+        *_nothing_to_hit(entries, step, node_injections),
+    ]
     words = describe(step)
+    if as_json:
+        nodes = [node for node, _ in node_injections]
+        print_json({"id": identity, "nodes": nodes, "what": words, "warnings": warnings})
+        return
+    words = f"only for the hosts' own leases and timers, {words}" if unreached else words
     click.echo(f"{words[0].upper()}{words[1:]} (fault {identity}).", err=True)
-    for sentence in filter(None, (note, *_shared_namespaces(entries, step))):
+    for sentence in filter(None, (note, *warnings)):
         click.echo(sentence, err=True)
     if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
         say_what_watching_costs(cluster)
@@ -160,7 +168,7 @@ def _injections(cluster: Cluster, entries: list[NodeEntry], step: FaultStep) -> 
     except InvalidParameter as error:
         raise ClusterError(str(error)) from None
     _check_planes(cluster, node_injections)
-    _check_networks(entries[0], step.networks)
+    _check_networks(entries[0], step.networks, node_injections[0][1].scope.planes)
     # A node that is down needs no fault: the other side has it.
     node_injections = [injection for injection in node_injections if injection[0] in able]
     if not node_injections:
@@ -204,6 +212,31 @@ def _shared_namespaces(entries: list[NodeEntry], step: FaultStep) -> Iterator[st
                 yield f'"{name_of(one)}" uses the network of another container: the fault hits both.'
 
 
+def _nothing_to_hit(
+    entries: list[NodeEntry], step: FaultStep, node_injections: Sequence[tuple[str, Injection]]
+) -> Iterator[str]:
+    """Say where no container runs. That is no error: the user can start one while the fault lasts."""
+    if not {Plane.DATA, Plane.CONTAINERS} & {*node_injections[0][1].scope.planes}:
+        return
+    named = dict.fromkeys((*step.containers, *step.to))
+    cut = sides(step) if isinstance(step, PartitionStep) and not named else []
+    asked = {node for side in cut for node in side}
+    running = {one.config.name: containers_of(one) for one in entries if named or one.config.name in asked}
+    if named and None not in running.values():
+        names = {
+            name
+            for listed in running.values()
+            for one in listed or ()
+            for name in (name_of(one), *task_names(one))
+        }
+        yield from (
+            f'"{name}" does not run: the fault acts when it does.' for name in named if name not in names
+        )
+    for side in cut:
+        if all(running.get(node) == [] for node in side):
+            yield f"No container runs on {' or '.join(side)}, so none there notices the fault yet."
+
+
 def _check_planes(cluster: Cluster, node_injections: Sequence[tuple[str, Injection]]) -> None:
     if not cluster.store and any(
         injection.scope.planes == (Plane.STORE,) for _, injection in node_injections
@@ -211,7 +244,7 @@ def _check_planes(cluster: Cluster, node_injections: Sequence[tuple[str, Injecti
         raise ClusterError(f'cluster "{cluster.name}" has no swarm, so it has no store')
 
 
-def _check_networks(entry: NodeEntry, networks: Sequence[str]) -> None:
+def _check_networks(entry: NodeEntry, networks: Sequence[str], planes: Sequence[Plane]) -> None:
     if entry.state == "elsewhere":
         return  # the Engine API is only open on the machine of the node
     engine = Engine(entry.config.socket_path)
@@ -219,13 +252,24 @@ def _check_networks(entry: NodeEntry, networks: Sequence[str]) -> None:
         if network == LAN or network.isdecimal():
             continue
         try:
-            engine.call("GET", f"/networks/{quote(network, safe='')}")
+            shown = engine.call("GET", f"/networks/{quote(network, safe='')}")
         except EngineError as error:
             raise ClusterError(f"{entry.config.name}: {error}") from None
+        if shown["Name"] != network:  # Docker finds networks by id, too; faults do not
+            raise ClusterError(f"a fault finds a network by its name: write --network {shown['Name']}")
+        if shown["Driver"] in ("bridge", "macvlan") and Plane.CONTAINERS not in planes:
+            raise ClusterError(
+                f'"{network}" is no overlay, so hosts do not tell its packets apart: add --plane containers'
+            )
 
 
-def _inject_on_all(entries: list[NodeEntry], node_injections: list[tuple[str, Injection]]) -> str:
-    """Inject the fault into the first node, which chooses its id, then into all others."""
+def _inject_on_all(
+    entries: list[NodeEntry], node_injections: list[tuple[str, Injection]], *, may_miss: bool
+) -> tuple[str, list[str]]:
+    """Inject the fault into the first node, which chooses its id, then into all others.
+
+    Returns the id, and what the fault does not reach. Without ``may_miss``, that is an error.
+    """
     by_name = {entry.config.name: entry for entry in entries}
     (first, injection), *others = node_injections
     identity, warning = call_node(by_name[first], lambda client: client.inject(injection))
@@ -236,10 +280,10 @@ def _inject_on_all(entries: list[NodeEntry], node_injections: list[tuple[str, In
             named = replace(other, id=identity)
             _, warnings[node] = call_node(by_name[node], lambda client, named=named: client.inject(named))  # type: ignore[misc]
             placed.append(by_name[node])
+        unreached = [f"{node}: {warning}" for node, warning in warnings.items() if warning]
+        if unreached and not may_miss:
+            raise ClusterError(f"this fault cannot act on {unreached[0]}")
     except ClusterError:
         call_nodes(placed, lambda client: client.heal([identity]))
         raise
-    for node, warning in warnings.items():
-        if warning:
-            click.echo(f"{node}: {warning}", err=True)
-    return identity
+    return identity, unreached

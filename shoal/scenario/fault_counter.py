@@ -7,7 +7,7 @@ or frozen, and at the end.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterator
+from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -18,7 +18,7 @@ from shoal.node.chaos.table import ENDED_MAX, FaultCount
 from shoal.scenario import model
 from shoal.scenario.descriptions import describe
 from shoal.scenario.fault_effects import FaultEffect, Unit
-from shoal.scenario.faults import CLOCK_ADVICE, skews_only_hosts
+from shoal.scenario.faults import CLOCK_ADVICE, sides, skews_only_hosts
 from shoal.scenario.stage import Stage
 from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.user import User
@@ -293,17 +293,12 @@ def _advice(fault: _Fault, step: model.FaultStep, subject: Subject) -> str:
         return "its nodes were down: choose another time"
     is_own = set(fault.planes) <= OWN_PLANES
     if not (is_own or subject.services or step.containers):
-        for side in _sides(step):
-            if side and not fault.hosts & {*side}:
+        for side in sides(step):
+            if not fault.hosts & {*side}:
                 return _without_containers(side)
     if unknown := [share.node for share in fault.shares if share.count is None or not share.is_exact]:
         return f"the last counts of {', '.join(unknown)} are unknown: keep the node up meanwhile"
     return _NO_CALL if is_own else _ADVICE.get(fault.planes[0], _NO_PACKET)
-
-
-def _sides(step: model.FaultStep) -> Iterator[tuple[str, ...]]:
-    yield from (step.on, step.peers)
-    yield from step.groups if isinstance(step, model.PartitionStep) else ()
 
 
 def _without_containers(nodes: Collection[str]) -> str:

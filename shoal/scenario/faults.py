@@ -65,6 +65,12 @@ def skews_only_hosts(step: model.AnyStep) -> bool:
     return isinstance(step, model.ClockSkewStep) and bool(step.planes) and not step.containers
 
 
+def sides(step: model.FaultStep) -> list[tuple[str, ...]]:
+    """Return the groups of nodes that a fault names: `on`, `peers`, or those of a partition."""
+    groups = step.groups if isinstance(step, model.PartitionStep) else ()
+    return [side for side in (step.on, step.peers, *groups) if side]
+
+
 def _empty_scope(step: model.FaultStep, planes: Sequence[Plane]) -> str:
     """Return why no traffic of its planes can meet a fault, or ""."""
     direction = Direction.OUTGOING if getattr(step, "one_way", False) else step.direction

@@ -181,6 +181,8 @@ def test_mistakes_are_sentences_and_leave_nothing(shoal: Shoal) -> None:
         (("partition", "node-1,node-2,node-3"), 1, "there is no other node: name a second group"),
         (("partition", "node-1", "node-2", "--unplug"), 1, "--unplug is for one group of nodes"),
         (("loss", "1%", "--network", "nosuch"), 1, "network nosuch not found"),
+        (("loss", "1%", "--network", "bridge"), 1, "its packets apart: add --plane containers"),
+        (("partition", "node-1", "node-2", "--plane", "names"), 1, "goes to no other node"),
         (("skew", "--on", "node-1"), 1, "say what is wrong with the clock"),
         (("names", "--refuse", "--loss", "1%"), 1, "use only one of --refuse, --delay and --loss"),
         (("partition",), 1, "say what is cut off: nodes, as in node-1, or --container"),
@@ -195,6 +197,29 @@ def test_mistakes_are_sentences_and_leave_nothing(shoal: Shoal) -> None:
         done = shoal(*arguments)
         assert (done.returncode, words in done.stderr) == (code, True), (arguments, done.stderr)
     assert shoal("list").stdout == "No fault is active.\n"
+
+
+def test_it_says_what_a_fault_cannot_touch(
+    shoal: Shoal, pair: Callable[[str, list[str]], tuple[int, str]], cluster: Cluster
+) -> None:
+    assert "No container" not in shoal("partition", "node-1", "node-2").stderr
+    assert json.loads(shoal("partition", "node-1", "node-3", "--json").stdout)["warnings"] == [
+        "No container runs on node-3, so none there notices the fault yet."
+    ]
+    shoal("heal")
+    engine = Engine(existing(cluster.name).node("node-1").config.socket_path, 20.0)
+    side = engine.create("alpine", ["sleep", "99"], network="container:chaos-c1", name="chaos-side")
+    try:
+        assert '"chaos-side" does not run' in shoal("partition", "--container", "chaos-side").stderr
+        shoal("heal")
+        engine.call("POST", f"/containers/{side}/start")
+        done = shoal("partition", "--container", "chaos-side", "--to", "chaos-c1")
+        assert (done.returncode, "share a network namespace" in done.stderr) == (1, True)
+        assert shoal("list").stdout == "No fault is active.\n"
+    finally:
+        engine.call("DELETE", f"/containers/{side}", force=1)
+    shoal("partition", "node-1", "--plane", "names", "--reject")
+    assert "REFUSED" in pair("c1", ["nslookup", "chaos-c2"])[1]
 
 
 def test_silence_of_names_and_a_cut_of_data_are_seen_in_containers(
