@@ -9,11 +9,13 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import TypeVar
 
 from shoal.launch import lifecycle, node_processes
 from shoal.launch.cluster import Cluster, ClusterError, NodeEntry, existing
 from shoal.launch.connections import connect_node
+from shoal.launch.injected_faults import InjectedFaults
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.client import NodeClient
@@ -40,11 +42,7 @@ class LiveNodes:
         self._retired: list[NodeClient] = []
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
-        self._faults: dict[str, dict[str, float]] = {node: {} for node in self.configs}
-        """For each node, the ids of the faults that were injected here, with the time.monotonic() of their
-        ends."""
-        self._heal_on_resume: dict[str, list[str]] = {}
-        """Ids of the faults that were healed while a node was frozen."""
+        self._faults = {node: _no_faults(self, node, client) for node, client in self._clients.items()}
         self._lost_members = False
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
 
@@ -69,7 +67,6 @@ class LiveNodes:
         self._killed[node] = None
         self._paused.pop(node, None)
         await self._signal(lambda: node_processes.kill(self.entry(node)))
-        self._forget_faults(node)
 
     async def start(self, node: str) -> None:
         """See Hosts. Raises Unavailable."""
@@ -79,10 +76,10 @@ class LiveNodes:
             raise Unavailable(str(error)) from None
         self._killed.pop(node, None)
         self._paused.pop(node, None)
-        self._forget_faults(node)
         self._retired.append(self._clients[node])  # a call may still be using it
         self._clients[node] = connect_node(self.configs[node])
-        await self._answering(node)
+        self._faults[node] = _no_faults(self, node, self._clients[node])
+        await _answering(node, self._clients[node])
 
     async def restart(self, node: str) -> None:
         """See Hosts."""
@@ -97,7 +94,7 @@ class LiveNodes:
         """See Hosts. Raises as `heal` does."""
         self._paused.pop(node, None)
         await self._signal(lambda: node_processes.resume(self.entry(node)))
-        await self._heal_on(node, self._heal_on_resume.pop(node, []))
+        await self._faults[node].send_heals()
 
     async def _signal(self, work: Callable[[], Result]) -> Result:
         """Do this after all that has begun, also if nobody waits for that any more.
@@ -107,54 +104,22 @@ class LiveNodes:
         """
         return await asyncio.get_running_loop().run_in_executor(self._one_by_one, work)
 
-    async def _answering(self, node: str) -> None:
-        deadline = time.monotonic() + ANSWER_S
-        while True:
-            try:
-                await self._clients[node].status()
-            except (Unreachable, NodeError):
-                if time.monotonic() > deadline:
-                    raise Unavailable(f"{node} has started, but does not answer") from None
-                await asyncio.sleep(POLL_S)
-            else:
-                return
-
     # -- faults -----------------------------------------------------------------------------------
 
     async def inject(self, node: str, injection: Injection) -> str:
         """See Hosts. Raises NodeError."""
-        if node in self._killed:
-            return ""
-        faults = self._unexpired(node)
-        is_new = injection.id not in faults
-        if injection.id and is_new:  # before the call: if the scenario ends now, the answer gets lost
-            faults[injection.id] = time.monotonic() + ANSWER_S + injection.duration_s
-        try:
-            injected = await self._clients[node].inject(injection)
-        except NodeError:  # refused: another user has a fault with this id
-            if is_new:
-                faults.pop(injection.id, None)
-            raise
-        except Unreachable as error:
-            raise Unavailable(f"the fault cannot be injected into {node}: {error}") from None
-        faults[injected.id] = time.monotonic() + injection.duration_s
-        return injected.warning
+        return "" if node in self._killed else await self._faults[node].inject(injection)
 
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
         """See Hosts. Only faults from here end; on a frozen node, when it is resumed.
 
         Raises NodeError if a fault stays in force. The next call tries it again.
         """
-        calls = []
-        for node in self.configs:
-            healed = [identity for identity in self._unexpired(node) if not ids or identity in ids]
-            if node in self._paused:
-                self._heal_on_resume[node] = [*{*self._heal_on_resume.get(node, ()), *healed}]
-            else:
-                calls.append(self._heal_on(node, healed))
-        for error in await asyncio.gather(
-            *calls, return_exceptions=True
-        ):  # one node does not stop the others
+        for faults in self._faults.values():
+            faults.mark_healed(ids)
+        calls = (self._faults[node].send_heals() for node, _ in self.reachable())
+        # One node that fails does not stop the others.
+        for error in await asyncio.gather(*calls, return_exceptions=True):
             if error is not None:
                 raise error
 
@@ -166,30 +131,6 @@ class LiveNodes:
             return await self._clients[node].fault_counts()
         except Unreachable:
             return ()
-
-    async def _heal_on(self, node: str, ids: list[str]) -> None:
-        if not ids:
-            return
-        try:
-            await self._clients[node].heal(ids)
-        except Unreachable as error:
-            left = [identity for identity in ids if identity in self._unexpired(node)]
-            if left and self.entry(node).is_alive:  # faults end with their node
-                raise Unavailable(f"the fault {', '.join(left)} stays in force on {node}: {error}") from None
-        for identity in ids:
-            self._faults[node].pop(identity, None)
-
-    def _unexpired(self, node: str) -> dict[str, float]:
-        """Return the faults of a node that have not ended by themselves."""
-        faults, now = self._faults[node], time.monotonic()
-        for identity in [identity for identity, end in faults.items() if end <= now]:
-            del faults[identity]
-        return faults
-
-    def _forget_faults(self, node: str) -> None:
-        """Forget the faults of a node whose process has ended."""
-        self._faults[node].clear()
-        self._heal_on_resume.pop(node, None)
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
         """See Hosts."""
@@ -210,13 +151,11 @@ class LiveNodes:
     async def put_right(self) -> list[str]:
         """Undo everything; return a sentence for each thing that could not be undone."""
         problems = []
-        self._heal_on_resume.clear()  # all are healed below
-        for node in list(self._paused):
-            await self.resume(node)
-        try:
-            await self.heal()
-        except NodeError as error:
-            problems.append(str(error))
+        for undo in (*(partial(self.resume, node) for node in self._paused), partial(self.heal)):
+            try:
+                await undo()
+            except NodeError as error:
+                problems.append(str(error))
         if self._lost_members:
             try:
                 await asyncio.to_thread(
@@ -236,3 +175,20 @@ class LiveNodes:
         self._one_by_one.shutdown(wait=False)
         for client in (*self._clients.values(), *self._retired):
             await client.close()
+
+
+def _no_faults(nodes: LiveNodes, node: str, client: NodeClient) -> InjectedFaults:
+    return InjectedFaults(node, client, lambda: nodes.entry(node).is_alive)
+
+
+async def _answering(node: str, client: NodeClient) -> None:
+    deadline = time.monotonic() + ANSWER_S
+    while True:
+        try:
+            await client.status()
+        except (Unreachable, NodeError):
+            if time.monotonic() > deadline:
+                raise Unavailable(f"{node} has started, but does not answer") from None
+            await asyncio.sleep(POLL_S)
+        else:
+            return

@@ -1,0 +1,66 @@
+"""Injects faults into one live node, and remembers them until they have ended."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from shoal.node.chaos.faults import Injection
+from shoal.node.edge.client import NodeClient
+from shoal.node.errors import NodeError, Unavailable
+from shoal.node.seams import Unreachable
+
+ARRIVAL_S = 10.0
+"""How late an injection can arrive whose answer was lost."""
+
+
+class InjectedFaults:
+    """The faults that this process has given to one process of a node. Other users' faults are left alone."""
+
+    def __init__(self, node: str, client: NodeClient, is_alive: Callable[[], bool]) -> None:
+        self._node, self._client, self._is_alive = node, client, is_alive
+        self._ends: dict[str, float] = {}
+        """The time.monotonic() at which each fault ends by itself."""
+        self._healed: set[str] = set()
+        """The faults that must end, but that the node has not been told of."""
+
+    async def inject(self, injection: Injection) -> str:
+        """Inject a fault, and return what it does not reach. Raises NodeError."""
+        self._expire()
+        is_new = injection.id not in self._ends
+        if injection.id and is_new:  # before the call: if the scenario ends now, the answer gets lost
+            self._ends[injection.id] = time.monotonic() + ARRIVAL_S + injection.duration_s
+        try:
+            injected = await self._client.inject(injection)
+        except NodeError:  # refused: another user has a fault with this id
+            if is_new:
+                self._ends.pop(injection.id, None)
+            raise
+        except Unreachable as error:
+            raise Unavailable(f"the fault cannot be injected into {self._node}: {error}") from None
+        self._ends[injected.id] = time.monotonic() + injection.duration_s
+        return injected.warning
+
+    def mark_healed(self, ids: tuple[str, ...] = ()) -> None:
+        """Let the next `send_heals` end these faults; without ids, all."""
+        self._healed |= {identity for identity in self._ends if not ids or identity in ids}
+
+    async def send_heals(self) -> None:
+        """End the marked faults. Raises NodeError if one stays in force; the next call tries again."""
+        self._expire()
+        if not (ids := sorted(self._healed)):
+            return
+        try:
+            await self._client.heal(ids)
+        except Unreachable as error:
+            self._expire()
+            if self._healed and self._is_alive():  # faults end with their node
+                left = ", ".join(sorted(self._healed))
+                raise Unavailable(f"the fault {left} stays in force on {self._node}: {error}") from None
+        self._healed.difference_update(ids)
+        self._ends = {identity: end for identity, end in self._ends.items() if identity not in ids}
+
+    def _expire(self) -> None:
+        now = time.monotonic()
+        self._ends = {identity: end for identity, end in self._ends.items() if end > now}
+        self._healed.intersection_update(self._ends)
