@@ -14,7 +14,7 @@ from shoal.node.errors import Conflict, NodeError, NotFound
 from shoal.node.model.container import ContainerRecord, ExecRecord, ExecSpec
 from shoal.node.model.ids import local_id
 from shoal.node.model.output import AttachSpec, Output
-from shoal.node.runtime.console import Console, Reader
+from shoal.node.runtime.console import LOG_BYTES_MAX, Console, Reader
 from shoal.node.runtime.runtime import Task, exit_code_of
 from shoal.node.runtime.users import User
 from shoal.node.seams import Clock
@@ -119,6 +119,7 @@ class Execs:
         spec = record.spec
         console = self._consoles[identity] = Console(self._clock)
         reader = console.attach(AttachSpec(stream=True, stdout=True, stderr=True))
+        reader.backlog_bytes_max = LOG_BYTES_MAX  # a program on virtual time writes it all in one moment
         self._supervisor.emit(container, f"exec_start: {spec.command_line}", execID=identity)
         self._change(identity, running=True)  # nobody else may start it meanwhile
         try:

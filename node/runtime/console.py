@@ -25,6 +25,8 @@ LINE_BYTES_MAX = 16_384
 """A longer line is logged in parts, as by the engine."""
 BACKLOG_BYTES_MAX = 1_048_576
 """A reader with more unread output is disconnected."""
+LOST = "(output lost: this reader is too slow)\n"
+"""The last that such a reader gets."""
 SLOW_BYTES = 4 * LINE_BYTES_MAX
 """A reader with more unread output makes programs wait, as a full pipe does."""
 
@@ -45,6 +47,7 @@ class Reader:
         self._earlier = deque(line for line in earlier if line.stream in self._wanted)
         self._queue: asyncio.Queue[Output | None] = asyncio.Queue()
         self._backlog = 0
+        self.backlog_bytes_max = BACKLOG_BYTES_MAX
         self._ended = False
         self._keeps_up = asyncio.Event()
         self._keeps_up.set()
@@ -57,8 +60,8 @@ class Reader:
         self._queue.put_nowait(output)
         if self._backlog > SLOW_BYTES:
             self._keeps_up.clear()
-        if self._backlog > BACKLOG_BYTES_MAX:
-            self._queue.put_nowait(Output(STDERR, b"(output lost: this reader is too slow)\n"))
+        if self._backlog > self.backlog_bytes_max:
+            self._queue.put_nowait(Output(STDERR, LOST.encode()))
             self.close()
 
     def close(self) -> None:

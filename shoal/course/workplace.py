@@ -137,10 +137,10 @@ class Workplace:
 
 
 async def _live_stage(name: str) -> LiveStage:
-    return LiveStage(name, observes=False)
+    return LiveStage(name, observes=False, follows=False)
 
 
 async def _prepare_live(name: str, lab: Lab) -> str:
     assert lab.cluster is not None
-    async with LiveStage(name, observes=False, keeps=True) as stage:
+    async with LiveStage(name, observes=False, keeps=True, follows=False) as stage:
         return await prepare(lab.cluster, stage)

@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import subprocess
+import warnings
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
@@ -28,8 +29,35 @@ STEADY_S = 2.0
 OUTPUT_LINES = 30
 """How many lines of a failed command are shown."""
 ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\]|WARNING:|!) (.+)')
+"""Compose writes the first form into a pipe, and the others on a terminal and for warnings of the engine."""
 POLL_S = 0.2
 COMPLETED = "service_completed_successfully"
+
+
+Tell = Callable[[str], None]
+
+
+class ComposeWarning(UserWarning):
+    """Docker Compose has warned of something, such as a variable that is not set."""
+
+
+class ComposeOutput:
+    """Passes progress and warnings to ``tell``. Without it, only warnings are passed, as Python warnings."""
+
+    def __init__(self, tell: Tell | None) -> None:
+        self.tell: Tell = tell or (lambda _: None)
+        self._is_silent = tell is None
+        self._warned: set[str] = set()
+
+    def warn(self, warning: str) -> None:
+        """Pass a warning once. Compose repeats it in each command."""
+        if warning not in self._warned:
+            self._warned.add(warning)
+            text = f"Compose warns: {warning}"
+            self.tell(text)
+            if self._is_silent:
+                warnings.warn(text, ComposeWarning, stacklevel=1)
 
 
 @functools.cache
@@ -45,12 +73,19 @@ def _run(*command: str, **options: Any) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, check=False, **options)  # noqa: S603 - no shell
 
 
-@functools.lru_cache(1)
-def read_model(file: Path) -> Mapping[str, Any]:
+def warnings_in(output: str) -> list[str]:
+    """Return the warnings in the output of Compose."""
+    matches = (WARNING.search(line) for line in ESCAPE.sub("", output).splitlines())
+    return [(found[1] or found[2]).replace('\\"', '"').strip() for found in matches if found]
+
+
+def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapping[str, Any]:
     """Let Compose read its file, with variables, profiles and includes. Raises NotHere."""
     done = _run(*_compose(), "--file", str(file), "config", "--format", "json")
     if done.returncode:
         raise NotHere(f"Compose cannot read {file}: {last_line(done.stderr)}")
+    for warning in warnings_in(done.stderr):
+        warn(warning)
     model: Mapping[str, Any] = json.loads(done.stdout)
     return model
 
@@ -82,13 +117,23 @@ class _Failed(Exception):
 
 
 class RunningProject:
-    """Starts a project, and removes it with its volumes. Its images stay. ``tell`` gets the progress."""
+    """Starts a project, and removes it with its volumes. Its images stay.
 
-    def __init__(self, project: Project, stage: LiveStage, tell: Callable[[str], None]) -> None:
-        self._project, self._stage, self._tell = project, stage, tell
+    ``tell`` gets the progress, and ``warn`` the warnings of Compose.
+    """
+
+    def __init__(
+        self,
+        project: Project,
+        stage: LiveStage,
+        tell: Callable[[str], None],
+        warn: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        self._project, self._stage, self._tell, self._warn = project, stage, tell, warn
         self._file = json.dumps(project.file())  # it can hold passwords, so it goes through a pipe
         self._command = (*_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain")
         self._used: list[str] = []
+        stage.project = NAME
 
     def _environment(self, node: str) -> dict[str, str]:
         own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
@@ -136,8 +181,10 @@ class RunningProject:
             if process.returncode is None:
                 process.terminate()
                 await process.wait()
+        text = ESCAPE.sub("", output.decode(errors="replace"))
+        for warning in warnings_in(text):
+            self._warn(warning)
         if process.returncode:
-            text = ESCAPE.sub("", output.decode(errors="replace"))
             for line in [line for line in text.splitlines() if line.strip()][-OUTPUT_LINES:]:
                 self._tell(f"  {line}")
             raise _Failed(

@@ -27,6 +27,12 @@ def freeze(node: NodeEntry) -> bool:
     fabric.set_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
     if not send_signal(node.process, signal.SIGSTOP):
         return False
+    freeze_programs(node)
+    return True
+
+
+def freeze_programs(node: NodeEntry) -> None:
+    """Stop the real programs of a node and their keeper, but not its agent. ``resume`` undoes it."""
     for keeper in _keepers(node):
         send_signal(keeper, signal.SIGSTOP)
         stopped: set[int] = set()
@@ -34,7 +40,6 @@ def freeze(node: NodeEntry) -> bool:
             for process in new:
                 send_signal(identify(process), signal.SIGSTOP)
             stopped |= new
-    return True
 
 
 def resume(node: NodeEntry) -> bool:

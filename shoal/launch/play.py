@@ -11,7 +11,7 @@ from pathlib import Path
 
 from shoal.checkers.catalogue import checkers
 from shoal.launch import lifecycle
-from shoal.launch.compose import RunningProject, read_model
+from shoal.launch.compose import ComposeOutput, RunningProject, Tell, read_model
 from shoal.launch.layout import ClusterOptions
 from shoal.launch.stage import LiveStage, impossible, refusal
 from shoal.scenario.chaos import drawn
@@ -32,14 +32,15 @@ def play(
     seed: int = 0,
     emit: Emit = ignore,
     progress: lifecycle.Progress = lambda _: None,
-    tell: Callable[[str], None] = lambda _: None,
+    tell: Tell | None = None,
     beside: Beside = lambda _name, _stage: nullcontext(),
 ) -> Result:
     """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
 
     ``seed`` draws the faults of `chaos`. ``progress`` is called while the cluster starts, and ``tell`` while
-    a Compose project does. In any case, the cluster is as before at the end. Raises NotHere before the start
-    if the cluster cannot play this scenario, and ClusterError.
+    a Compose project does. Without ``tell``, warnings of Compose are Python warnings. In any case, the
+    cluster is as before at the end. Raises NotHere before the start if the cluster cannot play this scenario,
+    and ClusterError.
     """
     scenario = drawn(scenario, seed)
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
@@ -70,9 +71,7 @@ def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[st
         lifecycle.stop(name)
 
 
-def _run(
-    scenario: Scenario, seed: int, name: str, emit: Emit, tell: Callable[[str], None], beside: Beside
-) -> Result:
+def _run(scenario: Scenario, seed: int, name: str, emit: Emit, tell: Tell | None, beside: Beside) -> Result:
     try:
         return asyncio.run(_play(scenario, seed, name, emit, tell, beside))
     except asyncio.CancelledError:  # by SIGTERM or SIGHUP
@@ -80,7 +79,7 @@ def _run(
 
 
 async def _play(
-    scenario: Scenario, seed: int, name: str, emit: Emit, tell: Callable[[str], None], beside: Beside
+    scenario: Scenario, seed: int, name: str, emit: Emit, tell: Tell | None, beside: Beside
 ) -> Result:
     playing = asyncio.current_task()
     assert playing is not None
@@ -92,8 +91,9 @@ async def _play(
     async with LiveStage(name, observes=not measures) as stage, beside(name, stage):
         start = None
         if scenario.compose:
-            project = Project(read_model(Path(scenario.compose)), scenario.place)
-            running = RunningProject(project, stage, tell)
+            output = ComposeOutput(tell)
+            project = Project(read_model(Path(scenario.compose), output.warn), scenario.place)
+            running = RunningProject(project, stage, output.tell, output.warn)
             stage.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
         return await Director(scenario, stage, checkers(scenario.invariants), emit=emit).play(

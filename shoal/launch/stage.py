@@ -15,17 +15,22 @@ from types import TracebackType
 from urllib.parse import quote
 
 from shoal.checkers.snapshot import SwarmSnapshot
-from shoal.launch.cluster import NODES_MAX, ClusterError, existing, live
+from shoal.launch import node_processes
+from shoal.launch.cluster import NODES_MAX, Cluster, ClusterError, existing, live
 from shoal.launch.cluster_state import ClusterStateReader
 from shoal.launch.connections import connect_store
 from shoal.launch.engine import Engine, EngineError
 from shoal.launch.live_nodes import DISK, POLL_S, LiveNodes
+from shoal.launch.output_follower import OutputFollower
 from shoal.launch.packet_observers import PacketObservers
 from shoal.launch.processes import alive, ignore_interrupts, is_stopped
 from shoal.launch.user_changes import UserChanges
+from shoal.node.model.output_events import Named
 from shoal.scenario import model
+from shoal.scenario.commands import COMMAND_S
 from shoal.scenario.stage import NotHere, Outcome, StageObserver
 from shoal.scenario.swarm_steps import RemoveNodeStep
+from shoal.scenario.transcript import Printed
 from shoal.suggestions import suggested
 
 SPREAD_TRIES = 40
@@ -38,7 +43,46 @@ REQUESTS_MAX = 200
 """Requests that may wait for their answers at the same time; each takes a thread."""
 
 
-class LiveStage(LiveNodes):
+class _FollowedNodes(LiveNodes):
+    """Kills and freezes nodes without losing what their containers have printed."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self._output = OutputFollower(self.configs, self.entry)
+
+    async def kill(self, node: str) -> None:
+        """See Hosts."""
+        await self._hold(node)
+        await super().kill(node)
+        self._output.killed(node)
+
+    async def start(self, node: str) -> None:
+        """See Hosts."""
+        self._output.resuming(node)  # a frozen node continues, to stop gracefully
+        await super().start(node)
+
+    async def pause(self, node: str) -> None:
+        """See Hosts."""
+        await self._hold(node)
+        await super().pause(node)
+
+    async def resume(self, node: str) -> None:
+        """See Hosts."""
+        self._output.resuming(node)
+        await super().resume(node)
+
+    async def _hold(self, node: str) -> None:
+        if not self._output.must_hold(node):
+            return
+        try:
+            await self._signal(lambda: node_processes.freeze_programs(self.entry(node)))
+            await self._output.hold(node)
+        except asyncio.CancelledError:
+            await self._signal(lambda: node_processes.resume(self.entry(node)))
+            raise
+
+
+class LiveStage(_FollowedNodes):
     """A live cluster on which a scenario plays. It is an async context manager, which cleans up at the end.
 
     Raises ClusterError.
@@ -46,10 +90,12 @@ class LiveStage(LiveNodes):
 
     world = "live"
 
-    def __init__(self, name: str, *, observes: bool = True, keeps: bool = False) -> None:
+    def __init__(
+        self, name: str, *, observes: bool = True, keeps: bool = False, follows: bool = True
+    ) -> None:
         """With ``observes``, packets are recorded to explain failures. This makes nodes slower.
 
-        With ``keeps``, nothing is undone at the end.
+        With ``keeps``, nothing is undone at the end. Without ``follows``, the stage has no ``output``.
         """
         cluster = live(name, "real time")
         super().__init__(cluster)
@@ -61,13 +107,18 @@ class LiveStage(LiveNodes):
         }
         self._threads = ThreadPoolExecutor(REQUESTS_MAX)
         self._keeps = keeps
+        self._follows = follows
         self._observes = observes
         self._observers = PacketObservers(self)
         self._changes = UserChanges(self._send)
+        self.project = ""
+        """The Compose project whose new containers belong to this run."""
         self.undo_first: list[Callable[[], Awaitable[list[str]]]] = []
         """They undo what others have made, once all nodes run again, and return their problems."""
 
     async def __aenter__(self) -> LiveStage:
+        if self._follows:
+            await self._output.start()
         return self
 
     async def __aexit__(
@@ -107,17 +158,27 @@ class LiveStage(LiveNodes):
     async def _send(self, node: str, method: str, path: str, body: object) -> Outcome:
         return await self._answer(lambda: self._engines[node].request(method, path, body))
 
-    async def execute(self, node: str, container: str, command: tuple[str, ...]) -> Outcome:
+    async def execute(
+        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
+    ) -> Outcome:
         """See Stage."""
-        return await self._answer(lambda: self._engines[node].execute(quote(container), list(command)))
+        execute = self._engines[node].execute
+        return await self._answer(lambda: execute(quote(container), list(command), timeout_s))
 
     async def logs(self, node: str, container: str, lines: int) -> Outcome:
         """See Stage."""
         read = self._engines[node].logs
         return await self._answer(lambda: (0, read(quote(container), tail=lines, timestamps=1)))
 
-    def printed(self) -> None:
-        """See Stage. The logs of the containers have it."""
+    async def output(self, *, others: bool = False) -> Printed:
+        """See Stage."""
+        assert self._follows, "this stage does not follow containers"
+        made = self._changes.made()
+
+        def is_own(container: Named) -> bool:
+            return container.container in made or container.service_id in made
+
+        return await self._output.read(self._start, is_own, others=others, project=self.project)
 
     async def _answer(self, ask: Callable[[], tuple[int | None, bytes | str]]) -> Outcome:
         """Wait in a thread for the answer of an Engine API; without one, the outcome is -1 and why."""
@@ -148,6 +209,7 @@ class LiveStage(LiveNodes):
     async def _tidy_up(self) -> list[str]:
         """Undo all changes of the cluster; return a sentence for each that could not be undone."""
         try:
+            self._output.close()
             await self._observers.close()
             steps = () if self._keeps else (self.put_right, *self.undo_first, self._changes.undo)
             problems = [problem for step in steps for problem in await step()]

@@ -50,6 +50,10 @@ class UserChanges:
             self._made[node, CREATING[route], str(answer.get("Id") or answer["ID"])] = None
         return outcome
 
+    def made(self) -> set[str]:
+        """Return the ids of all that was created."""
+        return {identity for _, _, identity in self._made}
+
     async def undo(self) -> list[str]:
         """Return a sentence for each thing that could not be undone."""
         problems = [problem for path in self._specs if (problem := await self._restore(path))]

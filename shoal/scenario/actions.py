@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import msgspec
 
 from shoal.node.errors import NodeError
@@ -10,7 +12,7 @@ from shoal.scenario import model
 from shoal.scenario.commands import COMMAND_S, PATIENCE_S, last_line
 from shoal.scenario.expectations import AGAIN_S
 from shoal.scenario.faults import injections
-from shoal.scenario.lives import Lives
+from shoal.scenario.lives import Lives, NotReturned
 from shoal.scenario.stage import Outcome, Stage
 from shoal.scenario.swarm_steps import SwarmStep
 from shoal.scenario.swarm_user import SwarmUser
@@ -18,6 +20,8 @@ from shoal.scenario.user import User, complaint, ok
 
 SAID_MAX = 4000
 """How many characters of a command's output are kept."""
+QUOTED_MAX = 200
+NOT_DONE = "not done: "
 
 
 class Problem(Exception):
@@ -31,21 +35,34 @@ class Problem(Exception):
         self.output = output
 
 
+def _raise(step: model.LifeStep, text: str) -> None:
+    if not step.optional:
+        raise Problem(text)
+
+
 class Actions:
     """Does the steps of one run.
 
-    It keeps ``living`` up to date: the names of the nodes that must be alive.
+    It keeps ``living`` up to date: the names of the nodes that must be alive. ``not_returned`` is called
+    if what a step has killed or paused for a time cannot come back; by default, that raises Problem.
     """
 
-    def __init__(self, stage: Stage, user: User, living: dict[str, None], tasks: TaskScope) -> None:
+    def __init__(
+        self,
+        stage: Stage,
+        user: User,
+        living: dict[str, None],
+        tasks: TaskScope,
+        not_returned: NotReturned = _raise,
+    ) -> None:
         self._stage = stage
         self._user = user
         self._swarm = SwarmUser(stage, living)
         self._tasks = tasks
-        self._lives = Lives(stage, user, living, tasks)
+        self._lives = Lives(stage, user, living, tasks, not_returned)
 
     async def do(self, number: int, step: model.AnyStep) -> str:
-        """Do a step. Return the output of its command, or what it does not reach.
+        """Do a step. Return the output of its command, what it does not reach, or why it was not done.
 
         Raises Problem and NotHere.
         """
@@ -59,7 +76,10 @@ class Actions:
             case model.HealStep():
                 await self._stage.heal(step.ids)
             case model.LifeStep():
-                return await self._lives.do(step)
+                refusal = await self._lives.do(step)
+                if refusal and not step.optional:
+                    raise Problem(refusal)
+                return refusal and f"{NOT_DONE}{refusal}"
             case model.ExecStep():
                 return await self._command(step)
             case SwarmStep():
@@ -132,10 +152,14 @@ class Actions:
             limit_s = max(AGAIN_S, deadline - self._stage.now()) + PATIENCE_S if step.within else COMMAND_S
             outcome = await self._user.execute(step.container, step.command, limit_s)
             output = outcome.text[:SAID_MAX]
-            if outcome.code != step.code:
+            if outcome.code < 0 <= step.code:
+                problem = f"it has no exit code: {last_line(output)}"
+            elif outcome.code != step.code:
                 problem = f"exit code {outcome.code}, not {step.code}: {last_line(output)}"
             elif step.prints not in outcome.text:
                 problem = f'it did not print "{step.prints}": {last_line(output)}'
+            elif step.prints_exactly is not None and _lines(outcome.text) != _lines(step.prints_exactly):
+                problem = f"it printed {_quoted(outcome.text)}, not {_quoted(step.prints_exactly)}"
             else:
                 return output
             if self._stage.now() + AGAIN_S > deadline:
@@ -143,11 +167,20 @@ class Actions:
             await self._stage.sleep_until(self._stage.now() + AGAIN_S)
 
 
+def _lines(text: str) -> str:
+    return text.rstrip("\r\n")
+
+
+def _quoted(text: str) -> str:
+    text = _lines(text)
+    return json.dumps(text if len(text) <= QUOTED_MAX else f"{text[:QUOTED_MAX]}...", ensure_ascii=False)
+
+
 def _check_outcome(outcome: Outcome, fails: str) -> None:
     """Raise Problem unless a request succeeded, or failed as expected."""
     if not fails and not ok(outcome) and outcome.code != 304:
         raise Problem(complaint(outcome))
-    if fails and ok(outcome):
+    if fails and (ok(outcome) or outcome.code == 304):
         raise Problem(f'it succeeded, but it was to fail with "{fails}"')
     if fails and fails not in complaint(outcome):
         raise Problem(f'it was to fail with "{fails}", but the error is: {complaint(outcome)}')

@@ -7,6 +7,7 @@ import math
 import signal
 from dataclasses import dataclass, field
 
+from shoal.node.runtime.console import LOST
 from shoal.scenario.containers import ScenarioContainer
 from shoal.scenario.stage import Outcome, Stage
 
@@ -25,6 +26,9 @@ LISTENING_S = 0.05
 """How long a server needs to start. If it needs longer, the client is refused and tries again."""
 TIMED_OUT = (124, 128 + signal.SIGTERM)
 """The exit codes of `timeout`, from coreutils and from BusyBox, if the command took too long."""
+NOT_EXECUTABLE = 126
+"""From this exit code on, a command could not be started, or a signal has ended it."""
+NO_ANSWER = "no answer within"
 REFUSED = "Connection refused"
 
 
@@ -55,9 +59,16 @@ class Commands:
             return Outcome(-1, f"container {name} does not run")
         try:
             async with asyncio.timeout(limit_s):
-                return await self._stage.execute(placed.node, name, command)
+                outcome = await self._stage.execute(placed.node, name, command, max(limit_s, COMMAND_S))
         except TimeoutError:
-            return Outcome(-1, f"no answer within {limit_s:g} s")
+            return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s")
+        return Outcome(-1, outcome.text) if outcome.text.endswith(LOST) else outcome
+
+    async def has_run(self, name: str, outcome: Outcome) -> bool:
+        """Return whether a command has really run. If not, its failure says nothing about the network."""
+        if outcome.code < 0 and outcome.text.startswith(NO_ANSWER):  # it hangs, or its host does
+            return (await self.execute(name, ("true",), self._patience_s)).code >= 0
+        return 0 <= outcome.code < NOT_EXECUTABLE
 
     async def ping(self, source: str, to: str, timeout_s: float = 1.0) -> Outcome:
         """One echo request, by name or address."""
@@ -75,7 +86,7 @@ class Commands:
         command = ("timeout", self._limit(timeout_s), "wget", "-q", "-O", "-", url)
         outcome = await self.execute(source, command, timeout_s + self._patience_s)
         if outcome.code in TIMED_OUT:
-            return Outcome(outcome.code, f"no answer within {self._limit(timeout_s)} s")
+            return Outcome(outcome.code, f"{NO_ANSWER} {self._limit(timeout_s)} s")
         return outcome
 
     @property

@@ -18,23 +18,22 @@ from shoal.checkers.checker import Checker
 from shoal.judge.verdict import Finding, ScenarioKind, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.actions import Actions, Problem
+from shoal.scenario.actions import NOT_DONE, Actions, Problem
 from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.descriptions import describe
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.judgement import judged
-from shoal.scenario.printed import printed_lines, with_printed
+from shoal.scenario.printed import with_printed
 from shoal.scenario.project_history import ProjectHistory
-from shoal.scenario.recovery import LASTING, Recovery, end_of, last_end
-from shoal.scenario.result import SET_UP, Line, Recovered, Result, StepResult
+from shoal.scenario.recovery import Recovery, last_end
+from shoal.scenario.recovery_meter import RecoveryMeter
+from shoal.scenario.result import SET_UP, Line, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.stage import Stage
+from shoal.scenario.starts import never_started
 from shoal.scenario.traffic import Traffic, Watching
 from shoal.scenario.user import User
-
-MEASURED_MAX = 20
-"""With more faults, recovery from each is not measured: they overlap, and every look takes time."""
 
 Emit = Callable[[float, str], None]
 
@@ -60,7 +59,6 @@ class Director:
         late: Callable[[model.AnyStep], float] = lambda _: 0.0,
     ) -> None:
         self._scenario = scenario
-        self._faults = sum(isinstance(step, LASTING) for step in scenario.timeline)
         self._stage = stage
         self._services = ServiceHistory(self._say)
         self._checkers = CheckerRunner(checkers, self._broke, stage.now, self._services.look)
@@ -71,10 +69,9 @@ class Director:
         self._recovery = Recovery(stage, self._user, self._living)
         self._tasks = TaskScope(self._crashed)
         self._traffic = Traffic(stage, self._user, self._tasks, self._lost)
-        self._actions = Actions(stage, self._user, self._living, self._tasks)
+        self._actions = Actions(stage, self._user, self._living, self._tasks, self._not_returned)
         self._steps: dict[int, StepResult] = {}
-        self._recoveries: list[Recovered] = []
-        self._measuring: list[asyncio.Task[None]] = []
+        self._meter = RecoveryMeter(scenario, stage, self._recovery, self._tasks)
         self._watching = Watching(stage, self._user, self._say)
         self._project = ProjectHistory(stage, self._user, self._say)
         self._verdict = Verdict()
@@ -103,10 +100,11 @@ class Director:
                 await asyncio.wait([task])
             await self._tasks.close()
         lasted_s = self._stage.now()
-        rules = self._scenario.judge
-        printed = await printed_lines(self._stage, self._user) if not self._verdict or rules else []
-        self._add(judged(rules, printed, lasted_s, simulated=self._stage.world == "simulated"))
-        printed += self._outputs
+        output = await self._stage.output()
+        if not self._over.is_set():  # else later steps have started nothing
+            self._add(never_started(self._scenario, output))
+        self._add(judged(self._scenario.judge, output, lasted_s, simulated=self._stage.world == "simulated"))
+        printed = [*output.lines, *self._outputs]
         # What the judge finds at the end can be the cause of what failed during the run.
         in_order = sorted(self._verdict.findings, key=lambda finding: finding.at)
         findings = tuple(with_printed(finding, printed) for finding in in_order)
@@ -119,7 +117,7 @@ class Director:
             samples=tuple(self._traffic.samples),
             answers=(*self._watching.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
-            recoveries=tuple(self._recoveries),
+            recoveries=tuple(self._meter.recoveries),
             broken=tuple(self._checkers.broken),
             verdict=Verdict(findings, self._verdict.undecided),
             story=tuple(self._story),
@@ -154,6 +152,7 @@ class Director:
             for container in watch.containers:
                 self._tasks.start(self._watching.run(name, watch, container), f"watch {name} in {container}")
         await self._run_timeline(expectations)
+        self._add(expectations.verdict())
         await self._end()
 
     # -- the timeline -----------------------------------------------------------------------------
@@ -194,22 +193,11 @@ class Director:
             problem, said = str(error), error.output
             who, at = getattr(step, "container", ""), self._stage.now()
             self._outputs += [Line(at=at, who=who, what=line) for line in said.splitlines()]
-        if said and isinstance(step, model.FaultStep):
-            self._say(said)  # what the fault does not reach
+        if said and isinstance(step, model.FaultStep | model.LifeStep):
+            self._say(said)  # what the fault does not reach, or why a drawn step was not done
         self._record(number, step, began, problem, said)
-        if (ends := self._disturbed_until(number, step, began)) is not None:
-            measuring = self._tasks.start(self._measure(number, step, ends), f"recovery {number}")
-            self._measuring.append(measuring)
-
-    def _disturbed_until(self, number: int, step: model.AnyStep, began: float) -> float | None:
-        """Return when the disturbance by a step ends; None if it has no such end."""
-        if self._faults > MEASURED_MAX or (isinstance(step, model.LifeStep) and step.container):
-            return None
-        if isinstance(step, (model.FaultStep, model.PauseStep)):
-            return end_of(self._scenario.timeline, number) + began - step.at
-        if isinstance(step, (model.StartStep, model.RestartStep)):
-            return self._stage.now()
-        return None
+        if not (isinstance(step, model.LifeStep) and (problem or said)):  # else it has disturbed nothing
+            self._meter.step_done(number, step, began)
 
     def _record(self, number: int, step: model.AnyStep, began: float, problem: str, said: str) -> None:
         what = describe(step)
@@ -227,27 +215,6 @@ class Director:
         elif isinstance(step, model.ExpectStep):
             self._say(f"{what}: ok")
 
-    async def _measure(self, number: int, step: model.AnyStep, ends: float) -> None:
-        """Measure how long the swarm needs to recover after the end of a disturbance."""
-        await self._stage.sleep_until(ends)
-        ended = self._stage.now()
-        recovery_times = await self._recovery.wait(ended + self._scenario.recovery)
-
-        def after(moment: float | None) -> float | None:
-            return None if moment is None else round(moment - ended, 9)
-
-        self._recoveries.append(
-            Recovered(
-                step=number,
-                what=describe(step),
-                ended=ended,
-                after_s=after(recovery_times.everything),
-                tables_s=after(recovery_times.tables),
-                names_s=after(recovery_times.names),
-                reason=recovery_times.reason,
-            )
-        )
-
     # -- the end ----------------------------------------------------------------------------------
 
     async def _end(self) -> None:
@@ -255,7 +222,8 @@ class Director:
         await self._actions.end_all()
         self._say("the timeline is over, and no fault is left")
         recovery_times = await self._recovery.wait(self._stage.now() + self._scenario.recovery)
-        await _all(self._measuring)
+        await _all(self._meter.measuring)
+        self._add(await self._traffic.finish())
         missing = await self._project.end()
         for name, text in missing.items():
             self._fail("recovery", name, text)
@@ -283,6 +251,12 @@ class Director:
         at = self._stage.now()
         packets, exchanges = self._checkers.packets.lines(), self._checkers.exchanges.lines()
         self._add(Verdict((Finding(kind, text, at, subject=name, packets=packets, exchanges=exchanges),)))
+
+    def _not_returned(self, step: model.LifeStep, text: str) -> None:
+        if step.optional:
+            self._say(f"{NOT_DONE}{text}")
+        else:
+            self._fail("step", describe(step), f"{describe(step)}: {text}")
 
     def _lost(self, what: str, text: str) -> None:
         self._fail("traffic", what, f"{what}: {text}")

@@ -6,9 +6,10 @@ import re
 from collections.abc import Collection, Mapping
 
 from shoal.checkers.snapshot import SwarmSnapshot
+from shoal.judge.verdict import Verdict
 from shoal.scenario.commands import last_line
 from shoal.scenario.model import ExpectStep
-from shoal.scenario.recovery import Convergence
+from shoal.scenario.recovery import MAY_NOT_PING, Convergence
 from shoal.scenario.stage import Stage
 from shoal.scenario.swarm_user import SwarmUser
 from shoal.scenario.user import User
@@ -34,6 +35,11 @@ class Expectations:
         self._user = user
         self._living = living
         self._swarm = SwarmUser(stage, living)
+        self._undecided: dict[str, None] = {}
+
+    def verdict(self) -> Verdict:
+        """Return what could not be checked so far."""
+        return Verdict(undecided=tuple(self._undecided))
 
     async def check(self, step: ExpectStep) -> str:
         """Describe what is different from the expectation; "" if it is met. With `within`, try until then."""
@@ -47,6 +53,10 @@ class Expectations:
     async def _once(self, step: ExpectStep) -> str:
         if step.reachable is not None:
             answered = await self._user.ping(step.source, step.to)
+            if not step.reachable and (
+                MAY_NOT_PING.search(answered.text) or not await self._user.has_run(step.source, answered)
+            ):
+                return f"{step.source} could not ping {step.to}: {last_line(answered.text)}"
             if (answered.code == 0) is not step.reachable:
                 was = "got an answer" if step.reachable is False else last_line(answered.text)
                 return f"{step.source} pinged {step.to}: {was}"
@@ -77,6 +87,8 @@ class Expectations:
                 if answered.code == 0
                 else f"{step.source} cannot resolve {step.resolves}: {last_line(answered.text)}"
             )
+        if not heard and not await self._user.has_run(step.source, answered):
+            return f"{step.source} could not ask for {step.resolves}: {last_line(answered.text)}"
         wanted: set[str] = set()
         for text in step.addresses:
             wanted.update(await self._user.addresses(text) if not text[0].isdigit() else (text,))
@@ -110,6 +122,10 @@ class Expectations:
         for name in step.drops:
             if counts.get(name, 0) <= self._drops_before.get(name, 0):
                 return f"no frame was dropped as {name}"
+        for node in self._stage.nodes() if step.no_drops else ():
+            if node in self._user.ended_nodes or node not in snapshot.nodes:
+                lost = f"{node} was down or did not answer, so its counts are missing"
+                self._undecided[f"no_drops at {step.at:g} s: {lost}"] = None
         return ""
 
 

@@ -10,9 +10,11 @@ from shoal.judge import (
     CasRegister,
     Counter,
     Finding,
+    History,
     HistoryFull,
     Lock,
     Model,
+    Outcome,
     Queue,
     Register,
     Set,
@@ -24,7 +26,7 @@ from shoal.judge import (
     read_history,
 )
 from shoal.scenario.containers import Struct
-from shoal.scenario.result import Line
+from shoal.scenario.transcript import Printed
 
 MODELS: dict[str, type[Model]] = {
     "register": Register,
@@ -36,8 +38,10 @@ MODELS: dict[str, type[Model]] = {
 }
 SELDOM = "printed too seldom"
 """Such a finding is sure only at the end."""
+GAPS_MAX = 5
+"""How many reasons an undecided rule gives."""
 LATE_S = 0.05
-"""How late the time of a line can be in a live cluster."""
+"""How late the time of a line can always be in a live cluster. A busy node reports more."""
 
 
 class ScenarioRule(Struct, frozen=True, kw_only=True):
@@ -73,43 +77,62 @@ def wrong_rule(rule: ScenarioRule) -> str:
     if rule.printed and rule.at_most is None and rule.at_least is None:
         return "say how many containers may print it: at_most or at_least"
     try:
-        _verdicts(rule, [], 0.0)
+        _counted(rule, [], is_complete=True)
     except ValueError as error:
         return str(error)
     return ""
 
 
-def judged(rules: Sequence[ScenarioRule], lines: Sequence[Line], end: float, *, simulated: bool) -> Verdict:
-    """Return the first finding of each rule. ``lines`` are in the order of time, and ``end`` is now."""
-    return sum((_judged(rule, lines, end, 0.0 if simulated else LATE_S) for rule in rules), Verdict())
+def judged(rules: Sequence[ScenarioRule], printed: Printed, end: float, *, simulated: bool) -> Verdict:
+    """Return the first finding of each rule, or why it is undecided. ``end`` is now."""
+    return sum((_judged(rule, printed, end, 0.0 if simulated else LATE_S) for rule in rules), Verdict())
 
 
-def _judged(rule: ScenarioRule, lines: Sequence[Line], end: float, late_s: float) -> Verdict:
-    chosen = [
-        (line.at, line.who, line.what) for line in lines if not rule.containers or line.who in rule.containers
-    ]
+def _judged(rule: ScenarioRule, printed: Printed, end: float, late_s: float) -> Verdict:
     name = describe_rule(rule)
-    try:
-        verdict = sum(_verdicts(rule, chosen, late_s), Verdict())
-    except BadLine as error:
-        return Verdict((Finding("judge", str(error), end, subject=name),))
-    except HistoryFull as error:
-        return Verdict(undecided=(f"{name}: {error}",))
+    gaps = printed.gaps_of(rule.containers)
+    verdict = Verdict(undecided=tuple(map(str, gaps[:GAPS_MAX])))
+    if not rule.model:
+        verdict += _counted(rule, _lines(rule, printed), is_complete=not gaps)
+    elif not gaps:  # a missing write makes a right read look wrong
+        try:
+            verdict = _modelled(rule, read_history(_lines(rule, printed, late_s)))
+        except BadLine as error:
+            verdict = Verdict((Finding("judge", str(error), end),))
+        except HistoryFull as error:
+            verdict = Verdict(undecided=(str(error),))
     if not verdict.findings:
-        return Verdict(undecided=tuple(f"{name}: {reason}" for reason in verdict.undecided[:1]))
+        return Verdict(undecided=tuple(f"{name}: {reason}" for reason in verdict.undecided[:GAPS_MAX]))
     first = min(verdict.findings, key=lambda one: one.at)
     at = end if first.kind == SELDOM else first.at
     return Verdict((Finding("judge", first.sentence, at, first.operations, name),))
 
 
-def _verdicts(rule: ScenarioRule, lines: list[tuple[float, str, str]], late_s: float) -> list[Verdict]:
-    if rule.model:
-        return [linearizable(read_history(lines, late_s=late_s), MODELS[rule.model]())]
-    verdicts = []
+def _lines(rule: ScenarioRule, printed: Printed, late_s: float = 0.0) -> list[tuple[float, str, str]]:
+    """Return the lines for a rule. With ``late_s``, operations begin as early as they can have begun."""
+    return [
+        (line.at - (max(late_s, own_s) if late_s and '"begin"' in line.what else 0.0), line.who, line.what)
+        for line, own_s in zip(printed.lines, printed.late_s, strict=True)
+        if not rule.containers or line.who in rule.containers
+    ]
+
+
+def _modelled(rule: ScenarioRule, history: History) -> Verdict:
+    who = ", ".join(rule.containers) or "the containers"
+    if not len(history):
+        return Verdict(undecided=(f"{who} printed no operation",))
+    if not any(operation.outcome is Outcome.OK for operation in history):
+        return Verdict(undecided=(f"none of the {len(history):,} operations of {who} succeeded",))
+    return linearizable(history, MODELS[rule.model]())
+
+
+def _counted(rule: ScenarioRule, lines: list[tuple[float, str, str]], *, is_complete: bool) -> Verdict:
+    """Judge a pattern. Too many lines are sure even if others are missing, but too few are not."""
+    verdict = Verdict()
     if rule.at_most == 0:
-        verdicts.append(never(lines, rule.printed))
+        verdict += never(lines, rule.printed)
     elif rule.at_most is not None:
-        verdicts.append(at_most(lines, rule.printed, rule.at_most, counted=rule.counted))
-    if rule.at_least is not None:
-        verdicts.append(at_least(lines, rule.printed, rule.at_least, counted=rule.counted))
-    return verdicts
+        verdict += at_most(lines, rule.printed, rule.at_most, counted=rule.counted)
+    if rule.at_least is not None and is_complete:
+        verdict += at_least(lines, rule.printed, rule.at_least, counted=rule.counted)
+    return verdict

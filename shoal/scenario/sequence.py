@@ -53,7 +53,7 @@ async def do_steps(
     bugs: list[BaseException] = []
     user, living = await find_containers(stage)
     tasks = TaskScope(lambda _, error: bugs.append(error))
-    actions = Actions(stage, user, living, tasks)
+    actions = Actions(stage, user, living, tasks, lambda _, text: problems.append(text))
     counts_drops = any(isinstance(step, model.ExpectStep) and (step.drops or step.no_drops) for step in steps)
     expectations = Expectations(stage, user, living, dropped(await stage.snapshot()) if counts_drops else {})
     requests = Traffic(stage, user, tasks, lambda what, text: problems.append(f"{what}: {text}"))
@@ -65,6 +65,7 @@ async def do_steps(
             await stage.sleep_until(begun + step.at)
             if problem := await _do(number, step, actions, expectations):
                 return problem
+        problems += (await requests.finish()).undecided
     finally:
         await tasks.close()
         await actions.return_all()

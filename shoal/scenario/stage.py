@@ -6,7 +6,6 @@ text says which world can.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -15,7 +14,7 @@ from shoal.node.chaos.faults import Injection
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange
 from shoal.scenario.model import DiskStep
-from shoal.scenario.result import Line
+from shoal.scenario.transcript import Printed
 
 
 class NotHere(Exception):
@@ -116,7 +115,9 @@ class Stage(Hosts, Protocol):
     async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
         """Send a request to the Engine API of a node. The text of the outcome is the body of the answer."""
 
-    async def execute(self, node: str, container: str, command: tuple[str, ...]) -> Outcome:
+    async def execute(
+        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = ...
+    ) -> Outcome:
         """Run a command as `docker exec` does, and return its exit code and output."""
 
     async def logs(self, node: str, container: str, lines: int) -> Outcome:
@@ -125,8 +126,11 @@ class Stage(Hosts, Protocol):
         This is `docker logs --timestamps --tail LINES`.
         """
 
-    def printed(self) -> Sequence[Line] | None:
-        """Return all lines that containers have printed so far; None if this world has only their logs."""
+    async def output(self, *, others: bool = False) -> Printed:
+        """Return all that the containers and tasks of this run have printed so far, and what is missing.
+
+        ``others``: also containers that somebody else has created on a shared cluster meanwhile.
+        """
 
     # -- what observers see -----------------------------------------------------------------------
 

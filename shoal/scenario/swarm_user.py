@@ -88,7 +88,9 @@ class SwarmUser:
         if not all(ok(answer) for answer in answers):
             return f"there is no service {service}, or {manager} does not answer"
         services, tasks, up_to_date, nodes = (json.loads(answer.text) for answer in answers)
-        found = next(one for one in services if one["Spec"]["Name"] == service)
+        found = next((one for one in services if one["Spec"]["Name"] == service), None)
+        if found is None:
+            return f"there is no service {service}"
         return service_state(found, tasks, up_to_date, nodes)
 
     async def what_lacks(self, service: str) -> str:

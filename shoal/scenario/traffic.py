@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from collections.abc import Callable
 
+from shoal.judge.verdict import Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.commands import last_line
 from shoal.scenario.containers import ScenarioTraffic, ScenarioWatch
@@ -15,6 +17,7 @@ from shoal.scenario.user import User
 OPEN_MAX = 64
 """How many requests of one kind can wait for an answer. Above this, requests are left out."""
 SAMPLES_MAX = 200_000
+"""How many requests are recorded. Later ones are sent and counted only for `may_lose`."""
 SAID_MAX = 200
 """How many characters of an error message are kept."""
 ANSWER_S = 5.0
@@ -30,6 +33,10 @@ def http_status(said: str) -> int:
     return int(found[1]) if found else 0
 
 
+def _name(spec: ScenarioTraffic) -> str:
+    return f"{spec.kind} {spec.source} -> {spec.to}"
+
+
 class Traffic:
     """Sends each request at its interval, without waiting for the answer to the one before.
 
@@ -43,37 +50,62 @@ class Traffic:
         self._stage = stage
         self._user = user
         self._tasks = tasks
-        self._open: dict[int, int] = {}
+        self._open: dict[int, dict[asyncio.Task[None], None]] = {}
+        self._with_status: set[int] = set()
+        self._limited: dict[int, ScenarioTraffic] = {}
+        """The traffic with `may_lose`."""
+        self._left_out: dict[int, int] = {}
+        self._is_finished = False
 
     async def run(self, number: int, spec: ScenarioTraffic) -> None:
-        """Send requests without end."""
+        """Send requests until ``finish``."""
         begun, count = self._stage.now(), 0
-        while True:
-            if self._open.get(number, 0) < OPEN_MAX and len(self.samples) < SAMPLES_MAX:
-                self._tasks.start(self._ask(number, spec), f"traffic {number}")
+        waiting = self._open[number] = {}
+        if spec.may_lose is not None:
+            self._limited[number] = spec
+        while not self._is_finished:
+            if len(waiting) >= OPEN_MAX:
+                self._left_out[number] = self._left_out.get(number, 0) + 1
+            elif len(self.samples) < SAMPLES_MAX or number in self._limited:
+                task = self._tasks.start(self._ask(number, spec), f"traffic {number}")
+                waiting[task] = None
+                task.add_done_callback(waiting.pop)
             count += 1
             await self._stage.sleep_until(begun + count * spec.every)
 
+    async def finish(self) -> Verdict:
+        """Send no more, and wait for the requests that `may_lose` counts. Return what is undecided."""
+        self._is_finished = True
+        undecided = []
+        for number, spec in self._limited.items():
+            while self._open[number]:
+                await asyncio.wait([next(iter(self._open[number]))])
+            lost, left_out = self._lost.get(number, 0), self._left_out.get(number, 0)
+            if lost <= (spec.may_lose or 0) < lost + left_out:
+                undecided.append(
+                    f"{_name(spec)}: {left_out:,} requests were not sent, because {OPEN_MAX} still waited "
+                    "for their answers: choose a longer time for every"
+                )
+        return Verdict(undecided=tuple(undecided))
+
     async def _ask(self, number: int, spec: ScenarioTraffic) -> None:
         at = self._stage.now()
-        self._open[number] = self._open.get(number, 0) + 1
-        try:
-            outcome = await self._outcome(spec)
-        finally:
-            self._open[number] -= 1
+        outcome = await self._outcome(spec)
         good = outcome.code == 0
         said = "" if good else last_line(outcome.text)[:SAID_MAX]
-        took_s = round(self._stage.now() - at, 9)
-        self.samples.append(
-            Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said, status=http_status(said))
-        )
+        took_s, status = round(self._stage.now() - at, 9), http_status(said)
+        if len(self.samples) < SAMPLES_MAX:
+            self.samples.append(
+                Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said, status=status)
+            )
+        if status:
+            self._with_status.add(number)
         if not good:
             self._lost[number] = lost = self._lost.get(number, 0) + 1
             if spec.may_lose is not None and lost == spec.may_lose + 1:
-                errors = any(one.status for one in self.samples if one.traffic == number)
-                how = "failed" if errors else "got no answer"
+                how = "failed" if number in self._with_status else "got no answer"
                 self._report(
-                    f"{spec.kind} {spec.source} -> {spec.to}",
+                    _name(spec),
                     f"{lost} requests {how}, and only {spec.may_lose} may: {said}"
                     if spec.may_lose
                     else f"a request {how}: {said}",
@@ -111,3 +143,4 @@ class Watching:
                 self.answers.append(Answer(watch=name, container=container, at=at, said=said, ok=ok))
                 self._say(f"{name} in {container}: {said}")
             await self._stage.sleep_until(at + spec.every)
+        self._say(f"{name} in {container}: not watched any more, after {ANSWERS_MAX:,} changes of answers")

@@ -10,11 +10,16 @@ from shoal.node.model.reference import parse_reference
 from shoal.scenario.commands import Commands, PlacedContainer, last_line
 from shoal.scenario.container_body import container_body
 from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork
-from shoal.scenario.stage import Outcome
+from shoal.scenario.stage import Outcome, Stage
 
 
 class User(Commands):
     """The user of a scenario. It remembers where each container runs, and which ones should run now."""
+
+    def __init__(self, stage: Stage) -> None:
+        super().__init__(stage)
+        self.ended_nodes: set[str] = set()
+        """The nodes that were killed or restarted."""
 
     # -- networks ---------------------------------------------------------------------------------
 
@@ -98,6 +103,7 @@ class User(Commands):
 
     def node_ended(self, node: str) -> None:
         """A node was killed or restarted. Only containers with a restart policy for this start again."""
+        self.ended_nodes.add(node)
         for placed in self.containers.values():
             if placed.node == node and placed.spec.restart not in ("always", "unless-stopped"):
                 placed.expected = False

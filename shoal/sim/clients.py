@@ -49,9 +49,11 @@ class EngineClients:
         answer.close()
         return Outcome(200, "")
 
-    async def execute(self, node: str, container: str, command: tuple[str, ...]) -> Outcome:
+    async def execute(
+        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = TIMEOUT_S
+    ) -> Outcome:
         """See Stage.execute."""
-        return await self._as_client(node, self._execute(node, container, command))
+        return await self._as_client(node, self._execute(node, container, command), timeout_s)
 
     async def _execute(self, node: str, container: str, command: tuple[str, ...]) -> Outcome:
         spec = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
@@ -83,7 +85,9 @@ class EngineClients:
             answer.close()
         return Outcome(0, listener.text())
 
-    async def _as_client(self, node: str, work: Coroutine[Any, Any, Outcome]) -> Outcome:
+    async def _as_client(
+        self, node: str, work: Coroutine[Any, Any, Outcome], timeout_s: float = TIMEOUT_S
+    ) -> Outcome:
         """Run a request as a task of the node, which can be frozen or killed meanwhile."""
         agent = self._world.hosts[node].agent
         if agent is None or not agent.answers:
@@ -93,7 +97,7 @@ class EngineClients:
         mine = self._waiting.setdefault(node, {})
         mine[task] = None
         try:
-            await asyncio.wait([task], timeout=TIMEOUT_S)
+            await asyncio.wait([task], timeout=timeout_s)
         finally:
             mine.pop(task, None)
             if not task.done():

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 
-from msgspec.structs import replace
-
 from shoal.checkers.snapshot import SwarmSnapshot
 from shoal.node.agent import Agent
 from shoal.node.chaos.faults import Injection
@@ -14,9 +12,10 @@ from shoal.scenario.exchanges import Exchange
 from shoal.scenario.model import DiskStep
 from shoal.scenario.result import Line
 from shoal.scenario.stage import NotHere, StageObserver
+from shoal.scenario.transcript import Printed
 from shoal.sim.clients import EngineClients
 from shoal.sim.kernel.disk import DiskFault
-from shoal.sim.printed import PrintedLines
+from shoal.sim.printed import OutputRecorder
 from shoal.sim.task_owner import NO_NODE
 from shoal.sim.world import World, WorldListener
 from shoal.sim.world_state import WorldStateReader
@@ -39,7 +38,7 @@ class _WatchedWorld(WorldListener):
         """A snapshot is taken at the end of this round of the loop."""
         self._earlier: deque[tuple[float, Exchange]] = deque(maxlen=EARLIER_MAX)
         """The exchanges before the scenario began. They can explain what the first snapshot shows."""
-        self._printed = PrintedLines(world, world.clock.now)
+        self._transcript = OutputRecorder(world).transcript
         world.listeners.append(self)
 
     def begin(self) -> None:
@@ -80,8 +79,12 @@ class _WatchedWorld(WorldListener):
             self._observer.exchange(exchange)
 
     def printed(self) -> list[Line]:
-        """See Stage."""
-        return [replace(line, at=round(line.at - self._start, 6)) for line in self._printed.lines]
+        """Return the lines that containers have printed so far, for reports."""
+        return list(self._transcript.read(self._start, self._world.clock.now()).lines)
+
+    async def output(self, *, others: bool = False) -> Printed:
+        """See Stage. Nobody else uses a simulated world."""
+        return self._transcript.read(self._start, self._world.clock.now())
 
     def _changed(self) -> None:
         """Take one snapshot for all changes in this round of the loop."""
@@ -118,6 +121,7 @@ class SimStage(_WatchedWorld, EngineClients):
     async def kill(self, node: str) -> None:
         """See Stage."""
         await self._world.kill(node)
+        self._transcript.node_ended(node, self._world.clock.now())
         self.hang_up(node)
         self._changed()
 

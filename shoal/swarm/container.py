@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import re
+from functools import partial
 from typing import Any
 
 from shoal.scenario.commands import last_line
+from shoal.scenario.recovery import MAY_NOT_PING, NO_PING
 from shoal.scenario.stage import Outcome
 from shoal.swarm.logs import LogLine
 from shoal.swarm.session import Refused, Session
@@ -34,7 +35,8 @@ class Container:
         """Run a command in the container, as `docker exec` does: its exit code, and all that it printed.
 
         Each word is an argument of its own: ``execute("ls", "-l")``.
-        The code is -1 if the container does not run, or if the command takes longer than ``timeout_s``.
+        The code is -1 if the container does not run, if the command takes longer than ``timeout_s``, or if
+        its output is cut: a simulation takes 16 MiB at once.
         """
         session = self._session
         session.note(f"docker exec {self.name} {' '.join(command)}")
@@ -47,29 +49,30 @@ class Container:
         """Whether a name or address answers one ping within ``timeout_s``.
 
         Directly after a ``run``, it first gives the other hosts a moment to hear of the new container.
+        A container that does not run reaches nobody. Raises Refused if it has no ping, or may not use it.
         """
         if self._session.stage.now() < self._session.known_at:
             self._session.wait_for(self._session.stage.sleep_until(self._session.known_at))
-        return self._session.wait_for(self._session.user.ping(self.name, to, timeout_s)).code == 0
+        outcome = self._session.wait_for(self._session.user.ping(self.name, to, timeout_s))
+        if outcome.code in NO_PING or MAY_NOT_PING.search(outcome.text):
+            raise Refused(f"{self.name} cannot ping: {last_line(outcome.text)}")
+        return outcome.code == 0
 
     @property
     def logs(self) -> list[LogLine]:
-        """All that its main program has printed, each line with its time."""
-        return [line for line in self._session.logs() if line.container == self.name]
+        """All that its main program has printed, each line with its time. Raises Undecided after a loss."""
+        return self._session.logs.whole(self.name)
 
     def wait_for_log(self, pattern: str, timeout_s: float = 30.0) -> LogLine:
-        """Wait until it prints a line that matches a regular expression. Raises TimeoutError.
+        """Wait until it prints a whole line that matches a regular expression. Raises TimeoutError.
 
-        Lines from before its last start do not count.
+        Lines from before its last start do not count. Raises Undecided if the line can have been lost.
         """
-        earlier = self._session.earlier_lines.get(self.name, 0)
-
-        def found() -> LogLine | None:
-            return next((line for line in self.logs[earlier:] if re.search(pattern, line.text)), None)
-
+        found = partial(self._session.logs.find, self.name, pattern)
         try:
             return self._session.poll(found, timeout_s, f'{self.name} has not printed "{pattern}"')
         except TimeoutError as late:
+            self._session.logs.whole(self.name)
             raise TimeoutError(f"{late}{_ending(self)}") from None
 
     def wait(self, timeout_s: float = 30.0) -> int:
@@ -89,6 +92,8 @@ class Container:
     def _state(self) -> dict[str, Any]:
         container = self._session.request(self.host, "GET", f"/containers/{self.name}/json")
         state: dict[str, Any] = container["State"]
+        if state["Status"] != "running":
+            self._session.unchecked.discard(self.name)  # the script has seen it end, and decides itself
         return state
 
     # -- its life ---------------------------------------------------------------------------------
@@ -112,12 +117,12 @@ class Container:
     def _change(self, verb: str, options: str = "") -> None:
         self._session.note(f"docker {verb} {self.name}")
         if verb != "kill":
-            self._session.earlier_lines[self.name] = len(self.logs)
+            self._session.logs.starts(self.name)
         self._session.request(self.host, "POST", f"/containers/{self.name}/{verb}{options}")
 
     def pause(self, *, seconds: float) -> None:
         """Freeze its programs for some seconds, as `docker pause` does. Raises Refused."""
-        self._session.pause_container(self.name, self.host, seconds)
+        self._session.do("pause", {"container": self.name, "for": seconds})
 
     def remove(self) -> None:
         """Remove it, even if it runs. Raises Refused."""
@@ -127,7 +132,7 @@ class Container:
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        """Its IPv4 addresses, one for each network."""
+        """Its IPv4 addresses, one for each network; none while its host is down."""
         return self._session.wait_for(self._session.user.addresses(self.name))
 
     def connect(self, network: str) -> None:

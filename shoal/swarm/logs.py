@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
+
+from shoal.judge.verdict import Line, Undecided
+from shoal.scenario.transcript import Printed
 
 
 class LogLine(NamedTuple):
@@ -12,3 +17,38 @@ class LogLine(NamedTuple):
     """Seconds since the swarm was ready."""
     container: str
     text: str
+
+
+def log_lines(lines: Iterable[Line], container: str = "") -> list[LogLine]:
+    """Return the lines of one container, or of all."""
+    return [LogLine(line.at, line.who, line.what) for line in lines if container in ("", line.who)]
+
+
+class Logs:
+    """Gives a script the lines of containers, and never a part of them as if it were all."""
+
+    def __init__(self, read: Callable[[], Printed]) -> None:
+        self._read = read
+        self._earlier: dict[str, int] = {}
+        """How many lines a container had printed when the script started it the last time."""
+
+    def whole(self, container: str = "") -> list[LogLine]:
+        """Return the lines of one container or of all, in the order of time. Raises Undecided."""
+        printed = self._read()
+        if gaps := printed.gaps_of([container] if container else ()):
+            raise Undecided("\n".join(map(str, gaps)))
+        return log_lines(printed.lines, container)
+
+    def starts(self, container: str) -> None:
+        """Note that the script starts a container now."""
+        is_known = container in self._earlier
+        self._earlier[container] = len(log_lines(self._read().lines, container)) if is_known else 0
+
+    def find(self, container: str, pattern: str) -> LogLine | None:
+        """Return the first whole line since the last start that matches a regular expression."""
+        printed = self._read()
+        unfinished = log_lines(printed.unfinished, container)
+        lines = log_lines(printed.lines, container)[self._earlier.get(container, 0) :]
+        return next(
+            (line for line in lines if re.search(pattern, line.text) and line not in unfinished), None
+        )

@@ -13,21 +13,23 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from shoal.checkers.catalogue import checkers
+from shoal.judge.verdict import Finding, Verdict
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.actions import Actions, Problem
+from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
-from shoal.scenario.descriptions import span as written_span
 from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
-from shoal.scenario.printed import printed_lines
 from shoal.scenario.stage import NotHere, Stage
+from shoal.scenario.starts import failed_starts
 from shoal.scenario.user import User, complaint
 from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
 from shoal.sim.kernel.runtime import require_jails
-from shoal.swarm.logs import LogLine
+from shoal.swarm.logs import LogLine, Logs, log_lines
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
@@ -61,16 +63,18 @@ class Session:
         self._steps = 0
         self.known_at = 0.0
         """When the other hosts know the newest container."""
-        self.earlier_lines: dict[str, int] = {}
-        """How many lines a container had printed when the script started it again."""
-        self._paused: dict[str, None] = {}
-        """Containers that continue by themselves."""
+        self.logs = Logs(lambda: self.wait_for(stage.output(others=True)))
+        self.unchecked: set[str] = set()
+        """The user's own programs, until the script has looked how they have ended."""
         self._crashed: BaseException | None = None
+        self._crashes: list[Finding] = []
+        self._refusals: list[Finding] = []
+        """What could not come back by itself. The next call raises Refused."""
         self._is_closed = False
         self._tasks = TaskScope(self._remember)
         self._living = dict.fromkeys(stage.nodes())
         """Hosts that run; the actions keep it up to date."""
-        self._actions = Actions(stage, self.user, self._living, self._tasks)
+        self._actions = Actions(stage, self.user, self._living, self._tasks, self._not_returned)
 
     def wait_for(self, work: Awaitable[Value]) -> Value:
         """Run a coroutine to its end. Raises RuntimeError inside async functions, and after the end."""
@@ -89,6 +93,8 @@ class Session:
         value = self._runner.run(finish())
         if self._crashed is not None:
             raise self._crashed
+        if self._refusals:
+            raise Refused(self._refusals.pop(0).sentence)
         return value
 
     def sleep(self, seconds: float) -> None:
@@ -109,14 +115,27 @@ class Session:
         at = round(self.stage.now(), 6) - (MOMENT_S if is_step else 0.0)
         self.deeds.append(LogLine(max(at, self.deeds[-1].at) if self.deeds else at, "", deed))
 
-    def logs(self) -> list[LogLine]:
-        """Return all that the containers have printed, in the order of time."""
-        lines = self.wait_for(printed_lines(self.stage, self.user))
-        return [LogLine(line.at, line.who, line.what) for line in lines]
-
     def journal(self) -> list[LogLine]:
-        """Return the same with what the script did, which has no container."""
-        return sorted([*self.logs(), *self.deeds], key=lambda line: line.at)
+        """Return the lines that are known, with what the script did and what is missing."""
+        printed = self._runner.run(self.stage.output(others=True))  # also after a crash
+        gaps = (LogLine(self.stage.now(), "", str(gap)) for gap in printed.gaps)
+        return sorted([*log_lines(printed.lines), *self.deeds, *gaps], key=lambda line: line.at)
+
+    def verdict(self) -> Verdict:
+        """Return what is wrong whatever the script asserts, and what makes its assertions worthless.
+
+        These are crashes, steps that could not end, violated invariants, and programs that never started.
+        """
+        return self._runner.run(self._verdict())
+
+    async def _verdict(self) -> Verdict:
+        broken: list[Finding] = []
+        snapshot = await self.stage.snapshot()
+        if snapshot.members:  # hosts that have formed swarms of their own use other stores
+            CheckerRunner(checkers(), broken.append, self.stage.now).snapshot(snapshot)
+        programs = (await self.stage.output()).programs if self.unchecked else ()
+        findings = (*self._crashes, *self._refusals, *broken)
+        return Verdict(findings, tuple(failed_starts(programs, self.unchecked)))
 
     # -- steps and requests -----------------------------------------------------------------------
 
@@ -126,9 +145,14 @@ class Session:
             step = self._checked(_step(action, options))
             self._steps += 1
             self.note(describe(step), is_step=True)
-            return self.wait_for(self._actions.do(self._steps, step))
+            if name := _started_by(step):
+                self.logs.starts(name)
+            said = self.wait_for(self._actions.do(self._steps, step))
         except (Problem, NotHere, NodeError) as problem:
             raise Refused(str(problem)) from None
+        if isinstance(step, model.RunStep) and step.container.files:
+            self.unchecked.add(step.name)
+        return said
 
     def _checked(self, step: AnyStep) -> AnyStep:
         """Return a step that is possible now, with absolute paths of its folders."""
@@ -171,44 +195,20 @@ class Session:
                     while not await self.user.knows_network(host, network):
                         await self.stage.sleep_until(self.stage.now() + SPREAD_POLL_S)
 
-    # -- containers that are frozen for some seconds ------------------------------------------------
-
-    def pause_container(self, name: str, host: str, seconds: float) -> None:
-        """Freeze the programs of a container. They continue by themselves. Raises Refused."""
-
-        async def resume() -> None:
-            await self.stage.sleep_until(until)
-            await self._resume(name)
-
-        async def resume_later() -> None:
-            self._tasks.start(resume(), f"pause of {name}")
-
-        self.note(f"docker pause {name} for {written_span(seconds)}")
-        until = self.stage.now() + seconds
-        self.request(host, "POST", f"/containers/{name}/pause")
-        self._paused[name] = None
-        self.wait_for(resume_later())
-
-    async def _resume(self, name: str) -> None:
-        """Let a container continue. If somebody has killed or removed it meanwhile, nothing happens."""
-        if self._paused.pop(name, "gone") is None and (placed := self.user.containers.get(name)):
-            await self.stage.request(placed.node, "POST", f"/containers/{name}/unpause")
-
     def heal(self) -> None:
         """End all faults and pauses now."""
 
-        async def end_all() -> None:
-            await self._actions.end_all()
-            for name in list(self._paused):
-                await self._resume(name)
-
         self.note("heal everything")
-        self.wait_for(end_all())
+        self.wait_for(self._actions.end_all())
 
     # -- its end ----------------------------------------------------------------------------------
 
-    def _remember(self, _name: str, error: BaseException) -> None:
+    def _remember(self, name: str, error: BaseException) -> None:
         self._crashed = error
+        self._crashes.append(Finding("crash", f"{name} ended with {error!r}", self.stage.now(), subject=name))
+
+    def _not_returned(self, step: model.LifeStep, text: str) -> None:
+        self._refusals.append(Finding("step", text, self.stage.now(), subject=describe(step)))
 
     async def close(self) -> None:
         """End what still runs in the background."""
@@ -233,6 +233,13 @@ def check_hosts(names: Sequence[str], hosts: Sequence[str]) -> None:
     for name in names:
         if name not in hosts:
             raise ValueError(f'there is no host "{name}": this swarm has {", ".join(hosts)}')
+
+
+def _started_by(step: AnyStep) -> str:
+    """Return the container that a step starts, or ""."""
+    if isinstance(step, model.RunStep):
+        return step.name
+    return step.container if isinstance(step, model.StartStep | model.RestartStep) else ""
 
 
 def _step(action: str, options: dict[str, Any]) -> AnyStep:

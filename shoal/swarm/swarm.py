@@ -7,6 +7,7 @@ import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
+from shoal.judge.verdict import Verdict
 from shoal.swarm.container import Container
 from shoal.swarm.logs import LogLine
 from shoal.swarm.session import NEWS_S, Session
@@ -102,12 +103,17 @@ class Swarm:
         """All that the main programs of containers have printed, in the order of time.
 
         shoal.judge can judge it: ``assert at_most(swarm.logs, r"leader of term (\\d+)")``.
+        Raises Undecided if some output is lost.
         """
-        return self._session.logs()
+        return self._session.logs.whole()
 
     def story(self) -> str:
         """Tell what your script did and what the containers printed last, for the report of a failure."""
         return story(self._session.journal())
+
+    def verdict(self) -> Verdict:
+        """Return what Shoal itself has found, such as crashes, and programs that never started."""
+        return self._session.verdict()
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""

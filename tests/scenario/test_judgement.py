@@ -11,6 +11,7 @@ from shoal.cli.main import shoal
 from shoal.scenario import judgement
 from shoal.scenario.load import ScenarioError, load, parse
 from shoal.scenario.result import Line
+from shoal.scenario.transcript import Gap, Printed
 
 HEAD = "title: x\ncontainers:\n  one: {on: node-1}\n  two: {on: node-2}\njudge:\n  - {%s}\n"
 PRINTED = (
@@ -25,10 +26,16 @@ PRINTED = (
 )
 
 
+def verdict_of(rule, rows=PRINTED, gaps=(), late_s=(), simulated=True):
+    lines = tuple(Line(at=at, who=who, what=what) for at, who, what in rows)
+    printed = Printed(lines=lines, late_s=late_s or (0.0,) * len(lines), gaps=gaps)
+    return judgement.judged(parse(HEAD % rule).judge, printed, 9.0, simulated=simulated)
+
+
 def judged(rule: str) -> list[tuple[float, str]]:
-    lines = [Line(at=at, who=who, what=what) for at, who, what in PRINTED]
-    found = judgement.judged(parse(HEAD % rule).judge, lines, 9.0, simulated=True).findings
-    return [(failure.at, failure.text) for failure in found]
+    verdict = verdict_of(rule)
+    assert not verdict.undecided
+    return [(failure.at, failure.text) for failure in verdict.findings]
 
 
 def test_a_rule_tells_when_it_was_broken_and_by_whom() -> None:
@@ -49,6 +56,44 @@ def test_what_is_missing_is_sure_only_at_the_end() -> None:
 def test_the_answers_of_clients_must_fit_to_a_model() -> None:
     assert len(judged("model: register")) == 1
     assert judged("model: register, containers: [one]") == []
+
+
+@pytest.mark.parametrize(
+    ("rule", "word"),
+    [
+        ("printed: leader, at_most: 1", "failed"),
+        ("printed: PANIC, at_most: 0", "undecided"),
+        ("printed: ready, at_least: 1", "undecided"),
+        (r"printed: 'term (\d+)', at_least: 1", "undecided"),
+        ("model: register", "undecided"),
+        ("printed: PANIC, at_most: 0, containers: [one]", "passed"),
+        ("printed: ready, at_least: 1, containers: [one]", "failed"),
+    ],
+)
+def test_with_an_incomplete_log_only_what_was_found_is_sure(rule, word):
+    verdict = verdict_of(rule, gaps=(Gap("two", "it was cut"),))
+    assert verdict.word == word
+    assert ("the log of two is incomplete: it was cut" in str(verdict)) is (word == "undecided")
+
+
+@pytest.mark.parametrize(
+    ("rows", "reason"),
+    [(PRINTED[:4], "one printed no operation"), (PRINTED[:5], "none of the 1 operations of one succeeded")],
+)
+def test_a_model_without_answers_is_undecided(rows, reason):
+    verdict = verdict_of("model: register, containers: [one]", rows)
+    assert verdict.undecided == (f"the answers fit to one register: {reason}",)
+
+
+def test_a_line_that_a_busy_node_has_read_late_accuses_nobody():
+    rows = (
+        (1.0, "two", '{"begin": 1, "function": "read", "key": "x"}'),
+        (1.1, "two", '{"end": 1, "result": 4}'),
+        (1.5, "one", '{"begin": 1, "function": "write", "key": "x", "argument": 4}'),
+        (1.5, "one", '{"end": 1}'),
+    )
+    assert verdict_of("model: register", rows, simulated=False).word == "failed"
+    assert verdict_of("model: register", rows, late_s=(0, 0, 0.5, 0.5), simulated=False).word == "passed"
 
 
 @pytest.mark.parametrize(

@@ -182,7 +182,7 @@ async def containers_of(
     """
     names = (carrier.CLIENTS, *nodes)
     hosts = dict(zip(names, itertools.cycle(hosts_of(cluster)), strict=False))
-    async with LiveStage(cluster, observes=False) as stage:
+    async with LiveStage(cluster, observes=False, follows=False) as stage:
         launcher = ContainerLauncher(stage, cluster, hosts, choice, root)
         try:
             await launcher.open()
