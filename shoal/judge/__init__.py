@@ -4,6 +4,8 @@
     lines.py            the same, from lines that clients print in containers
     models.py           what a right answer is: registers, sets, queues, locks, counters, or your own
     linearizability.py  is there one order of all operations that explains all answers?
+    sets.py, counters.py, queues.py   fast answers for these models, with the help of witness.py
+    search.py           the answer for any model, within limits of steps and memory
     transactions.py     aborted reads, contradicting lists, lost appends
     printed.py          "at most one container prints `leader of term N` for each N"
     explanations.py     which answers contradict each other, in a sentence

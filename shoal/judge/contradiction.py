@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Model
-from shoal.judge.search import Search, TooManySteps
+from shoal.judge.search import COMPARISONS_PER_STEP, Search, TooManySteps
 
 STEPS_MAX = 500_000
 """For taking answers away. When they are used up, some that are not needed stay: the rest is still true."""
@@ -44,13 +44,17 @@ class Contradiction:
 def find_contradiction(model: Model, operations: Sequence[Operation], steps_max: int) -> Contradiction:
     """Return the fewest answers that contradict each other, in operations on one key that have no order.
 
-    Raises TooManySteps.
+    If a search reaches its limit, the contradiction has more answers than it needs.
     """
     by_end = sorted((one for one in operations if one.outcome is not Outcome.FAILED), key=lambda one: one.end)
     possible, impossible = 0, sum(one.outcome is Outcome.OK for one in by_end)
     while impossible - possible > 1:
         middle = (possible + impossible) // 2
-        if Search(model, _after(by_end, middle), steps_max).finds_an_order():
+        try:
+            is_possible = Search(model, _after(by_end, middle), steps_max).finds_an_order()
+        except TooManySteps:
+            is_possible = True  # as far as anybody knows
+        if is_possible:
             possible = middle
         else:
             impossible = middle
@@ -81,6 +85,9 @@ def _needed(model: Model, known: list[Operation], last: Operation) -> tuple[Oper
     while size and steps_left > 0:
         kept: list[int] = []
         for start in range(0, len(answered), size):
+            if steps_left <= 0:
+                kept += answered[start:]
+                break
             some = answered[start : start + size]
             fewer = list(known)
             for index in some:
@@ -94,7 +101,7 @@ def _needed(model: Model, known: list[Operation], last: Operation) -> tuple[Oper
                 kept += some
             else:
                 known = fewer
-            steps_left -= search.steps
+            steps_left -= search.steps + len(known) // COMPARISONS_PER_STEP
         answered, size = kept, min(size, len(kept)) // 2
     return tuple(sorted((known[index] for index in answered), key=lambda one: one.end))
 

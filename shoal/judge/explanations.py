@@ -13,13 +13,21 @@ from functools import singledispatch
 from shoal.judge.contradiction import Contradiction
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Counter, Lock, Model, Queue, Register, Set, elements
-from shoal.judge.verdict import FindingKind
+from shoal.judge.verdict import Finding, FindingKind
 
 NAMED_MAX = 4
 """How many answers a sentence lists."""
+SHOWN_MAX = 80
+"""How many characters of one value a sentence shows."""
 
 Explanation = tuple[FindingKind, str]
 """The kind of the mistake in a few words, and the sentence."""
+
+
+def finding_of(found: Contradiction) -> Finding:
+    """Return the finding for answers that contradict each other."""
+    kind, sentence = explain(found.model, found)
+    return Finding(kind, sentence, found.last.end, (*found.others, found.last))
 
 
 @singledispatch
@@ -49,10 +57,10 @@ def _register(model: Register, found: Contradiction) -> Explanation:
     writes = [one for one in found.before if _writes(one, seen)]
     after = ""
     if any(one.end >= evidence.begin for one in writes):
-        after = f", and the {_value(seen)} that had been written was overwritten by then"
+        after = f", and the {shown(seen)} that had been written was overwritten by then"
     elif writes:
-        after = f", and nobody wrote {_value(seen)} after that"
-    newer_value = f"{_value(value)} {_had(evidence, 'read' if evidence.function == 'read' else 'confirmed')}"
+        after = f", and nobody wrote {shown(seen)} after that"
+    newer_value = f"{shown(value)} {had(evidence, 'read' if evidence.function == 'read' else 'confirmed')}"
     sentence = f"{claim}, although {newer_value}{after}"
     later = [one for one in found.operations if one.function == "read" and one.outcome is Outcome.OK]
     later = [one for one in later if one.begin > evidence.end]
@@ -94,7 +102,7 @@ def _counter(model: Counter, found: Contradiction) -> Explanation:
     if earlier:
         return (
             "stale value",
-            f"{claim}, although {earlier[-1].result} {_had(earlier[-1], 'read')}",
+            f"{claim}, although {earlier[-1].result} {had(earlier[-1], 'read')}",
         )
     return "impossible sum", f"{claim}, which no choice of the additions until then makes"
 
@@ -113,16 +121,16 @@ def _set(model: Set, found: Contradiction) -> Explanation:
     for element in sorted(seen, key=repr):
         adds = [one for one in found.before if one.function == "add" and one.argument == element]
         if not adds:
-            return "value from nowhere", f"{told(last)}, but nobody had added {_value(element)}"
+            return "value from nowhere", f"{told(last)}, but nobody had added {shown(element)}"
         gone = [one for one in sure if one.function == "remove" and one.argument == element]
         if gone and all(one.end < gone[-1].begin for one in adds):
-            return "removed element", f"{told(last)}, although {_value(element)} {_had(gone[-1], 'removed')}"
+            return "removed element", f"{told(last)}, although {shown(element)} {had(gone[-1], 'removed')}"
     for one in sure:
         is_missing = one.function == "add" and one.argument not in seen
         if is_missing and (last.function == "read" or last.argument == one.argument):
             removed = any(r.function == "remove" and r.argument == one.argument for r in found.before)
             if not removed:
-                return "lost write", f"{told(last)}, although {_value(one.argument)} {_had(one, 'added')}"
+                return "lost write", f"{told(last)}, although {shown(one.argument)} {had(one, 'added')}"
     return explain.dispatch(Model)(model, found)
 
 
@@ -135,14 +143,16 @@ def _queue(model: Queue, found: Contradiction) -> Explanation:
         if not added:
             return "value from nowhere", f"{claim}, but nobody had enqueued it"
         taken = [one for one in found.before if one.function == "dequeue" and one.result == item]
+        taken = [one for one in taken if one.outcome is Outcome.OK]
         if len(taken) >= len(added):
+            times = "once" if len(added) == 1 else f"{len(added):,} times"
             first = f"{taken[0].client} had got it at {taken[0].end:.2f} s"
-            return "item dequeued twice", f"{claim}, although {first}, and it was enqueued only once"
+            return "item dequeued twice", f"{claim}, although {first}, and it was enqueued only {times}"
     waiting = [one for one in found.others if one.function == "enqueue" and one.argument != item]
     if last.function == "dequeue" and waiting:
         return (
             "lost item" if item is None else "wrong order",
-            f"{claim}, although {_value(waiting[0].argument)} {_had(waiting[0], 'enqueued')}",
+            f"{claim}, although {shown(waiting[0].argument)} {had(waiting[0], 'enqueued')}",
         )
     return explain.dispatch(Model)(model, found)
 
@@ -163,23 +173,23 @@ def told(operation: Operation) -> str:
     """Return what one operation was answered, as a part of a sentence."""
     key = "" if operation.key == "" else f" for key {operation.key}"
     who, at = operation.server or operation.client, f"at {operation.end:.2f} s"
-    argument = "" if operation.argument is None else f" {_value(operation.argument)}"
+    argument = "" if operation.argument is None else f" {shown(operation.argument)}"
     match operation.function, operation.result:
         case "read", result:
-            return f"{who} {'answered' if operation.server else 'read'} {_value(result)}{key} {at}"
+            return f"{who} {'answered' if operation.server else 'read'} {shown(result)}{key} {at}"
         case "cas", False:
             return f"{who} refused to change {operation.argument[0]} to {operation.argument[1]}{key} {at}"
         case "cas", _:
             return f"{who} changed {operation.argument[0]} to {operation.argument[1]}{key} {at}"
         case "dequeue", result:
-            return f"{operation.client} dequeued {_value(result)}{key} {at}"
+            return f"{operation.client} dequeued {shown(result)}{key} {at}"
         case "acquire" | "release" as function, result:
             done = f"{function}d" if result is not False else f"could not {function}"
             return f"{operation.client} {done} the lock{f' {operation.key}' if key else ''} {at}"
         case function, None:
             return f"{who} confirmed {function}{argument}{key} {at}"
         case function, result:
-            return f"{who} answered {_value(result)} to {function}{argument}{key} {at}"
+            return f"{who} answered {shown(result)} to {function}{argument}{key} {at}"
 
 
 def _seen(operation: Operation) -> object:
@@ -199,12 +209,15 @@ def _writes(operation: Operation, value: object) -> bool:
     return operation.function != "read" and operation.result is not False and _left(operation) == value
 
 
-def _had(operation: Operation, verb: str) -> str:
+def had(operation: Operation, verb: str) -> str:
+    """Return when and by whom something was done, as a part of a sentence."""
     who = f"by {operation.client}"
     if operation.server and verb in ("read", "confirmed"):
         who = f"{'from' if verb == 'read' else 'by'} {operation.server}"
     return f"had been {verb} at {operation.end:.2f} s {who}"
 
 
-def _value(value: object) -> str:
-    return "nothing" if value is None else str(value)
+def shown(value: object) -> str:
+    """Return a value as a short text."""
+    text = "nothing" if value is None else str(value)
+    return text if len(text) <= SHOWN_MAX else f"{text[: SHOWN_MAX - 3]}..."

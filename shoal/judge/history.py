@@ -94,6 +94,8 @@ class History:
         self._numbers = itertools.count()
         self._operations: dict[int, Operation] = {}
         self._open: set[int] = set()
+        self.gaps: list[str] = []
+        """Sentences about answers that could not be recorded. With one, the history cannot pass."""
 
     def __len__(self) -> int:
         return len(self._operations)

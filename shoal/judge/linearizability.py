@@ -1,61 +1,109 @@
 """Judges whether a program behaves like one object that answers one request after the other.
 
-operations -> those on one key -> search for an order -> none: which answers contradict each other?
+    operations -> those on one key -> the checker of a set, counter or queue
+                                        | cannot tell, or another model
+                                      search for an order -> none: which answers contradict each other?
 
 Objects are independent, so each key is judged alone (Herlihy and Wing, 1990: linearizability is local).
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from shoal.judge.contradiction import Contradiction, find_contradiction
-from shoal.judge.explanations import explain
-from shoal.judge.history import Operation, Outcome
-from shoal.judge.models import Model
-from shoal.judge.search import STEPS_MAX, Search, TooManySteps
+from shoal.judge.contradiction import find_contradiction
+from shoal.judge.counters import check_counter
+from shoal.judge.explanations import explain, finding_of
+from shoal.judge.history import History, Operation, Outcome
+from shoal.judge.models import Counter, Model, Queue, Set
+from shoal.judge.queues import check_queue
+from shoal.judge.search import BYTES_MAX, STEPS_MAX, Search, TooManySteps, TooMuchMemory
+from shoal.judge.sets import check_set
 from shoal.judge.verdict import Finding, Verdict
+
+Check = Callable[[Any, Sequence[Operation]], list[Finding] | None]
+CHECKS: dict[type[Model], tuple[Check, tuple[str, ...]]] = {
+    Set: (check_set, ("add", "remove", "contains", "read")),
+    Counter: (check_counter, ("add", "read")),
+    Queue: (check_queue, ("enqueue", "dequeue")),
+}
+"""The models that have a checker of their own, and their functions."""
+_CONTAINERS = (list, tuple, dict, set)
 
 
 def linearizable(operations: Iterable[Operation], model: Model, *, steps_max: int = STEPS_MAX) -> Verdict:
-    """Judge a history, or any operations, by a model. ``steps_max`` limits the search for each key.
+    """Judge a history, or any operations, by a model. ``steps_max`` limits the general search for each key.
 
     What has failed for sure is left out. An unanswered operation may have happened at any time, or never.
-    Without a single answer nothing is decided. Raises ValueError if the model does not know a function.
+    Without an answer that can be wrong, nothing is decided. Raises ValueError if the model does not know a
+    function.
     """
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
         by_key.setdefault(operation.key, []).append(_with_fixed_values(operation))
-    findings, undecided = [], []
-    if not any(one.outcome is Outcome.OK for found in by_key.values() for one in found):
+    answered = {one.function for found in by_key.values() for one in found if one.outcome is Outcome.OK}
+    findings, undecided = [], list(operations.gaps if isinstance(operations, History) else ())
+    if not answered:
         undecided.append("no operation was answered, so there is nothing to judge")
+    check = _check_of(model)
     for key, found in by_key.items():
         try:
-            if not Search(model, found, steps_max).finds_an_order():
-                findings.append(_finding(find_contradiction(model, found, steps_max)))
-        except TooManySteps:
-            undecided.append(
-                f"key {key} has {len(found):,} operations, and the search stopped after {steps_max:,} steps: "
-                "use more keys with fewer operations each, or a larger steps_max"
-            )
+            wrong = check(found)
+            findings += _search(model, found, steps_max) if wrong is None else wrong
+        except TooManySteps as limit:
+            undecided.append(_given_up(key, len(found), limit, steps_max))
     return Verdict(tuple(sorted(findings, key=lambda finding: finding.at)), tuple(undecided))
 
 
-def _finding(found: Contradiction) -> Finding:
-    kind, sentence = explain(found.model, found)
-    return Finding(kind, sentence, found.last.end, (*found.others, found.last))
+def _steps_like(model: Model, kind: type[Model]) -> bool:
+    """Return whether a model has the rules of a built-in one. A subclass may have changed them."""
+    return isinstance(model, kind) and getattr(model.step, "__func__", None) is kind.step
+
+
+def _check_of(model: Model) -> Callable[[Sequence[Operation]], list[Finding] | None]:
+    """Return the model's own checker, or one that can never tell."""
+    kind = next((kind for kind in CHECKS if _steps_like(model, kind)), None)
+    if kind is None or explain.dispatch(type(model)) is not explain.dispatch(kind):
+        return lambda _: None
+    check, functions = CHECKS[kind]
+
+    def checked(operations: Sequence[Operation]) -> list[Finding] | None:
+        for one in operations:
+            if one.function not in functions and one.outcome is not Outcome.FAILED:
+                raise model.unknown(one)
+        return check(model, operations)
+
+    return checked
+
+
+def _search(model: Model, operations: Sequence[Operation], steps_max: int) -> list[Finding]:
+    """Return what the general search finds. Raises TooManySteps."""
+    if Search(model, operations, steps_max).finds_an_order():
+        return []
+    return [finding_of(find_contradiction(model, operations, steps_max))]
+
+
+def _given_up(key: Hashable, count: int, limit: TooManySteps, steps_max: int) -> str:
+    subject = f"{'the history' if key == '' else f'key {key}'} has {count:,} operations"
+    advice = "use more keys with fewer operations each"
+    if isinstance(limit, TooMuchMemory):
+        return f"{subject}, and the search stopped at {BYTES_MAX // 1_000_000} MB of memory: {advice}"
+    return f"{subject}, and the search stopped after {steps_max:,} steps: {advice}, or a larger steps_max"
 
 
 def _with_fixed_values(operation: Operation) -> Operation:
     """Return the operation with values that can be part of a state. Lists become tuples, for example."""
+    if not isinstance(operation.argument, _CONTAINERS) and not isinstance(operation.result, _CONTAINERS):
+        return operation
     return replace(operation, argument=_fixed(operation.argument), result=_fixed(operation.result))
 
 
 def _fixed(value: Any) -> Any:
     if isinstance(value, list | tuple):
-        return tuple(_fixed(item) for item in value)
+        is_flat = not any(issubclass(kind, _CONTAINERS) for kind in {*map(type, value)})
+        return tuple(value if is_flat else map(_fixed, value))
     if isinstance(value, dict):
         return tuple((key, _fixed(item)) for key, item in sorted(value.items(), key=repr))
     return frozenset(value) if isinstance(value, set) else value

@@ -13,6 +13,7 @@ outcome is unknown. All other lines are not for the judge. The time is that of t
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import Any
 
@@ -22,6 +23,9 @@ from shoal.judge.history import OPERATIONS_MAX, Call, History, Outcome
 
 Line = tuple[float, str, str]
 """When a container printed a line, in seconds; the name of the container; the text."""
+CUT_END = re.compile(r'{\s*"end"\s*:\s*(?:(-?\d{1,100})|"([^"]*)")')
+"""The start of an end. A line can be cut by a limit or a crash."""
+GAPS_MAX = 5
 
 
 class BadLine(ValueError):
@@ -44,6 +48,12 @@ class _End(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     server: str = ""
 
 
+class _Unreadable(msgspec.Struct, frozen=True):
+    """A line that looks like an end, but is cut or has unknown fields."""
+
+    number: int | str
+
+
 def read_history(
     lines: Iterable[Line], *, late_s: float = 0.0, operations_max: int = OPERATIONS_MAX
 ) -> History:
@@ -51,6 +61,7 @@ def read_history(
 
     In a live cluster, a line can be read some milliseconds after it was printed. ``late_s`` says how many
     seconds this can take: operations then count as begun so much earlier, and no right program is blamed.
+    If the end of an open operation cannot be read, the history has a gap, and cannot pass.
     Raises BadLine and HistoryFull.
     """
     now = 0.0
@@ -58,6 +69,11 @@ def read_history(
     calls: dict[tuple[str, int | str], Call] = {}
     for at, container, text in lines:
         match _operation(at, container, text):
+            case _Unreadable(number=number) if (container, number) in calls:
+                if len(history.gaps) < GAPS_MAX:
+                    history.gaps.append(
+                        f"{container} at {at:.2f} s: this answer cannot be read: {text[:100]}"
+                    )
             case _Begin() as begin:
                 now = at - late_s
                 calls[container, begin.begin] = history.begin(
@@ -78,17 +94,20 @@ def read_history(
     return history
 
 
-def _operation(at: float, container: str, text: str) -> _Begin | _End | None:
+def _operation(at: float, container: str, text: str) -> _Begin | _End | _Unreadable | None:
     """Return what a line says of an operation; None if it is another line. Raises BadLine."""
     line = text.strip()
     if not (line.startswith("{") and line.endswith("}")):
-        return None
+        cut = CUT_END.match(line)
+        return _Unreadable(int(cut[1]) if cut[1] else cut[2]) if cut else None
     try:
         value = msgspec.json.decode(line)
         if {"begin", "function"} <= value.keys():
             return msgspec.convert(value, _Begin)
         if "end" in value and value.keys() <= {*_End.__struct_fields__}:
             return msgspec.convert(value, _End)
+        if isinstance(value.get("end"), int | str):
+            return _Unreadable(value["end"])
     except msgspec.MsgspecError as error:
         if '"begin"' in line or '"end"' in line:
             raise BadLine(f"{container} at {at:.2f} s: {error}, in {line[:200]}") from None

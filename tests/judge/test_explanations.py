@@ -146,7 +146,7 @@ CASES: dict[str, tuple[Model, list[Operation], str]] = {
     "an item that is lost": (
         QUEUE,
         [asked("a enqueue n1 1 2", 7), asked("b dequeue n1 3 4")],
-        "lost item: b dequeued nothing for key 11 at 4.00 s, although 7 had been enqueued at 2.00 s by a",
+        "lost item: 1 of 1 confirmed enqueues for key 11 is lost; the first is 7, confirmed at 2.00 s",
     ),
     "a queue in the wrong order": (
         QUEUE,
@@ -156,13 +156,13 @@ CASES: dict[str, tuple[Model, list[Operation], str]] = {
     "an element that is missing": (
         Set(),
         [asked("a add n1 1 2", 7), asked("a add n1 1 2", 8), asked("b read n3 5 6", None, (7,))],
-        "lost write: n3 answered (7,) for key 11 at 6.00 s, although 8 had been added at 2.00 s by a",
+        "lost write: 1 of 2 confirmed adds for key 11 is lost; the first is 8, confirmed at 2.00 s",
     ),
     "an element that returns": (
         Set(),
         [asked("a add n1 1 2", 7), asked("a remove n1 3 4", 7), asked("b contains n3 5 6", 7, True)],
         "removed element: n3 answered True to contains 7 for key 11 at 6.00 s, "
-        "although 7 had been removed at 4.00 s by a",
+        "although it had been removed at 4.00 s by a",
     ),
     "a model of one's own": (
         Highest(),

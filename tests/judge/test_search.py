@@ -10,10 +10,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from shoal.judge.contradiction import find_contradiction
+from shoal.judge.explanations import finding_of
 from shoal.judge.history import Operation, Outcome
-from shoal.judge.linearizability import linearizable
 from shoal.judge.models import IMPOSSIBLE, CasRegister, Counter, Lock, Model, Queue, Set
-from shoal.judge.search import Search
+from shoal.judge.search import STEPS_MAX, Search
 
 EXAMPLES = 50
 VALUE = st.integers(0, 2)
@@ -104,7 +105,8 @@ def test_the_answers_that_are_named_contradict_each_other(name: str) -> None:
     @settings(max_examples=EXAMPLES)
     @given(histories(name))
     def check(found: list[Operation]) -> None:
-        for finding in linearizable(found, model).findings:
+        if not Search(model, found).finds_an_order():
+            finding = finding_of(find_contradiction(model, found, STEPS_MAX))
             rest = [one if one in finding.operations else one.unanswered() for one in found]
             assert every_order(model, rest) == set()
             assert finding.sentence

@@ -1,0 +1,120 @@
+"""Proposes the moves of a counter to the search for a witness (witness.py)."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from itertools import accumulate
+
+from shoal.judge.history import Operation, Outcome
+from shoal.judge.subset_sums import BITS_MAX, subset_with_sum, table_bits
+from shoal.judge.witness import Guide, Move
+
+BITS_PER_STEP = 50_000
+
+State = tuple[int, int]
+"""The value, and as bits the unanswered adds that have taken effect."""
+
+
+class CounterGuide(Guide):
+    """A move is the add that is due, or a read together with the adds that make its value."""
+
+    def __init__(self, initial: int, adds: Sequence[Operation], reads: Sequence[Operation]) -> None:
+        super().__init__((*adds, *reads), (initial, 0))
+        self._amounts = [one.argument if one.function == "add" else 0 for one in self.answered]
+        self._values = [int(one.result) if one.function == "read" else None for one in self.answered]
+        signs = {1 if one.argument > 0 else -1 for one in adds}
+        self._sign = signs.pop() if len(signs) == 1 else 0
+        unanswered = sorted((one.begin, one.argument) for one in adds if one.outcome is Outcome.UNKNOWN)
+        self._spare_begins = [begin for begin, _ in unanswered]
+        self._spare_amounts = [amount for _, amount in unanswered]
+        self._spare_bits: dict[int, int] = {}
+        """The unanswered adds of each amount."""
+        for index, amount in enumerate(self._spare_amounts):
+            self._spare_bits[amount] = self._spare_bits.get(amount, 0) | 1 << index
+
+    def fitting(self, state: State, window: Sequence[int]) -> list[int]:
+        """See Guide."""
+        value, values = state[0], self._values
+        return [index for index in window if values[index] == value]
+
+    def moves(self, state: State, window: Sequence[int]) -> Iterator[Move]:
+        """See Guide."""
+        value, used = state
+        adds, reads = self._split(window)
+        due = self._amounts[window[0]]
+        if self._sign and reads:
+            gap = self._sign * (reads[0][1] - value)
+            if gap < 0:
+                return
+            if 0 < self._sign * due <= gap:
+                yield window[:1], (value + due, used)
+                adds = adds[1:]
+            due = 0
+        elif due:
+            adds = adds[1:]
+        for read, wanted in reads:
+            for chosen in self._subsets(adds, wanted - value):
+                yield (*chosen, read), (wanted, used)
+        if due:
+            yield window[:1], (value + due, used)
+
+    def guesses(self, state: State, window: Sequence[int], now: float) -> Iterator[Move]:
+        """See Guide. One unanswered add is more likely than several, and a recent one than an old one."""
+        value, used = state
+        spare = ((1 << bisect_right(self._spare_begins, now)) - 1) & ~used
+        if not spare:
+            return
+        adds, reads = self._split(window)
+        sums: dict[int, tuple[int, ...]] = {0: ()}
+        for index in adds:
+            self.spend(1 + len(sums) // 8)
+            for total, chosen in list(sums.items()):
+                sums.setdefault(total + self._amounts[index], (*chosen, index))
+        ways = [
+            (wanted - value - total, (*sums[total], read), wanted) for read, wanted in reads for total in sums
+        ]
+        self.spend(len(ways) // 8)
+        for rest, done, wanted in sorted(
+            ways, key=lambda way: (-self._one_spare(spare, way[0]), abs(way[0]))
+        ):
+            if bits := self._one_spare(spare, rest) or self._some_spares(spare, rest):
+                yield done, (wanted, used | bits)
+
+    def _split(self, window: Sequence[int]) -> tuple[list[int], list[tuple[int, int]]]:
+        """Return the adds of a window, and the reads that can come next, with their values."""
+        adds = [index for index in window if self._amounts[index]]
+        reads = [(index, value) for index in window if (value := self._values[index]) is not None]
+        if self._sign and len(reads) > 1:
+            reads = [min(reads, key=lambda read: self._sign * read[1])]
+        return adds, reads
+
+    def _subsets(self, adds: Sequence[int], total: int) -> Iterator[tuple[int, ...]]:
+        """Yield the choices of adds with this sum. Of equal amounts, those that are due first are chosen."""
+        amounts = [self._amounts[index] for index in adds]
+        least = [*accumulate((min(amount, 0) for amount in reversed(amounts)), initial=0)][::-1]
+        most = [*accumulate((max(amount, 0) for amount in reversed(amounts)), initial=0)][::-1]
+        self.spend(1 + len(adds) // 4)
+        stack: list[tuple[int, int, tuple[int, ...], tuple[int, ...]]] = [(0, total, (), ())]
+        while stack:
+            place, rest, chosen, left_out = stack.pop()
+            if not rest:
+                yield chosen
+            elif least[place] <= rest <= most[place]:
+                self.spend()
+                stack.append((place + 1, rest, chosen, (*left_out, amounts[place])))
+                if amounts[place] not in left_out:
+                    stack.append((place + 1, rest - amounts[place], (*chosen, adds[place]), left_out))
+
+    def _one_spare(self, spare: int, total: int) -> int:
+        """Return the latest unanswered add of this amount, as a bit; 0 if there is none."""
+        return 1 << (spare & self._spare_bits.get(total, 0)).bit_length() >> 1
+
+    def _some_spares(self, spare: int, total: int) -> int:
+        """Return unanswered adds with this sum, as bits; 0 if none are found. It prefers recent ones."""
+        if not total or self._sign * total < 0:
+            return 0
+        indexes = [index for index, bit in enumerate(bin(spare)[:1:-1]) if bit == "1"][::-1]
+        amounts = [self._spare_amounts[index] for index in indexes]
+        self.spend(1 + spare.bit_length() // 8 + min(table_bits(amounts), BITS_MAX) // BITS_PER_STEP)
+        return sum(1 << indexes[place] for place in subset_with_sum(amounts, total) or ())

@@ -1,0 +1,166 @@
+"""Proposes the moves of a set to the search for a witness (witness.py)."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from functools import lru_cache
+
+from shoal.judge.history import Operation, Outcome
+from shoal.judge.witness import Guide, Move
+
+CACHED_READS_MAX = 256
+
+State = tuple[int, int]
+"""As bits: the elements, and the unanswered writes that have taken effect."""
+
+
+def shown_by(read: Operation) -> Collection[Hashable]:
+    """Return the elements that a `read` or `contains` has found."""
+    if read.function == "contains":
+        return (read.argument,) if read.result else ()
+    return read.result or ()
+
+
+class SetGuide(Guide):
+    """A move is the write that is due, or a read together with the writes that make its answer.
+
+    A write can hide the opposite writes of its element, by taking effect just after them. Both lists of
+    operations are in the order of their begins.
+    """
+
+    def __init__(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> None:
+        super().__init__((*writes, *reads), (0, 0))
+        self._numbers: dict[Hashable, int] = {}
+        self._elements = [
+            -1 if one.function == "read" else self._number(one.argument) for one in self.answered
+        ]
+        self._is_write = [one.function in ("add", "remove") for one in self.answered]
+        self._present = [_says_present(one) for one in self.answered]
+        self._unanswered = [one for one in writes if one.outcome is Outcome.UNKNOWN]
+        self._spare: dict[tuple[int, bool], int] = {}
+        """The unanswered writes of each element and effect, as bits."""
+        for index, one in enumerate(self._unanswered):
+            effect = self._number(one.argument), _says_present(one)
+            self._spare[effect] = self._spare.get(effect, 0) | 1 << index
+        self._reads_of: dict[int, list[int]] = {}
+        """The reads of each element, by their begins; whole reads are under -1."""
+        for index in sorted(range(len(self.answered)), key=self._begin):
+            if not self._is_write[index]:
+                self._reads_of.setdefault(self._elements[index], []).append(index)
+        self._answer = lru_cache(CACHED_READS_MAX)(self._answer_bits)
+
+    def fitting(self, state: State, window: Sequence[int]) -> list[int]:
+        """See Guide."""
+        return [
+            index for index in window if not self._is_write[index] and not self._differences(state[0], index)
+        ]
+
+    def moves(self, state: State, window: Sequence[int]) -> Iterator[Move]:
+        """See Guide. A read that the write that is due would spoil comes before it."""
+        due, writes = window[0], [index for index in window if self._is_write[index]]
+        ways = [way for read in self._candidates(window) if not (way := self._way(state, read, writes))[2]]
+        ways.sort(key=lambda way: len(way[1]))
+        later = []
+        for read, chosen, _ in ways:
+            if self._is_write[due] and self._agrees(read, due):
+                later.append((read, chosen))
+            else:
+                yield from self._variants(state, (read,), chosen, writes)
+        if self._is_write[due]:
+            yield from self._variants(state, (), [due], writes)
+        for read, chosen in later:
+            yield from self._variants(state, (read,), chosen, writes)
+
+    def guesses(self, state: State, window: Sequence[int], now: float) -> Iterator[Move]:
+        """See Guide."""
+        writes = [index for index in window if self._is_write[index]]
+        begun = (1 << bisect_right(self._unanswered, now, key=lambda one: one.begin)) - 1
+        for read in self._candidates(window):
+            _, chosen, rest = self._way(state, read, writes)
+            (members, used), flipped = state, []
+            while rest:
+                self.spend()
+                element = rest.bit_length() - 1
+                is_added = not members >> element & 1
+                if not (spare := self._spare.get((element, is_added), 0) & begun & ~used):
+                    break
+                members, rest, used = members ^ 1 << element, rest ^ 1 << element, used | spare & -spare
+                flipped.append((element, is_added))
+            if flipped and not rest:
+                yield from self._variants((members, used), (read,), chosen, writes, flipped)
+
+    def _candidates(self, window: Sequence[int]) -> list[int]:
+        """Return the reads that are worth a move. A `contains` can wait until it is due."""
+        self.spend(len(window) // 2)
+        return [
+            index
+            for index in window
+            if self._elements[index] < 0 or (index == window[0] and not self._is_write[index])
+        ]
+
+    def _way(self, state: State, read: int, writes: Sequence[int]) -> tuple[int, list[int], int]:
+        """Return the read, the writes that bring the state nearer to its answer, and what still differs."""
+        members, rest, chosen = state[0], self._differences(state[0], read), []
+        for index in writes:
+            element = self._elements[index]
+            if rest >> element & 1 and self._present[index] != members >> element & 1:
+                chosen.append(index)
+                rest ^= 1 << element
+        return read, chosen, rest
+
+    def _variants(
+        self,
+        state: State,
+        read: Sequence[int],
+        chosen: Sequence[int],
+        writes: Sequence[int],
+        flipped: Sequence[tuple[int, bool]] = (),
+    ) -> Iterator[Move]:
+        """Yield a move with different choices of the writes that it hides; first those that no read sees."""
+        members, effects = state[0], {*flipped}
+        for index in chosen:
+            element = self._elements[index]
+            effects.add((element, self._present[index]))
+            if self._present[index] != members >> element & 1:
+                members ^= 1 << element
+        hidable = [one for one in writes if (self._elements[one], not self._present[one]) in effects]
+        unseen = {one for one in hidable if not self._is_seen(one)}
+        for changed in range(1 << len(hidable)):
+            hidden = (one for bit, one in enumerate(hidable) if (one in unseen) != changed >> bit & 1)
+            yield (*hidden, *chosen, *read), (members, state[1])
+
+    def _is_seen(self, write: int) -> bool:
+        """Return whether the first read after a write agrees with it."""
+        end, following = self.answered[write].end, []
+        for reads in self._reads_of.get(-1, []), self._reads_of.get(self._elements[write], []):
+            place = bisect_right(reads, end, key=self._begin)
+            following += reads[place : place + 1]
+        return not following or self._agrees(min(following, key=self._begin), write)
+
+    def _agrees(self, read: int, write: int) -> bool:
+        if self._elements[read] >= 0:
+            return self._present[read] == self._present[write]
+        return self._present[write] == self._answer(read) >> self._elements[write] & 1
+
+    def _differences(self, members: int, read: int) -> int:
+        if (element := self._elements[read]) < 0:
+            return members ^ self._answer(read)
+        return 0 if self._present[read] == members >> element & 1 else 1 << element
+
+    def _answer_bits(self, read: int) -> int:
+        bits = bytearray(len(self._numbers) // 8 + 1)
+        for element in shown_by(self.answered[read]):
+            number = self._numbers[element]
+            bits[number >> 3] |= 1 << (number & 7)
+        return int.from_bytes(bits, "little")
+
+    def _number(self, element: Hashable) -> int:
+        return self._numbers.setdefault(element, len(self._numbers))
+
+    def _begin(self, index: int) -> float:
+        return self.answered[index].begin
+
+
+def _says_present(operation: Operation) -> bool:
+    return operation.function == "add" or (operation.function == "contains" and bool(operation.result))

@@ -1,0 +1,264 @@
+"""Judges a set in linear time, apart from sorting.
+
+    each element alone: invented, lost, back after its removal? -> do the reads form a chain? -> a witness?
+
+Without removes, the first two tests decide. With removes a history can pass both and still be wrong, so it is
+right only with a witness (witness.py).
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_right
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from itertools import accumulate
+
+from shoal.judge.explanations import had, shown, told
+from shoal.judge.history import Operation, Outcome
+from shoal.judge.models import Set
+from shoal.judge.set_guide import SetGuide, shown_by
+from shoal.judge.verdict import Finding, FindingKind
+from shoal.judge.witness import has_witness
+
+Conflicts = dict[Hashable, tuple[Operation, Operation]]
+"""For each element: what proved it present or absent, and the later read that says the opposite."""
+
+
+def check_set(model: Set, operations: Sequence[Operation]) -> list[Finding] | None:
+    """Return what is wrong with the operations on one set; None if this checker cannot tell."""
+    if model.initial != frozenset():
+        return None
+    history = _SetHistory(operations)
+    if (malformed := next(filter(_is_malformed, history.reads), None)) is not None:
+        what = "no set" if malformed.function == "read" else "neither True nor False"
+        return [
+            Finding("impossible answer", f"{told(malformed)}, which is {what}", malformed.end, (malformed,))
+        ]
+    missing, returned = history.conflicts()
+    findings = [*history.invented(), *history.lost(missing), *_returned(returned)] or [
+        *history.broken_chain()
+    ]
+    if findings or not history.removes.by_element or not history.reads:
+        return findings
+    return [] if has_witness(SetGuide(history.writes, history.reads)) else None
+
+
+class _Writes:
+    """The adds or the removes of a history, by element."""
+
+    def __init__(self, writes: Sequence[Operation], function: str) -> None:
+        self.by_element: dict[Hashable, list[Operation]] = {}
+        for one in writes:
+            if one.function == function:
+                self.by_element.setdefault(one.argument, []).append(one)
+        self._last_ends: dict[Hashable, list[float]] = {}
+
+    def overlap(self, element: Hashable, since: float, until: float) -> bool:
+        """Return whether one can have taken effect between these times."""
+        if (found := self.by_element.get(element)) is None:
+            return False
+        if len(found) == 1:
+            return found[0].begin <= until and found[0].end >= since
+        if element not in self._last_ends:
+            self._last_ends[element] = [*accumulate((one.end for one in found), max)]
+        begun = bisect_right(found, until, key=_begin)
+        return begun > 0 and self._last_ends[element][begun - 1] >= since
+
+
+class _SetHistory:
+    """The operations on one set. ``reads`` has the answered `read` and `contains`."""
+
+    def __init__(self, operations: Sequence[Operation]) -> None:
+        began = sorted((one for one in operations if one.outcome is not Outcome.FAILED), key=_begin)
+        self._operations = operations
+        self.writes = [one for one in began if one.function not in Set.reads]
+        self.reads = [one for one in began if one.function in Set.reads and one.outcome is Outcome.OK]
+        self.adds, self.removes = _Writes(self.writes, "add"), _Writes(self.writes, "remove")
+
+    def _showing(self, *, last: bool) -> dict[Hashable, Operation]:
+        """Return for each element the first or the last read that shows it."""
+        found: dict[Hashable, Operation] = {}
+        for read in sorted(self.reads, key=_end, reverse=not last):
+            found.update(dict.fromkeys(shown_by(read), read))
+        return found
+
+    def invented(self) -> Iterator[Finding]:
+        """Yield a finding if reads show elements before any add of them."""
+        early = {
+            element: read
+            for element, read in self._showing(last=False).items()
+            if not self.adds.overlap(element, -math.inf, read.end)
+        }
+        if not early:
+            return
+        element, read = min(early.items(), key=lambda pair: (pair[1].end, repr(pair[0])))
+        claim, more = _claim(read, element, "with"), _more(len(early))
+        adds = [one for one in self._operations if one.function == "add" and one.argument == element]
+        if refused := [one for one in adds if one.outcome is Outcome.FAILED and one.begin <= read.end]:
+            request = f"{refused[0].client}'s request of {refused[0].begin:.2f} s to add it"
+            sentence = f"{claim}, although {request} had failed for sure{more}"
+            yield Finding("failed write that happened", sentence, read.end, (refused[0], read))
+        else:
+            yield Finding("value from nowhere", f"{claim}, but nobody had added it{more}", read.end, (read,))
+
+    def conflicts(self) -> tuple[Conflicts, Conflicts]:
+        """Return the elements that a read lacks without a remove, and those that it shows without an add."""
+        confirmed = (one for one in self.writes if one.outcome is Outcome.OK)
+        ended = sorted((*confirmed, *self.reads), key=_end, reverse=True)
+        present: dict[Hashable, Operation] = {}
+        absent: dict[Hashable, Operation] = {}
+        missing: Conflicts = {}
+        returned: Conflicts = {}
+        for read in self.reads:
+            while ended[-1].end < read.begin:
+                proof = ended.pop()
+                if proof.function == "read":
+                    present.update(dict.fromkeys(shown_by(proof), proof))
+                elif proof.function == "add" or (proof.function == "contains" and proof.result):
+                    present[proof.argument] = proof
+                else:
+                    absent[proof.argument] = proof
+            seen = frozenset(shown_by(read))
+            asked = present.keys() if read.function == "read" else present.keys() & {read.argument}
+            _compare(read, asked - seen, present, self.removes, missing)
+            _compare(read, absent.keys() & seen, absent, self.adds, returned)
+        return missing, returned
+
+    def lost(self, missing: Conflicts) -> Iterator[Finding]:
+        """Yield a finding for the missing elements that no later read shows, and one for the others."""
+        if not missing:
+            return
+        last = self._showing(last=True)
+        lost: Conflicts = {}
+        for element, (_, read) in missing.items():
+            adds = [one for one in self.adds.by_element.get(element, ()) if one.end < read.begin]
+            if adds and (element not in last or last[element].end < read.begin):
+                lost[element] = adds[-1], read
+        if lost:
+            element, (add, read) = _first(lost)
+            confirmed = sum(one.function == "add" and one.outcome is Outcome.OK for one in self.writes)
+            key, verb = "" if add.key == "" else f" for key {add.key}", "is" if len(lost) == 1 else "are"
+            sentence = (
+                f"{len(lost):,} of {confirmed:,} confirmed adds{key} {verb} lost; "
+                f"the first is {shown(element)}, confirmed at {add.end:.2f} s"
+            )
+            yield Finding("lost write", sentence, read.end, (add, read))
+        if stale := {element: pair for element, pair in missing.items() if element not in lost}:
+            element, (proof, read) = _first(stale)
+            although = had(proof, "added" if proof.function == "add" else "read")
+            sentence = f"{_claim(read, element, 'without')}, although it {although}{_more(len(stale))}"
+            yield Finding("stale value", sentence, read.end, (proof, read))
+
+    def broken_chain(self) -> Iterator[Finding]:
+        """Yield a finding if the reads do not show the elements that are never removed in one order.
+
+        Such elements only accumulate. So the sizes put the reads in order, and each element comes between
+        the last read without it and the first with it.
+        """
+        removed = frozenset(self.removes.by_element)
+        contains: dict[Hashable, list[Operation]] = {}
+        for one in self.reads:
+            if one.function == "contains":
+                contains.setdefault(one.argument, []).append(one)
+        whole = [one for one in self.reads if one.function == "read"]
+        whole.sort(key=lambda one: len(frozenset(shown_by(one)) - removed))
+        before: frozenset[Hashable] = frozenset()
+        latest: Operation | None = None
+        """Of all that must have taken effect so far, the one that began last."""
+        for place, read in enumerate([*whole, None]):
+            now = frozenset(self.adds.by_element if read is None else shown_by(read)) - removed
+            if read is not None and not before <= now:
+                yield _fork(whole[place - 1], read, before, now)
+                return
+            opening: list[Operation] = []
+            closing: list[Operation] = []
+            for element in now - before:
+                adds, asked = self.adds.by_element[element], contains.get(element, ())
+                opening += adds[0], *(one for one in asked if not one.result)
+                closing += *adds, *(one for one in asked if one.result)
+            for group, following in (opening, closing), ([read], [read]) if read else ([], []):
+                first = min(following, key=_end, default=None)
+                if latest is not None and first is not None and first.end < latest.begin:
+                    yield _out_of_order(latest, first)
+                    return
+                latest = max((*group, latest) if latest else group, key=_begin, default=None)
+            before = now
+
+
+def _compare(
+    read: Operation,
+    elements: Collection[Hashable],
+    proofs: dict[Hashable, Operation],
+    undoing: _Writes,
+    conflicts: Conflicts,
+) -> None:
+    """Note the elements for which a read contradicts a proof. Forget proofs that are out of date."""
+    for element in elements:
+        proof = proofs[element]
+        if not undoing.overlap(element, proof.begin, read.end):
+            conflicts[element] = proofs.pop(element), read
+        elif undoing.overlap(element, proof.begin, read.begin):
+            del proofs[element]
+
+
+def _returned(returned: Conflicts) -> Iterator[Finding]:
+    if returned:
+        element, (proof, read) = _first(returned)
+        although = had(proof, "removed" if proof.function == "remove" else "found absent")
+        sentence = f"{_claim(read, element, 'with')}, although it {although}{_more(len(returned))}"
+        kind: FindingKind = "removed element" if proof.function == "remove" else "value from nowhere"
+        yield Finding(kind, sentence, read.end, (proof, read))
+
+
+def _fork(
+    one: Operation, other: Operation, ones: frozenset[Hashable], others: frozenset[Hashable]
+) -> Finding:
+    first, second = min(ones - others, key=repr), min(others - ones, key=repr)
+    sentence = (
+        f"{_claim(one, first, 'with')} but without {shown(second)}, and {other.server or other.client} "
+        f"the opposite at {other.end:.2f} s; nobody removed either"
+    )
+    return Finding("contradiction", sentence, max(one.end, other.end), (one, other))
+
+
+def _out_of_order(latest: Operation, first: Operation) -> Finding:
+    def named(one: Operation) -> str:
+        return f"{one.client}'s {one.function}{'' if one.function == 'read' else f' {shown(one.argument)}'}"
+
+    key = "" if first.key == "" else f" for key {first.key}"
+    sentence = (
+        f"the reads{key} put {named(latest)}, begun at {latest.begin:.2f} s, "
+        f"before {named(first)}, which had ended at {first.end:.2f} s"
+    )
+    return Finding("contradiction", sentence, latest.begin, (first, latest))
+
+
+def _claim(read: Operation, element: Hashable, word: str) -> str:
+    """Say that a read has or lacks an element, without the rest of its answer."""
+    if read.function == "contains":
+        return told(read)
+    key = "" if read.key == "" else f" for key {read.key}"
+    who = f"{read.server} answered" if read.server else f"{read.client} read"
+    return f"{who} a set {word} {shown(element)}{key} at {read.end:.2f} s"
+
+
+def _first(conflicts: Conflicts) -> tuple[Hashable, tuple[Operation, Operation]]:
+    return min(conflicts.items(), key=lambda item: (item[1][0].end, repr(item[0])))
+
+
+def _more(count: int) -> str:
+    return f" (the first of {count:,} such elements)" if count > 1 else ""
+
+
+def _is_malformed(read: Operation) -> bool:
+    if read.function == "contains":
+        return read.result not in (True, False)
+    return not (read.result is None or isinstance(read.result, tuple | frozenset))
+
+
+def _begin(operation: Operation) -> float:
+    return operation.begin
+
+
+def _end(operation: Operation) -> float:
+    return operation.end

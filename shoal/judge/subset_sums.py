@@ -1,0 +1,55 @@
+"""Computes which sums some amounts can make, if each counts or not: the unanswered adds of a counter."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import reduce
+from itertools import accumulate
+
+BITS_MAX = 400_000_000
+"""Of one table: 50 MB."""
+
+
+class SubsetSums:
+    """All sums of some of the amounts, as bits."""
+
+    def __init__(self, amounts: Sequence[int]) -> None:
+        self.least = sum(amount for amount in amounts if amount < 0)
+        self.most = sum(amounts) - self.least
+        self._sums = reduce(_with_amount, amounts, 1 << -self.least)
+
+    def has(self, total: int) -> bool:
+        """Return whether some of the amounts make this sum."""
+        return self.least <= total <= self.most and bool(self._sums >> total - self.least & 1)
+
+
+def table_bits(amounts: Sequence[int]) -> int:
+    """Return the size of the table that ``subset_with_sum`` needs."""
+    return len(amounts) * sum(map(abs, amounts))
+
+
+def subset_with_sum(amounts: Sequence[int], total: int) -> list[int] | None:
+    """Return the indexes of amounts with this sum, early ones if possible.
+
+    None if there are none, or if the table would be too large.
+    """
+    least = sum(amount for amount in amounts if amount < 0)
+    if not least <= total <= sum(amounts) - least or table_bits(amounts) > BITS_MAX:
+        return None
+    rows = []
+    for row in accumulate(amounts, _with_amount, initial=1 << -least):
+        if row >> total - least & 1:
+            break
+        rows.append(row)
+    else:
+        return None
+    chosen = []
+    for index in reversed(range(len(rows))):
+        if not rows[index] >> total - least & 1:
+            chosen.append(index)
+            total -= amounts[index]
+    return chosen
+
+
+def _with_amount(sums: int, amount: int) -> int:
+    return sums | (sums << amount if amount > 0 else sums >> -amount)
