@@ -6,6 +6,7 @@ import asyncio
 import random
 from pathlib import Path
 
+from shoal.judge.subset_sums import SubsetSums
 from shoal.maelstrom.messages import Message, is_definite
 from shoal.maelstrom.network import Latency, Network
 from shoal.maelstrom.programs.jails import readable_folder
@@ -15,7 +16,6 @@ from shoal.maelstrom.services import (
     SequentialStore,
     TimestampOracle,
 )
-from shoal.maelstrom.workloads.counters import possible_sums
 from shoal.maelstrom.workloads.topologies import TOPOLOGIES
 from shoal.sim import loop
 
@@ -70,7 +70,7 @@ def test_each_topology_connects_all_nodes_both_ways() -> None:
 
 
 def test_an_addition_without_an_answer_may_count_or_not() -> None:
-    assert possible_sums(10, [1, -3]) == {7, 8, 10, 11}
+    assert [*filter(SubsetSums([1, -3]).has, range(-9, 9))] == [-3, -2, 0, 1]
 
 
 def test_only_some_errors_say_that_nothing_happened() -> None:

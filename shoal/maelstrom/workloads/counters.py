@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from shoal.judge.history import Operation
+from shoal.judge.subset_sums import SubsetSums
 from shoal.judge.verdict import Finding
 from shoal.maelstrom.messages import Body, Malformed
 from shoal.maelstrom.workloads.workload import (
@@ -16,6 +17,7 @@ from shoal.maelstrom.workloads.workload import (
     field_of,
     moment,
     perhaps,
+    unjudged,
 )
 
 DELTA_MAX = 5
@@ -39,27 +41,30 @@ class GrowingCounter(Workload):
         delta = self.chance.randint(self.delta_min, DELTA_MAX)
         return Request("add", {"type": "add", "delta": delta}, argument=delta)
 
+    def follow_up(self, client: str, request: Request, answer: Any) -> None:
+        """See Workload."""
+        if request.function == "last read":
+            self._has_read.add(client)
+
     def last_request(self, client: str) -> Request | None:
         """See Workload."""
-        if client in self._has_read:
-            return None
-        self._has_read.add(client)
-        return _read("last read")
+        return None if client in self._has_read else _read("last read")
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
         """See Workload."""
         sure = sum(one.argument for one in answered(operations, "add"))
         unsure = [one.argument for one in perhaps(operations, "add")]
-        sums = possible_sums(sure, unsure)
+        sums = SubsetSums(unsure)
+        least, most = sure + sums.least, sure + sums.most
         reads = answered(operations, "last read")
-        wrong = [one for one in reads if one.result not in sums]
-        expected = f"{sure}" if len(sums) == 1 else f"{min(sums)} to {max(sums)}"
+        wrong = [one for one in reads if not sums.has(one.result - sure)]
+        expected = f"{sure}" if least == most else f"{least} to {most}"
         figures = {"right sum": expected}
         if not wrong:
-            return Judgement(figures=figures)
+            return Judgement((), unjudged(operations, "add", "last read"), figures)
         first = wrong[0]
         because = f", as {len(unsure)} additions were not answered" if unsure else ""
-        difference = first.result - (max(sums) if first.result > max(sums) else min(sums))
+        difference = first.result - (most if first.result > most else least)
         kind = f"{difference} too many" if difference > 0 else f"{-difference} too few"
         shown = ", ".join(f"{one.server} {one.result}" for one in reads)
         sentence = (
@@ -73,14 +78,6 @@ class Counter(GrowingCounter):
     """The pn-counter workload: numbers can be negative."""
 
     delta_min = -DELTA_MAX
-
-
-def possible_sums(sure: int, unsure: Sequence[int]) -> set[int]:
-    """Return all sums that there can be, if each of the unsure numbers was added or not."""
-    sums = {sure}
-    for delta in unsure:
-        sums |= {one + delta for one in sums}
-    return sums
 
 
 def _read(function: str) -> Request:

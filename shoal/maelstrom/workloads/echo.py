@@ -15,6 +15,7 @@ from shoal.maelstrom.workloads.workload import (
     field_of,
     moment,
     short,
+    unjudged,
 )
 
 
@@ -31,7 +32,7 @@ class Echo(Workload):
         """See Workload."""
         wrong = [one for one in answered(operations, "echo") if one.result != one.argument]
         if not wrong:
-            return Judgement()
+            return Judgement(undecided=unjudged(operations, "echo"))
         one = wrong[0]
         sentence = f"{one.server} answers {short(one.result)} instead of {short(one.argument)}"
         return Judgement((Finding("wrong echo", f"{sentence}, at {moment(one.end)}", one.end, (one,)),))
@@ -54,7 +55,7 @@ class UniqueIds(Workload):
                 twice.append((first, one))
         figures = {"different ids": f"{len(given):,}"}
         if not twice:
-            return Judgement(figures=figures)
+            return Judgement((), unjudged(operations, "generate"), figures)
         first, second = twice[0]
         sentence = (
             f"{len(twice):,} ids are given more than once: the first is {short(first.result)}, from "

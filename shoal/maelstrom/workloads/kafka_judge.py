@@ -14,7 +14,7 @@ from typing import Any
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, FindingKind
 from shoal.maelstrom.services import key_of
-from shoal.maelstrom.workloads.workload import Judgement, answered, moment, short
+from shoal.maelstrom.workloads.workload import Judgement, answered, moment, short, unjudged
 
 Place = tuple[str, int]
 """A key and an offset."""
@@ -45,7 +45,29 @@ def judge(operations: Sequence[Operation]) -> Judgement:
     shown = {(key, pair[0]) for one in polls for key, pairs in one.result.items() for pair in pairs}
     _find_lost(known, shown, mistakes)
     _find_disorder(polls, {place: known[place] for place in shown}, mistakes)
-    return Judgement(tuple(mistakes.values()), figures={"messages in the logs": f"{len(known):,}"})
+    _find_invented(operations, known.values(), mistakes)
+    undecided = () if mistakes else unjudged(operations, "send", "poll") or _never_shown(known, shown)
+    return Judgement(tuple(mistakes.values()), undecided, {"messages in the logs": f"{len(known):,}"})
+
+
+def _never_shown(known: dict[Place, Record], shown: set[Place]) -> tuple[str, ...]:
+    """Return why nothing is decided if the ends of the logs were never read: they may be late, or lost."""
+    if not (hidden := [record for place, record in known.items() if place not in shown]):
+        return ()
+    first = hidden[0]
+    return (
+        f"no poll shows {len(hidden):,} accepted messages at the ends of the logs, so they may be lost; "
+        f"the first is {short(first.message)}, which {first.by.server} accepted at {moment(first.by.end)}",
+    )
+
+
+def _find_invented(operations: Sequence[Operation], records: Iterable[Record], mistakes: Mistakes) -> None:
+    sent = {(str(one.key), key_of(one.argument)) for one in operations if one.function == "send"}
+    for record in records:
+        if (record.key, key_of(record.message)) not in sent:
+            shows = f"{record.by.server} shows {short(record.message)} in key {record.key}"
+            sentence = f"{shows} at {moment(record.by.end)}, but no client has sent it there"
+            _add(mistakes, "invented value", sentence, record.by)
 
 
 def _add(mistakes: Mistakes, kind: FindingKind, sentence: str, by: Operation) -> None:

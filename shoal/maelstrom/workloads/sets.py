@@ -20,6 +20,7 @@ from shoal.maelstrom.workloads.workload import (
     listed,
     moment,
     short,
+    unjudged,
 )
 
 
@@ -46,12 +47,14 @@ class GrowingSet(Workload):
         self._next += 1
         return Request("add", {"type": self.add_type, self.element_field: element}, argument=element)
 
+    def follow_up(self, client: str, request: Request, answer: Any) -> None:
+        """See Workload."""
+        if request.function == "last read":
+            self._has_read.add(client)
+
     def last_request(self, client: str) -> Request | None:
         """See Workload."""
-        if client in self._has_read:
-            return None
-        self._has_read.add(client)
-        return self._read("last read")
+        return None if client in self._has_read else self._read("last read")
 
     def _read(self, function: str) -> Request:
         def elements(answer: Body) -> list[Any]:
@@ -67,7 +70,9 @@ class GrowingSet(Workload):
         seen = {id(one): [key_of(element) for element in one.result] for one in reads}
         last_reads = answered(operations, "last read")
         findings = (*_wrong_element(adds, reads, seen), *_lost(adds, last_reads, seen))
-        return replace(_spread(adds, reads, seen), findings=findings)
+        return replace(
+            _spread(adds, reads, seen), findings=findings, undecided=unjudged(operations, "add", "last read")
+        )
 
 
 class Broadcast(GrowingSet):

@@ -6,9 +6,12 @@ operations, with the values that were read. Each value is written only once to i
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Sequence
+import math
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import Any
 
+from shoal.judge.cycles import find_cycle
+from shoal.judge.explanations import NAMED_MAX
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.linearizability import linearizable
 from shoal.judge.models import IMPOSSIBLE, Model
@@ -20,7 +23,11 @@ from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, fie
 KEY_COUNT = 5
 """How many keys are in use at the same time, unless --key-count says it."""
 
-STRICT = "strict-serializable"
+STRICT = frozenset({"strict-serializable", "strong-serializable"})
+"""Two names of the strongest model. It implies all others."""
+UNCOMMITTED = "read-uncommitted"
+WEAK = frozenset({UNCOMMITTED, "read-committed"})
+"""The models that need no search."""
 STEPS_MAX = 300_000
 """Of the search for one order of all transactions."""
 FINDINGS_MAX = 3
@@ -32,10 +39,19 @@ Steps = tuple[Step, ...]
 
 
 class Database(Model):
-    """All keys together, for one transaction after the other."""
+    """All keys together, for one transaction after the other.
+
+    The state leaves out the keys that these operations do not read any more, so it stays small.
+    """
 
     initial: Hashable = frozenset()
     reads = frozenset()
+    knows_clients = False
+
+    def __init__(self, operations: Sequence[Operation]) -> None:
+        self._last_reads = {
+            key: one.end for one, key, _ in _reads(sorted(operations, key=lambda one: one.end))
+        }
 
     def step(self, state: Any, operation: Operation) -> Hashable:
         """See Model."""
@@ -48,7 +64,31 @@ class Database(Model):
                 pairs[key] = (*pairs.get(key, ()), value)
             elif is_answered and (None if value == () else value) != pairs.get(key):
                 return IMPOSSIBLE
-        return frozenset(pairs.items())
+        last_reads = self._last_reads
+        return frozenset(
+            pair for pair in pairs.items() if last_reads.get(pair[0], -math.inf) >= operation.begin
+        )
+
+    def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
+        """See Model. A transaction of which nobody has read a value explains nothing."""
+        seen = {
+            (key, value)
+            for _, key, read in _reads(answered)
+            for value in (read if isinstance(read, tuple) else (read,))
+        }
+        return [
+            one
+            for one in unanswered
+            if any(kind != "r" and (key, value) in seen for kind, key, value in one.argument)
+        ]
+
+
+def _reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, Any, Any]]:
+    """Yield each read of the answered transactions, with its key and value."""
+    for one in operations:
+        for kind, key, value in one.result if one.outcome is Outcome.OK else ():
+            if kind == "r":
+                yield one, key, value
 
 
 class Transactions(Workload):
@@ -74,17 +114,24 @@ class Transactions(Workload):
         return Request("txn", {"type": "txn", "txn": steps}, argument=steps, read_answer=completed)
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """See Workload. Guarantees between "read committed" and "strict serializable" are not told apart."""
-        models = self.options.consistency_models
+        """See Workload."""
+        models = frozenset(self.options.consistency_models)
+        is_dirty = models == {UNCOMMITTED}
         verdict = self.judge_by_value(operations)
-        allowed = DIRTY_READS if models == ("read-uncommitted",) else frozenset()
-        findings = tuple(one for one in verdict.findings if one.kind not in allowed)[:FINDINGS_MAX]
+        findings = tuple(one for one in verdict.findings if not (is_dirty and one.kind in DIRTY_READS))
+        verdict = Verdict(findings[:FINDINGS_MAX], verdict.undecided)
         checked = "values that were read"
-        if STRICT in models and not findings and not verdict.undecided:
-            strict = linearizable(operations, Database(), steps_max=STEPS_MAX)
-            findings = tuple(map(_explained, strict.findings))
-            checked += f"; {STRICT} {'not decided' if strict.undecided else 'too'}"
-        return Judgement(findings, verdict.undecided, {"checked": checked})
+        if verdict and next(_reads(operations), None) is None:
+            verdict = Verdict(
+                undecided=("no transaction that reads was answered, so there is nothing to judge",)
+            )
+        if verdict and not models & STRICT:
+            verdict = _without_cycles(operations, with_reads=not is_dirty)
+            checked += "; cycles of dependencies"
+        if verdict and models - WEAK:
+            verdict = _in_one_order(operations, models)
+            checked += f"; strict-serializable {'not decided' if verdict.undecided else 'too'}"
+        return Judgement(verdict.findings, verdict.undecided, {"checked": checked})
 
     def _choose(self) -> Step:
         at = self.chance.randrange(len(self._keys))
@@ -113,10 +160,43 @@ class RegisterTransactions(Transactions):
     judge_by_value = staticmethod(judge_registers)
 
 
+def _without_cycles(operations: Sequence[Operation], *, with_reads: bool) -> Verdict:
+    if not (cycle := find_cycle(operations, with_reads=with_reads)):
+        return Verdict()
+    more = f", and {len(cycle) - FINDINGS_MAX} more" if len(cycle) > FINDINGS_MAX else ""
+    named = ", ".join(map(_told, cycle[:FINDINGS_MAX]))
+    sentence = (
+        f"each of these transactions must come before the next, and the last before the first: {named}{more}"
+    )
+    at = max(one.end if one.outcome is Outcome.OK else one.begin for one in cycle)
+    return Verdict((Finding("contradiction", sentence, at, cycle),))
+
+
+def _in_one_order(operations: Sequence[Operation], models: frozenset[str]) -> Verdict:
+    """Search for a strict order. It proves every model; that there is none refutes only the strict one."""
+    strict = linearizable(operations, Database(operations), steps_max=STEPS_MAX)
+    if strict.undecided:
+        count = len(operations)
+        reason = (
+            f"the search for one order of all {count:,} transactions gave up: lower --rate or --concurrency"
+        )
+        return Verdict(undecided=(reason,))
+    findings = tuple(map(_explained, strict.findings))
+    if findings and not models & STRICT:
+        reason = (
+            f"Shoal can prove {', '.join(sorted(models - WEAK))} only for a run that is strict-serializable, "
+            f"and this one is not: {findings[0].sentence}"
+        )
+        return Verdict(undecided=(reason,))
+    return Verdict(findings)
+
+
 def _explained(found: Finding) -> Finding:
     """Tell in the words of transactions which answers contradict each other."""
     *others, last = found.operations
-    against = ", ".join(map(_told, others)) or "what was there before"
+    against = ", ".join(map(_told, others[-NAMED_MAX:])) or "what was there before"
+    if len(others) > NAMED_MAX:
+        against += f" and {len(others) - NAMED_MAX:,} earlier ones"
     sentence = f"no order of all transactions explains {_told(last)}, together with {against}"
     return Finding("not strict-serializable", sentence, found.at, found.operations)
 

@@ -121,6 +121,15 @@ def answered(operations: Sequence[Operation], function: str) -> list[Operation]:
     return [one for one in operations if one.function == function and one.outcome is Outcome.OK]
 
 
+def unjudged(operations: Sequence[Operation], *functions: str) -> tuple[str, ...]:
+    """Return why nothing is decided if no operation of one of these kinds was answered.
+
+    Without any operation, the run is a script, which has checks of its own.
+    """
+    missing = [name for name in functions if operations and not answered(operations, name)]
+    return tuple(f'no "{name}" has succeeded, so there is nothing to judge' for name in missing[:1])
+
+
 def perhaps(operations: Sequence[Operation], function: str) -> list[Operation]:
     """Return the operations of this kind of which nobody knows whether they happened."""
     return [one for one in operations if one.function == function and one.outcome is Outcome.UNKNOWN]
