@@ -18,8 +18,8 @@ from shoal.node.datapath.hop import Hop
 from shoal.node.model.address import ZERO_IPV4, format_ipv4
 from shoal.node.wire import ethernet
 
-FRAMES_MAX = 16_384
-"""The number of frames that are kept; the oldest are forgotten."""
+FRAMES_MAX = 100_000
+"""The number of frames in one generation. Two generations are kept."""
 ANYWHERE = ""
 """Stands for the node in the place of a frame that was sent through a tunnel."""
 
@@ -38,7 +38,11 @@ class Apart(Checker):
 
     def __init__(self) -> None:
         super().__init__()
-        self._places: dict[bytes, dict[tuple[str, str], None]] = {}
+        self._places: dict[int, tuple[tuple[str, str], ...]] = {}
+        """Where each frame was sent, by its hash."""
+        self._older: dict[int, tuple[tuple[str, str], ...]] = {}
+        self._has_forgotten = False
+        self._unchecked = 0
         self._foreign: dict[tuple[str, str], list[tuple[str, Block]]] = {}
         """For each bridge network, by node and name: the address blocks of the node's other bridges."""
         self._made_of: tuple[object, object] = (None, None)
@@ -84,16 +88,23 @@ class Apart(Checker):
         return [self.violation(at, what)]
 
     def _note(self, frame: bytes, place: tuple[str, str]) -> None:
-        places = self._places.pop(frame, None)
-        if places is None:
-            places = {}
-            if len(self._places) >= FRAMES_MAX:
-                del self._places[next(iter(self._places))]
-        places[place] = None
-        self._places[frame] = places
+        places = self._sent_in(frame)
+        if len(self._places) >= FRAMES_MAX:
+            self._has_forgotten = bool(self._older)
+            self._places, self._older = {}, self._places
+        self._places[hash(frame)] = places if place in places else (*places, place)
+
+    def _sent_in(self, frame: bytes) -> tuple[tuple[str, str], ...]:
+        return self._places.get(hash(frame)) or self._older.get(hash(frame), ())
+
+    def undecided(self) -> Iterable[str]:
+        """See Checker."""
+        if self._unchecked:
+            yield f"{self._unchecked:,} frames were delivered after it had forgotten where they were sent"
 
     def _wrong_delivery(self, node: str, hop: Hop) -> str:
-        places = self._places.get(hop.frame)
+        places = self._sent_in(hop.frame)
+        self._unchecked += self._has_forgotten and not places
         if places and (node, hop.segment) not in places and (ANYWHERE, hop.segment) not in places:
             sent = ", ".join(f"{segment} on {where or 'any node'}" for where, segment in places)
             return f"a frame sent in {sent} was delivered to {hop.port} in {hop.segment} on {node}"

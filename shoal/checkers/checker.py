@@ -68,6 +68,10 @@ class Checker:
         """Check one transaction that has ended."""
         return ()
 
+    def undecided(self) -> Iterable[str]:
+        """Say at the end of a run what could not be checked."""
+        return ()
+
     def violation(self, at: float, sentence: str) -> Finding:
         """Return a finding about this rule. ``at`` is in seconds since the start."""
         return Finding("invariant", sentence, at, subject=self.name)

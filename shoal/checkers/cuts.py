@@ -11,8 +11,6 @@ from shoal.node.chaos.kinds import Partition, Plane
 from shoal.node.datapath.hop import Hop
 from shoal.node.swarm.address_book import LAN
 
-PENDING_MAX = 1000
-
 
 class Cuts(Checker):
     """A frame counts only if the partition was active in the snapshots before and after it."""
@@ -24,7 +22,8 @@ class Cuts(Checker):
         super().__init__()
         self._cuts: dict[str, list[FaultSnapshot]] = {}
         self._nodes: dict[str, str] = {}
-        self._pending: list[tuple[FaultSnapshot, float, str]] = []
+        self._pending: dict[tuple[FaultSnapshot, str], None] = {}
+        """One entry for each partition, network and sender."""
 
     def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
         """See Checker."""
@@ -38,7 +37,7 @@ class Cuts(Checker):
         plane = Plane.CABLE if on_lan else Plane.DATA
         network = LAN if on_lan else hop.segment.partition("/")[0]
         for fault in self._cuts[node]:
-            if plane.value not in fault.planes or len(self._pending) >= PENDING_MAX:
+            if plane.value not in fault.planes:
                 continue
             if (not fault.peers or sender in fault.peers) and (
                 not fault.networks or network in fault.networks
@@ -46,12 +45,12 @@ class Cuts(Checker):
                 what = (
                     f"a frame of {network} arrived on {node} from {sender} in spite of partition {fault.id}"
                 )
-                self._pending.append((fault, hop.at, what))
+                self._pending[fault, what] = None
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
-        problems = {what: what for fault, _, what in self._pending if fault in snapshot.faults}
-        self._pending = []
+        problems = {what: what for fault, what in self._pending if fault in snapshot.faults}
+        self._pending = {}
         self._cuts = {}
         for fault in _incoming(snapshot):
             self._cuts.setdefault(fault.node, []).append(fault)

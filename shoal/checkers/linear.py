@@ -27,11 +27,15 @@ from shoal.node.state import keys
 from shoal.node.state.ledger import CHANGE_TIMEOUT_S
 
 FREE = ""
-OPERATIONS_MAX = 24
-"""In one search. Usually only a few operations overlap; longer histories are not checked."""
+OPERATIONS_MAX = 1000
+"""Of one address that are unanswered, or not checked yet. With more, the checker gives up on the address."""
+STEPS_MAX = 100_000
+"""Of one search."""
+NAMED_MAX = 12
+"""How many operations a sentence names."""
 
-States = frozenset[Hashable]
-"""The possible owners of a register."""
+States = frozenset[tuple[Hashable, int]]
+"""The possible owners of a register, each with the unanswered operations that have led to it (Search)."""
 AddressKey = tuple[str, str, str]
 """Store, network id, address."""
 
@@ -53,7 +57,9 @@ class Address(Model):
 class Known:
     """Of one address: its possible owners after the last check, and the operations since then."""
 
-    states: States = frozenset({FREE})
+    states: States = frozenset({(FREE, 0)})
+    unanswered: list[Use] = field(default_factory=list)
+    """From before the last check. They can still happen, and keep their order."""
     uses: list[Use] = field(default_factory=list)
 
 
@@ -68,6 +74,8 @@ class Linear(Checker):
         self._registers: dict[AddressKey, Known] = {}
         self._changed: dict[AddressKey, None] = {}
         self._reserved: dict[AddressKey, str] = {}
+        self._given_up: dict[AddressKey, None] = {}
+        self._names: dict[str, str] = {}
         self._frozen: dict[str, tuple[float, float]] = {}
         """Nodes that are frozen, or were until a moment ago: the first and the last snapshot in which they
         were."""
@@ -77,9 +85,17 @@ class Linear(Checker):
         if operation.succeeded is False:
             return ()
         for place, use in self._uses(operation):
-            self._registers.setdefault(place, Known()).uses.append(use)
-            self._changed[place] = None
+            if place not in self._given_up:
+                register = self._registers.setdefault(place, Known())
+                register.uses.append(use)
+                self._changed[place] = None
+                if len(register.uses) + len(register.unanswered) > OPERATIONS_MAX:
+                    self._give_up(place)
         return ()
+
+    def _give_up(self, place: AddressKey) -> None:
+        del self._registers[place], self._changed[place]
+        self._given_up[place] = None
 
     def _uses(self, operation: Operation) -> Iterator[tuple[AddressKey, Use]]:
         """Yield what a transaction does to addresses. The owner of a released address is the endpoint that
@@ -118,37 +134,58 @@ class Linear(Checker):
                 del self._frozen[node]
         # Every operation that began before this has ended, or never gets an answer.
         until = min((snapshot.at, *(since for since, _ in self._frozen.values()))) - CHANGE_TIMEOUT_S
-        names = {network.id: network.name for network in snapshot.networks}
+        self._names = {network.id: network.name for network in snapshot.networks}
         for place in list(self._changed):
             register = self._registers[place]
-            if all(use.begin <= until for use in register.uses):
+            try:
+                what = _check(register, until)
+            except TooManySteps:
+                self._give_up(place)
+                continue
+            if not register.uses:
                 del self._changed[place]
-            if (what := _check(register, until)) is not None:
-                _, network, address = place
-                yield self.violation(
-                    snapshot.at, f"{address} in network {names.get(network, network[:12])}: {what}"
-                )
+            if what is not None:
+                yield self.violation(snapshot.at, f"{self._named(place)}: {what}")
+
+    def undecided(self) -> Iterable[str]:
+        """See Checker. The last operations are checked here, although a running one could explain them."""
+        for place in self._given_up:
+            yield f"{self._named(place)} has too many operations that overlap or have no answer"
+        for place in self._changed:
+            try:
+                what = _check(replace(self._registers[place]), math.inf)
+            except TooManySteps:
+                what = "the search for an order of its last operations gave up"
+            if what is not None:
+                yield f"{self._named(place)}, just before the end of the run: {what}"
+
+    def _named(self, place: AddressKey) -> str:
+        _, network, address = place
+        return f"{address} in network {self._names.get(network, network[:12])}"
 
 
 def _check(register: Known, until: float) -> str | None:
-    """Check the operations that began before ``until``. Return what is wrong, or None."""
-    known = [use for use in register.uses if use.begin <= until]
-    if not any(math.isfinite(use.end) for use in known) or len(known) > OPERATIONS_MAX:
+    """Check the operations that began before ``until``. Return what is wrong. Raises TooManySteps."""
+    known = sorted((use for use in register.uses if use.begin <= until), key=lambda use: use.begin)
+    if not known:
         return None
     ended = [use if use.end <= until else use.unanswered() for use in known]
-    try:
-        states = frozenset(Search(Address(), ended).final_states(register.states))
-    except TooManySteps:
+    search = Search(Address(), [*register.unanswered, *ended], STEPS_MAX)
+    states = frozenset(search.endings(sorted(register.states)))
+    if states and any(until < use.end < math.inf for use in known):
+        return None  # they are checked again, with these answers
+    register.uses = [use for use in register.uses if use.begin > until]
+    register.unanswered = [
+        *register.unanswered,
+        *(replace(use, begin=-math.inf) for use in known if math.isinf(use.end)),
+    ]
+    register.states = states or frozenset(
+        (use.argument if use.function == "take" else FREE, 0) for use in known
+    )
+    if states:
         return None
-    if not states:
-        operations = ", ".join(_words(use) for use in known)
-        register.states = frozenset({use.argument if use.function == "take" else FREE for use in known})
-        register.uses = [use for use in register.uses if use not in known]
-        return f"no order of these operations is possible: {operations}"
-    if all(math.isfinite(use.end) for use in ended):
-        register.states = states
-        register.uses = [use for use in register.uses if use not in known]
-    return None
+    more = f", and {len(known) - NAMED_MAX} more" if len(known) > NAMED_MAX else ""
+    return f"no order of these operations is possible: {', '.join(map(_words, known[:NAMED_MAX]))}{more}"
 
 
 def _words(use: Use) -> str:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import islice
 
 from shoal.checkers.checker import Checker
 from shoal.checkers.snapshot import SwarmSnapshot
-from shoal.judge.verdict import Finding
+from shoal.judge.verdict import Finding, Verdict
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange, ExchangeLog, operation
 from shoal.scenario.packets import PacketLog
@@ -17,6 +18,8 @@ INTERVAL_S = 0.5
 NODES_PER_INTERVAL = 10
 """With more nodes, the interval is longer, because a snapshot takes more work."""
 BROKEN_MAX = 20
+REASONS_MAX = 3
+"""How many reasons one checker gives for what it could not check."""
 
 
 class CheckerRunner:
@@ -81,8 +84,31 @@ class CheckerRunner:
         """See StageObserver."""
         self.exchanges.add(exchange, at)
 
+    def verdict(self, required: Collection[str] = (), *, is_live: bool = False) -> Verdict:
+        """Return the violations, and what could not be checked.
+
+        A live cluster shows checkers no hops and operations. That counts if their names are ``required``.
+        """
+        undecided = [
+            f'the invariant "{checker.name}" gave up: {reason}'
+            for checker in self.checkers
+            for reason in islice(checker.undecided(), REASONS_MAX)
+        ]
+        if self.checkers and not self.snapshots:
+            undecided.append("no invariant was checked: the store never gave a consistent snapshot")
+        undecided += [
+            f'the invariant "{checker.name}" can be checked only in a simulation'
+            for checker in self.checkers
+            if is_live and checker.name in required and _needs_events(checker)
+        ]
+        return Verdict(tuple(self.broken), tuple(undecided))
+
     def _take(self, violations: Iterable[Finding]) -> None:
         for violation in violations:
             if len(self.broken) < BROKEN_MAX:
                 self.broken.append(violation)
                 self._report(violation)
+
+
+def _needs_events(checker: Checker) -> bool:
+    return type(checker).hop is not Checker.hop or type(checker).operation is not Checker.operation

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from shoal.checkers import apart
 from shoal.checkers.apart import Apart
 from shoal.checkers.cuts import Cuts
 from shoal.checkers.snapshot import FaultSnapshot, NetworkSnapshot, SwarmSnapshot
@@ -42,6 +43,17 @@ def test_a_frame_belongs_where_it_was_sent() -> None:
     (violation,) = checker.hop("node-1", hop("deliver", "app", content))
     assert violation.sentence == "a frame sent in web on node-1 was delivered to 1a2b/eth0 in app on node-1"
     assert not checker.hop("node-1", hop("deliver", "app", content)), "told once"
+
+
+def test_a_frame_whose_origin_is_forgotten_does_not_count_as_checked(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(apart, "FRAMES_MAX", 2)
+    checker = watching(WEB)
+    for number in range(6):
+        checker.hop("node-1", hop("transmit", "web", frame("10.0.1.2", number)))
+    assert checker.hop("node-1", hop("deliver", "app", frame("10.0.1.2", 3)))
+    assert not list(checker.undecided())
+    assert not checker.hop("node-1", hop("deliver", "app", frame("10.0.1.2", 0)))
+    assert list(checker.undecided())
 
 
 def test_a_tunnel_leads_to_the_same_network_of_other_nodes_only() -> None:

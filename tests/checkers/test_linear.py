@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+import pytest
+
+from shoal.checkers import linear
 from shoal.checkers.checker import Operation
 from shoal.checkers.linear import Linear
 from shoal.kvstore.store import Delete, Put, Transaction, absent
 from shoal.node.state import keys
+from shoal.scenario.checker_runner import CheckerRunner
 from tests.checkers.snapshots import moment
 
 KEY = keys.address("n1", "10.0.1.2")
@@ -97,3 +103,53 @@ def test_what_networks_reserve_goes_with_them() -> None:
         )
         == []
     )
+
+
+def hand_to_hand(count: int, start: float) -> list[Operation]:
+    moments = [(f"c{number}", start + 10 * number) for number in range(count)]
+    return [one for name, at in moments for one in (take(name, at, at + 1), release(name, at + 2, at + 3))]
+
+
+def test_an_unanswered_operation_does_not_end_the_checks_of_its_address() -> None:
+    before = take("lost", -1001, -1000, None), *hand_to_hand(30, -900)
+    assert told(*before, take("a", 0, 1)) == []
+    assert len(told(*before, take("a", 0, 1), take("b", 2, 3))) == 1
+
+
+def test_an_unanswered_release_explains_only_one_change_of_the_owner() -> None:
+    once = take("a", 0, 1), release("a", 2, 3, None), take("b", 10, 11), release("b", 20, 21)
+    assert told(*once, take("a", 30, 31)) == []
+    assert len(told(*once, take("a", 30, 31), take("b", 40, 41))) == 1
+
+
+def runner_after(operations: list[Operation], at: float) -> CheckerRunner:
+    checker = Linear()
+    runner = CheckerRunner([checker], lambda _: None, lambda: 0.0)
+    for operation in operations:
+        checker.operation(operation)
+    runner.snapshot(moment(at))
+    return runner
+
+
+@pytest.mark.parametrize("limit", ["OPERATIONS_MAX", "STEPS_MAX"])
+def test_a_check_that_gives_up_makes_the_run_undecided(monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
+    assert runner_after(hand_to_hand(5, 0), 100).verdict()
+    monkeypatch.setattr(linear, limit, 3)
+    assert runner_after(hand_to_hand(5, 0), 100).verdict().undecided == (
+        'the invariant "linear" gave up: 10.0.1.2 in network web has too many operations that overlap or '
+        "have no answer",
+    )
+
+
+def test_the_last_seconds_of_a_run_are_checked_too() -> None:
+    assert runner_after([take("a", 0, 1)], 3.5).verdict()
+    assert runner_after([take("a", 0, 1), take("b", 2, 3)], 3.5).verdict().word == "undecided"
+
+
+def test_an_invariant_that_was_never_checked_makes_the_run_undecided() -> None:
+    runner = CheckerRunner([Linear()], lambda _: None, lambda: 0.0)
+    runner.snapshot(replace(moment(1), is_consistent=False))
+    assert "no invariant was checked" in str(runner.verdict())
+    runner.snapshot(moment(2))
+    assert runner.verdict(is_live=True)
+    assert "only in a simulation" in str(runner.verdict(["linear"], is_live=True))
