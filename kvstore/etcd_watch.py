@@ -107,7 +107,7 @@ class EtcdWatch(AsyncIterator[Batch]):
     async def _response(self) -> rpc.WatchResponse:
         """Return the next response. If the reader is cancelled, the read goes on for the next call."""
         if self._reading is None:
-            self._reading = asyncio.ensure_future(self._call.read())
+            self._reading = asyncio.ensure_future(self._call.read())  # noqa: TID251 - its result is read
         reading = self._reading
         await asyncio.wait([reading], timeout=QUIET_S)
         try:

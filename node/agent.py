@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import random
-import traceback
 from collections.abc import Sequence
 
 from shoal.kvstore.optional import OptionalStore
@@ -94,7 +93,7 @@ from shoal.node.state.ledger import Ledger
 from shoal.node.state.unreadable import UnreadableRecords
 from shoal.node.swarm.address_book import AddressBook
 from shoal.node.swarm.membership import Membership
-from shoal.node.tasks import TaskScope
+from shoal.node.tasks import TaskScope, bug_fields
 from shoal.node.world import Seams
 
 
@@ -370,8 +369,7 @@ class Agent:
 
     def _failed(self, name: str, error: BaseException) -> None:
         """Report a task that ended with an unexpected exception: a bug."""
-        where = "".join(traceback.format_exception(error)[-3:])
-        self.seams.telemetry.emit("node.bug", task=name, error=repr(error), where=where)
+        self.seams.telemetry.emit("node.bug", **bug_fields({"message": name, "exception": error}))
 
 
 def _real_runtimes(agent: Agent) -> Sequence[Runtime]:

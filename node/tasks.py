@@ -2,18 +2,49 @@
 
 asyncio.TaskGroup keeps its tasks in a set, and cancels them in the order of addresses. That differs from
 run to run, and a simulated world must replay exactly.
+
+A bare task can lose its exception: asyncio reports it only when the task is collected, and never if somebody
+has called ``cancel`` on it. Tasks that start here report it when they end.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any
+import re
+import traceback
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
+from functools import partial
+from typing import Any, TypeVar
 
 from shoal.node.seams import Clock
 
 AGAIN_S = 5.0
 """Until something that a bug has ended begins anew."""
+ADDRESSES = re.compile(r" at 0x[0-9a-f]+")
+"""Of objects, in asyncio's messages. They differ from run to run."""
+
+Result = TypeVar("Result")
+Errors = tuple[type[BaseException], ...]
+
+
+def report_bug(name: str, error: BaseException) -> None:
+    """Give an unexpected exception to the loop's handler, which logs the event node.bug in both worlds."""
+    asyncio.get_running_loop().call_exception_handler({"message": name, "exception": error})
+
+
+def bug_fields(context: Mapping[str, Any]) -> dict[str, object]:
+    """Return the fields of the event node.bug for what an exception handler of asyncio gets."""
+    error = context.get("exception")
+    return {
+        "task": ADDRESSES.sub("", context["message"]),
+        "error": "" if error is None else repr(error),
+        "where": "" if error is None else "".join(traceback.format_exception(error)[-3:]),
+    }
+
+
+def start_task(work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = ()) -> asyncio.Task[Result]:
+    """Start one task that the caller awaits or cancels. See TaskScope.start."""
+    return TaskScope(report_bug).start(work, name, raises=raises)
 
 
 class TaskScope:
@@ -31,13 +62,21 @@ class TaskScope:
         return tuple(task.get_name() for task in self._tasks)
 
     @property
+    def count(self) -> int:
+        """How many tasks run."""
+        return len(self._tasks)
+
+    @property
     def is_closed(self) -> bool:
         """Whether it starts no more tasks."""
         return self._closed
 
-    def start(self, work: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
+    def start(
+        self, work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = ()
+    ) -> asyncio.Task[Result]:
         """Run a coroutine as a task, until it ends or the scope closes.
 
+        Exceptions in ``raises`` are no failures: they are for whoever awaits the task.
         A task of a scope that is closing cannot start others any more: it ends at once.
         """
         if self._closed:
@@ -46,7 +85,7 @@ class TaskScope:
             raise asyncio.CancelledError
         task = asyncio.get_running_loop().create_task(work, name=name)
         self._tasks[task] = None
-        task.add_done_callback(self._ended)
+        task.add_done_callback(partial(self._ended, raises))
         return task
 
     def keep_running(self, run: Callable[[], Awaitable[None]], name: str, clock: Clock) -> None:
@@ -66,10 +105,15 @@ class TaskScope:
         """Report a failure that happened outside the scope's tasks."""
         self._failed(name, error)
 
-    def _ended(self, task: asyncio.Task[Any]) -> None:
+    def _ended(self, raises: Errors, task: asyncio.Task[Any]) -> None:
         self._tasks.pop(task, None)
-        if not task.cancelled() and (error := task.exception()) is not None:
+        if not task.cancelled() and (error := task.exception()) is not None and not isinstance(error, raises):
             self._failed(task.get_name(), error)
+
+    def cancel(self) -> None:
+        """Cancel the running tasks, without waiting for them."""
+        for task in list(self._tasks):
+            task.cancel()
 
     async def close(self) -> None:
         """Cancel the running tasks, the newest first, and wait for each."""

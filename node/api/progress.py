@@ -15,6 +15,7 @@ from shoal.node.api.http import JSON_TYPE, Stream, json_bytes
 from shoal.node.builder.running import CommandFailed
 from shoal.node.errors import NodeError
 from shoal.node.images.content import Tell
+from shoal.node.tasks import start_task
 
 WAITING_MAX = 256
 """So many lines wait for a slow client; then the work waits."""
@@ -48,7 +49,7 @@ async def progress(work: Callable[[Tell], Awaitable[object]]) -> Stream:
             yield json_bytes(error_line(NodeError(f"this met a bug in the node: {line!r}")))
             raise line
 
-    working = asyncio.create_task(run())
+    working = start_task(run(), "progress")
     try:
         if isinstance(first := await lines.get(), Exception):
             raise first

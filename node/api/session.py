@@ -15,7 +15,8 @@ from dataclasses import dataclass
 from shoal.node.api.backend import Terminal
 from shoal.node.api.frames import framed
 from shoal.node.api.http import Connection
-from shoal.node.errors import InvalidParameter
+from shoal.node.errors import InvalidParameter, NodeError
+from shoal.node.tasks import start_task
 
 DETACH_DEFAULT = b"\x10\x11"
 KEYS_MAX = 16
@@ -79,8 +80,8 @@ class Manner:
 
 async def converse(connection: Connection, terminal: Terminal, manner: Manner) -> None:
     """Pass input and output on until the conversation ends. It does not close the terminal."""
-    speaking = asyncio.ensure_future(_speak(connection, terminal, manner))
-    listening = asyncio.ensure_future(_listen(connection, terminal, manner))
+    speaking = start_task(_speak(connection, terminal, manner), "output", raises=(OSError, NodeError))
+    listening = start_task(_listen(connection, terminal, manner), "input", raises=(OSError, NodeError))
     try:
         await asyncio.wait((speaking, listening), return_when=asyncio.FIRST_COMPLETED)
     finally:

@@ -21,12 +21,13 @@ from shoal.node.builder.step import Step, Work, mode_of
 from shoal.node.containers.containers import Containers
 from shoal.node.containers.defaults import BUILD_LABEL
 from shoal.node.containers.programs import Programs
-from shoal.node.errors import Failed, NotFound
+from shoal.node.errors import Failed, NodeError, NotFound
 from shoal.node.images.content import BuildFiles, Content, Lease, Selection, Tell
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.ids import short
 from shoal.node.model.image import ImageConfig, ImageRecord, Layer, new_image
 from shoal.node.model.output import STDERR, STDOUT, AttachSpec
+from shoal.node.tasks import start_task
 
 SCRIPT = "/dev/heredoc"
 MOUNT_OPTIONS = {
@@ -150,7 +151,7 @@ class Runner:
 
     async def _run(self, spec: ContainerSpec, image: ImageRecord) -> Layer | None:
         # A build can be cancelled at any moment, but the change of a container must come to its end.
-        creating = asyncio.ensure_future(self.containers.create("", spec, image))
+        creating = start_task(self.containers.create("", spec, image), "build step", raises=(NodeError,))
         starting = None
         try:
             identity, warnings = await asyncio.shield(creating)
@@ -159,7 +160,8 @@ class Runner:
             wanted = AttachSpec(stream=True, stdout=True, stderr=True)
             with contextlib.closing(self.programs.attach(identity, wanted)) as terminal:
                 ended = self.programs.wait(identity, "next-exit")
-                await asyncio.shield(starting := asyncio.ensure_future(self.containers.start(identity)))
+                starting = start_task(self.containers.start(identity), "build step", raises=(NodeError,))
+                await asyncio.shield(starting)
                 decoders = {one: codecs.getincrementaldecoder("utf-8")("replace") for one in (STDOUT, STDERR)}
                 async for output in terminal:
                     text = decoders[output.stream].decode(output.data)

@@ -19,6 +19,7 @@ from shoal.node.chaos.underlay import HELD_MAX
 from shoal.node.drivers.machine import LAN_VNI
 from shoal.node.seams import Clock, Conversation
 from shoal.node.swarm.address_book import LAN
+from shoal.node.tasks import start_task
 
 SEGMENT_BYTES = 1460
 """The payload of a full TCP segment on Ethernet."""
@@ -133,7 +134,10 @@ class FaultyDatagrams:
         self._pass_port = pass_port
         self._arriving: asyncio.Queue[bytes] = asyncio.Queue(WAITING_MAX)
         self._leaving: asyncio.Queue[bytes] = asyncio.Queue(WAITING_MAX)
-        self._work = [asyncio.ensure_future(self._take_in()), asyncio.ensure_future(self._take_out())]
+        self._work = [
+            start_task(self._take_in(), "datagrams in"),
+            start_task(self._take_out(), "datagrams out"),
+        ]
 
     async def _take_in(self) -> None:
         while True:

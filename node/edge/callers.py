@@ -17,6 +17,7 @@ from typing import Any
 
 from shoal.node.seams import Conversation
 from shoal.node.stack.sockets import TextAddress
+from shoal.node.tasks import start_task
 
 CLIENTS_MAX = 4096
 """Clients that one port serves at the same time."""
@@ -74,7 +75,7 @@ class TcpCallers:
                 _reset(connection)
                 connection.close()
                 continue
-            task = asyncio.ensure_future(self._serve(connection))
+            task = start_task(self._serve(connection), "TCP relay")
             self._clients[task] = None
             task.add_done_callback(lambda done: self._clients.pop(done, None))
 
@@ -162,7 +163,7 @@ class UdpCallers:
                 if len(self._clients) >= CLIENTS_MAX:
                     continue
                 queue: asyncio.Queue[bytes] = asyncio.Queue(DATAGRAMS_WAITING_MAX)
-                self._clients[client] = queue, asyncio.ensure_future(self._serve(client, queue))
+                self._clients[client] = queue, start_task(self._serve(client, queue), "UDP relay")
             with contextlib.suppress(asyncio.QueueFull):
                 self._clients[client][0].put_nowait(data)
 
@@ -171,7 +172,7 @@ class UdpCallers:
         inside: Conversation | None = None
         try:
             inside = await self._connect()
-            answers = asyncio.ensure_future(_answer(inside, client))
+            answers = start_task(_answer(inside, client), "UDP relay", raises=(OSError,))
             with contextlib.suppress(TimeoutError):
                 while True:
                     await inside.write(await asyncio.wait_for(queue.get(), UDP_IDLE_S))

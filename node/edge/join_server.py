@@ -24,6 +24,7 @@ from shoal.node.model.join_token import fingerprint
 from shoal.node.seams import Clock, Telemetry
 from shoal.node.swarm.joining import JoinRequest, JoinResponse
 from shoal.node.swarm.swarm import Swarm
+from shoal.node.tasks import start_task
 from shoal.node.wire import x509
 
 BODY_BYTES_MAX = 16 * 1024
@@ -54,7 +55,7 @@ class JoinServer:
 
     async def start(self) -> None:
         """Offer join tokens, and answer nodes that bring one. Raises OSError."""
-        self._offering = asyncio.create_task(self._offer())
+        self._offering = start_task(self._offer(), "join tokens")
         assert self._config.certificates is not None
         self._listening = await asyncio.get_running_loop().create_server(
             lambda: strangers.accept(self._http),

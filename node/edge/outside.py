@@ -20,6 +20,7 @@ from ipaddress import ip_address
 
 from shoal.node.edge.callers import Connect, TcpCallers, UdpCallers
 from shoal.node.seams import HostPort
+from shoal.node.tasks import start_task
 
 ANY = "0.0.0.0"  # noqa: S104 - as a host's programs say it; nothing binds to it here
 ANY_IPV6 = "::"
@@ -129,7 +130,7 @@ class RealPort:
         registry[self] = None
         for place in places:
             self._take(place)
-        self._waiting = asyncio.ensure_future(self._wait()) if self.is_shared else None
+        self._waiting = start_task(self._wait(), "shared port") if self.is_shared else None
 
     @property
     def is_shared(self) -> bool:

@@ -15,7 +15,6 @@ import os
 import random
 import signal
 import sys
-import traceback
 from collections.abc import Callable
 from contextlib import AsyncExitStack
 from dataclasses import replace
@@ -59,6 +58,7 @@ from shoal.node.rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_
 from shoal.node.rpc.v1.log_pb2_grpc import add_LogServiceServicer_to_server
 from shoal.node.rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
 from shoal.node.seams import Channel, Telemetry
+from shoal.node.tasks import bug_fields
 from shoal.node.world import Seams
 
 GARBAGE_THRESHOLDS = (20_000, 20, 20)
@@ -274,9 +274,7 @@ def _bugs_told(telemetry: Telemetry) -> Callable[[asyncio.AbstractEventLoop, dic
     """Return a handler for unhandled exceptions: it emits an event, and prints them to stderr."""
 
     def emit(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        error = context.get("exception")
-        where = "".join(traceback.format_exception(error)[-3:]) if error is not None else ""
-        telemetry.emit("node.bug", message=context.get("message", ""), where=where)
+        telemetry.emit("node.bug", message=context["message"], **bug_fields(context))
         loop.default_exception_handler(context)
 
     return emit

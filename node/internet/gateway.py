@@ -27,7 +27,7 @@ from shoal.node.networks.docker_proxy import join
 from shoal.node.seams import Internet, Stream
 from shoal.node.stack.name_sockets import PORT as NAME_SERVER_PORT
 from shoal.node.stack.sandbox import Sandbox, answer_tcp, join_guest
-from shoal.node.tasks import TaskScope
+from shoal.node.tasks import TaskScope, start_task
 from shoal.node.wire import icmp, ipv4, tcp, udp
 from shoal.node.wire.ipv4 import Packet
 from shoal.node.wire.malformed import Malformed
@@ -149,17 +149,18 @@ class Gateway:
     async def _exchange(self, flow: Flow, outer: Stream) -> None:
         """Carry datagrams both ways, until both sides are silent. Raises OSError."""
         idle_s = NAME_IDLE_S if flow[4] == NAME_SERVER_PORT else IDLE_S
-        leaving, coming = asyncio.ensure_future(self._flows[flow].get()), asyncio.ensure_future(outer.read())
+        start = partial(start_task, name="gateway", raises=(OSError,))
+        leaving, coming = start(self._flows[flow].get()), start(outer.read())
         try:
             while (
                 await asyncio.wait((leaving, coming), timeout=idle_s, return_when=asyncio.FIRST_COMPLETED)
             )[0]:
                 if coming.done():
                     self._reply(flow, coming.result())
-                    coming = asyncio.ensure_future(outer.read())
+                    coming = start(outer.read())
                 if leaving.done():
                     await outer.write(leaving.result())
-                    leaving = asyncio.ensure_future(self._flows[flow].get())
+                    leaving = start(self._flows[flow].get())
         finally:
             leaving.cancel()
             coming.cancel()

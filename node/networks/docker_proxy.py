@@ -20,7 +20,7 @@ from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import TextAddress, UdpSocket
 from shoal.node.stack.streams import TcpStream
 from shoal.node.stack.translation.flow import End, Flow
-from shoal.node.tasks import TaskScope
+from shoal.node.tasks import TaskScope, start_task
 from shoal.node.wire.ipv4 import PROTOCOL_TCP, PROTOCOL_UDP
 
 CLIENTS_MAX = 4096
@@ -112,8 +112,8 @@ def _flow(protocol: int, source: TextAddress, destination: TextAddress) -> Flow:
 
 async def join(one: Stream, other: Stream) -> None:
     """Copy bytes both ways until both streams have ended, or one breaks."""
-    there = asyncio.ensure_future(_carry(one, other))
-    back = asyncio.ensure_future(_carry(other, one))
+    there = start_task(_carry(one, other), "relay", raises=(OSError,))
+    back = start_task(_carry(other, one), "relay", raises=(OSError,))
     try:
         await asyncio.gather(there, back)
     except OSError:

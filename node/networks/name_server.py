@@ -11,13 +11,13 @@ own network, those of the host from the host's (moby: libnetwork/resolver.go).
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine
 
 from shoal.node.dns.resolver import Forward, Resolver, failure, is_final, refusal
 from shoal.node.model.failpoint import Disruption, Failpoint
 from shoal.node.stack.name_sockets import ByteStream, NameSockets
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import TextAddress
+from shoal.node.tasks import TaskScope, report_bug
 
 FORWARD_S = 4.0
 """How long each server may take."""
@@ -35,21 +35,15 @@ class NameServer:
         self._sandbox = sandbox
         self._resolver = resolver
         self._failpoint = failpoint
-        self._tasks: dict[asyncio.Task[None], None] = {}
+        self._tasks = TaskScope(report_bug)
         self._streams = 0
         self._sockets = sandbox.name_sockets()
         self._sockets.serve(self._answer)
-        self._start(self._accept())
+        self._tasks.start(self._accept(), "name server")
 
     def close(self) -> None:
         """Cancel all queries under way; the sandbox closes the sockets."""
-        for task in list(self._tasks):
-            task.cancel()
-
-    def _start(self, work: Coroutine[None, None, None]) -> None:
-        task = asyncio.get_running_loop().create_task(work)
-        self._tasks[task] = None
-        task.add_done_callback(lambda done: self._tasks.pop(done, None))
+        self._tasks.cancel()
 
     def _sockets_for(self, forward: Forward) -> NameSockets:
         return self._host.name_sockets() if forward.from_host else self._sockets
@@ -65,9 +59,9 @@ class NameServer:
             return refusal(query)
         if not isinstance(answer, Forward) and disruption.delay_s <= 0:
             return answer
-        if len(self._tasks) >= FORWARDS_MAX:
+        if self._tasks.count >= FORWARDS_MAX:
             return failure(query)
-        self._start(self._answer_late(answer, disruption, client))
+        self._tasks.start(self._answer_late(answer, disruption, client), "DNS query")
         return None
 
     async def _answer_late(
@@ -104,7 +98,7 @@ class NameServer:
             if self._streams >= STREAMS_MAX:
                 stream.abort()
             else:
-                self._start(self._serve(stream))
+                self._tasks.start(self._serve(stream), "DNS connection")
 
     async def _serve(self, stream: ByteStream) -> None:
         """Answer the queries of one client, each with its length before it (RFC 1035 section 4.2.2)."""

@@ -10,10 +10,11 @@ from typing import Any, ParamSpec, TypeVar
 
 from shoal.node.programs.files import Files
 from shoal.node.programs.pausing import Pausable, PauseSwitch
-from shoal.node.programs.streams import Pipe, Writer
+from shoal.node.programs.streams import BrokenPipe, Pipe, Writer
 from shoal.node.runtime.users import ROOT, User, name_of
 from shoal.node.seams import Clock
 from shoal.node.stack.sandbox import Sandbox
+from shoal.node.tasks import start_task
 
 IGNORED_BY_DEFAULT = (17, 18, 23, 28)
 """CHLD, CONT, URG, WINCH."""
@@ -143,8 +144,12 @@ class Process:
         *arguments: Arguments.args,
         **named: Arguments.kwargs,
     ) -> asyncio.Task[Result]:
-        """Run ``work(*arguments)`` as a task. Whoever starts it must also cancel it."""
-        return asyncio.get_running_loop().create_task(self.pausable(work, *arguments, **named))
+        """Run ``work(*arguments)`` as a task. Whoever starts it must also cancel it.
+
+        A broken connection or pipe just ends the task. Any other exception is also reported as a bug.
+        """
+        running = self.pausable(work, *arguments, **named)
+        return start_task(running, f"task of {self.arguments[0]}", raises=(OSError, BrokenPipe))
 
     def fork(
         self,
@@ -152,11 +157,11 @@ class Process:
         *arguments: Arguments.args,
         **named: Arguments.kwargs,
     ) -> asyncio.Task[Result]:
-        """Run a part of a shell as a task. Raises LimitReached."""
+        """Run a part of a shell as a task. The shell handles its exceptions. Raises LimitReached."""
         tasks = self.userland.tasks
         if len(tasks) >= TASKS_MAX:
             raise LimitReached("can't fork: Resource temporarily unavailable")
-        task = self.start(work, *arguments, **named)
+        task = start_task(self.pausable(work, *arguments, **named), "shell", raises=(Exception,))
         tasks[task] = None
         task.add_done_callback(tasks.pop)
         return task

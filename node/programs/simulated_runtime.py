@@ -36,6 +36,7 @@ from shoal.node.runtime.signals import SIGKILL
 from shoal.node.runtime.users import User
 from shoal.node.seams import Clock
 from shoal.node.stack.sandbox import Sandbox
+from shoal.node.tasks import start_task
 
 BROKEN_PIPE_CODE = 141
 """128 + SIGPIPE."""
@@ -74,7 +75,7 @@ class SimulatedTask:
         self._bug = bug
         self._discipline = LineDiscipline() if process.tty else None
         self._killed_by = 0
-        self._work = asyncio.get_running_loop().create_task(self._main())
+        self._work = start_task(self._main(), process.arguments[0])
 
     @property
     def pid(self) -> int:

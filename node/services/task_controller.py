@@ -32,6 +32,7 @@ from shoal.node.services.task_container import container_spec, is_balanced, temp
 from shoal.node.services.task_files import files_of
 from shoal.node.services.task_reports import TaskReports
 from shoal.node.state.ledger import Ledger
+from shoal.node.tasks import start_task
 
 LEAVING_S = 2.0
 """So long before its stop signal, a task has left the names and addresses of its service."""
@@ -142,7 +143,9 @@ class TaskController:
 
     async def _pull(self, image: str) -> bool:
         """Fetch an image; False if the task is not wanted any more before it has come. Raises NodeError."""
-        pulling = asyncio.create_task(self._context.transfers.pull_quietly(image))
+        pulling = start_task(
+            self._context.transfers.pull_quietly(image), f"pull {image}", raises=(NodeError,)
+        )
         pulling.add_done_callback(lambda _: self._news.set())
         try:
             while not (pulling.done() or self._wants_end):

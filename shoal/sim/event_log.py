@@ -5,6 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from shoal.scenario.crashes import Crashes
+
+DROPPED = "log.cut"
+EVENTS_MAX = 500_000
+"""With more, the older half is dropped."""
+WORLD = "world"
+"""The source of events that belong to no node."""
+
 
 @dataclass(frozen=True, slots=True)
 class LoggedEvent:
@@ -27,10 +35,15 @@ class LoggedEvent:
 
 
 class EventLog:
-    """Keeps the events of all nodes. ``now()`` returns the virtual time."""
+    """Keeps the last events of all nodes. ``now()`` returns the virtual time.
+
+    If events are dropped, the first event says how many. No verdict depends on them: ``crashes`` is apart.
+    """
 
     def __init__(self, now: Callable[[], float]) -> None:
         self.events: list[LoggedEvent] = []
+        self.crashes = Crashes()
+        self._dropped = 0
         self._now = now
 
     def telemetry(self, node: str) -> NodeTelemetry:
@@ -39,7 +52,16 @@ class EventLog:
 
     def emit(self, node: str, event: str, fields: dict[str, object], *, is_detail: bool = False) -> None:
         """Add an event."""
+        if len(self.events) >= EVENTS_MAX:
+            self._drop_older_half()
         self.events.append(LoggedEvent(self._now(), node, event, tuple(fields.items()), is_detail))
+        self.crashes.note(self._now(), node, event, fields)
+
+    def _drop_older_half(self) -> None:
+        half = len(self.events) // 2
+        self._dropped += half - (self.events[0].event == DROPPED)
+        note = LoggedEvent(self.events[half - 1].at, WORLD, DROPPED, (("earlier_events", self._dropped),))
+        self.events[:half] = [note]
 
     def text(self) -> str:
         """Return the whole log. Two runs with the same seed give the same bytes."""

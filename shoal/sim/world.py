@@ -27,9 +27,10 @@ from shoal.node.api.http import Request, Response
 from shoal.node.config import Neighbor, NodeConfig
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.seams import NoOutside, Outside
+from shoal.node.tasks import bug_fields
 from shoal.node.world import Interceptors, Seams
 from shoal.scenario.exchanges import OWN, SWARM, Exchange
-from shoal.sim.event_log import EventLog
+from shoal.sim.event_log import WORLD, EventLog
 from shoal.sim.exchange_reporter import ExchangeReporter, ReportingControl, ReportingStore
 from shoal.sim.fabric import Fabric, FabricUnderlay
 from shoal.sim.kernel.disk import Disk
@@ -39,7 +40,7 @@ from shoal.sim.plugins import SimulatedPlugins
 from shoal.sim.shared_views import SharedViews
 from shoal.sim.store import DelayedStore
 from shoal.sim.swarm_stores import GIVEN, AllStores, SimulatedStores
-from shoal.sim.task_owner import TaskOwner, new_owner
+from shoal.sim.task_owner import TaskOwner, new_owner, owner_of
 from shoal.sim.timing import Timing
 
 Result = TypeVar("Result")
@@ -129,6 +130,7 @@ class World:
         self.timing = timing or Timing()
         self.clock = VirtualClock(loop)
         self.log = EventLog(self.clock.now)
+        loop.set_exception_handler(partial(_report_bug, self.log))
         self.fabric = Fabric(self.clock, random_numbers(seed, "fabric"), self.timing.fabric)
         self.plugins = SimulatedPlugins(self.clock)
         self.store = MemoryCluster(self.clock.now)
@@ -284,6 +286,13 @@ class World:
         answer = await self.agent(name).app.handle(Request.of(method, path, headers, content))
         assert isinstance(answer, Response), f"{method} {path} streams"
         return answer
+
+
+def _report_bug(log: EventLog, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """Log an exception that nobody has handled, as a live node does."""
+    callback_context = getattr(context.get("handle"), "_context", None)  # get_context needs Python 3.12
+    log.emit(owner_of(callback_context).name or WORLD, "node.bug", bug_fields(context))
+    loop.default_exception_handler(context)
 
 
 def _config(number: int, swarm: bool, lan_bits: int) -> NodeConfig:

@@ -136,7 +136,8 @@ class Supervisor:
     def _write_logs(self) -> None:
         simulation = self._driver.simulation
         for event in simulation.world.log.events:
-            self._logs[event.node].emit_earlier(simulation.now - event.at, event.event, dict(event.fields))
+            log = self._logs.get(event.node) or next(iter(self._logs.values()))  # some belong to no node
+            log.emit_earlier(simulation.now - event.at, event.event, dict(event.fields))
         simulation.world.log.events.clear()
 
     # -- commands ---------------------------------------------------------------------------------

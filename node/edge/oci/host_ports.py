@@ -17,6 +17,7 @@ from shoal.node.edge.oci.name_sockets import KernelStream
 from shoal.node.seams import Closable, Conversation
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import Expose
+from shoal.node.tasks import start_task
 
 LOOK_S = 0.5
 """Time between two looks at which ports real programs serve."""
@@ -45,7 +46,7 @@ class HostPorts:
         self._changed = asyncio.Event()
         """A simulated program or docker-proxy has opened or closed a port."""
         host.stack.tcp.table.changed = self._changed.set
-        self._following = asyncio.get_running_loop().create_task(self._follow())
+        self._following = start_task(self._follow(), "ports of the host")
 
     async def _follow(self) -> None:
         while True:

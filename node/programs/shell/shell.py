@@ -28,6 +28,7 @@ from shoal.node.programs.shell.words import ShellSyntaxError, Unfinished
 from shoal.node.programs.streams import BrokenPipe, Pipe, Writer
 from shoal.node.programs.table import find, perform
 from shoal.node.runtime.signals import SIGINT
+from shoal.node.tasks import report_bug
 
 NOT_FOUND_CODE = 127
 INTERRUPTED_CODE = 128 + SIGINT
@@ -85,7 +86,7 @@ class Shell(ShellState):
                 alone = replace(pipeline, condition="", is_background=False)
                 silent = replace(process, stdin=reader(process, "/dev/null"))
                 self.background[:] = [work for work in self.background if not work.done()]
-                self.background.append(self.process.fork(self.apart, (alone,), silent))
+                self.background.append(self.process.fork(self._job, (alone,), silent))
                 self.status = 0
             else:
                 self.status = await self._pipeline(pipeline, process)
@@ -121,6 +122,16 @@ class Shell(ShellState):
                 reads.abandon()
             if writes is not None:
                 writes.end()
+
+    async def _job(self, commands: Commands, process: Process) -> int:
+        """Run commands in the background, where nobody waits for their exceptions."""
+        try:
+            return await self.apart(commands, process)
+        except BrokenPipe:
+            return 1
+        except Exception as error:  # noqa: BLE001 - a bug ends this job, not the shell
+            report_bug("background job of a shell", error)
+            return 1
 
     async def apart(self, commands: Commands, process: Process) -> int:
         """Run commands in a shell of their own."""

@@ -1,0 +1,47 @@
+"""Collects the crashes in nodes from their events. A crash is a bug of Shoal, and fails the run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from shoal.judge.verdict import Finding, Verdict
+
+CRASHES_MAX = 20
+"""Further ones add nothing to the verdict."""
+
+
+class Crashes:
+    """Keeps crashes until they are taken."""
+
+    def __init__(self) -> None:
+        self._verdict = Verdict()
+        self._count = 0
+
+    def note(self, at: float, node: str, event: str, fields: Mapping[str, object]) -> None:
+        """Look at one event of a node."""
+        if event == "node.bug":
+            task = str(fields.get("task", "a task"))
+            where = str(fields.get("where", "")).rstrip()
+            sentence = f"a bug of Shoal in {node}: {task} ended with {fields.get('error') or 'an error'}"
+            self._add(Finding("crash", f"{sentence}\n{where}".rstrip(), at, subject=task))
+        elif event == "keeper.crashed":
+            sentence = (
+                f"the keeper of {node} has crashed, and all its containers with it: see {fields['log']}"
+            )
+            self._add(Finding("crash", sentence, at, subject="keeper"))
+        elif event == "log.lost":
+            self._verdict += Verdict(
+                undecided=(f"{node} could not write all its log, which may hide a crash",)
+            )
+
+    def _add(self, finding: Finding) -> None:
+        self._count += 1
+        if self._count <= CRASHES_MAX:
+            self._verdict += Verdict((finding,))
+
+    def take(self, start: float = 0.0) -> Verdict:
+        """Return what has happened since the last call, with times that count from ``start``."""
+        verdict, self._verdict = self._verdict, Verdict()
+        findings = tuple(replace(one, at=round(one.at - start, 9) + 0.0) for one in verdict.findings)
+        return Verdict(findings, verdict.undecided)
