@@ -85,7 +85,8 @@ def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapp
     if done.returncode:
         raise NotHere(f"Compose cannot read {file}: {last_line(done.stderr)}")
     for warning in warnings_in(done.stderr):
-        warn(warning)
+        if ": deploy." not in warning:  # Shoal obeys some of these keys, and names the others itself
+            warn(warning)
     model: Mapping[str, Any] = json.loads(done.stdout)
     return model
 
@@ -146,6 +147,8 @@ class RunningProject:
     async def up(self, user: User) -> str:
         """Build and start all services, and wait until they are healthy. Return what went wrong, or ""."""
         project = self._project
+        for warning in project.warnings():
+            self._warn(warning)
         dockerfiles = {
             name: _dockerfile(one["build"]) for name, one in project.services.items() if "build" in one
         }

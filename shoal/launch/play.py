@@ -42,9 +42,9 @@ def play(
     cluster is as before at the end. Raises NotHere before the start if the cluster cannot play this scenario,
     and ClusterError.
     """
-    scenario = drawn(scenario, seed)
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
         raise NotHere(f"this scenario cannot be played here: {reason}")
+    scenario = drawn(scenario, seed)  # only now: what a cluster lacks is refused for every seed
     if name:
         return _run(scenario, seed, name, emit, tell, beside)
     with own_cluster(scenario, progress) as started:

@@ -189,7 +189,7 @@ class LiveStage(_FollowedNodes):
         text = said if isinstance(said, str) else said.decode(errors="replace")
         return Outcome(-1 if code is None else code, text)
 
-    async def disturb_disk(self, node: str, step: model.DiskStep) -> None:
+    async def disturb_disk(self, node: str, step: model.DiskStep) -> Callable[[], int]:
         """See Stage."""
         raise NotHere(DISK)
 

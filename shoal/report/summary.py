@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from shoal.report import messages
 from shoal.scenario.descriptions import span
+from shoal.scenario.fault_effects import fault_lines
 from shoal.scenario.judgement import describe_rule
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Line, Result, Sample, ServiceResult
@@ -39,6 +40,7 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
         yield f"{what}: {traffic_text(samples)}"
     yield from map(service_text, result.services)
     yield from _answers(result)
+    yield from fault_lines(result.faults)
     if result.passed:
         yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)
     yield from _swarm(scenario, result)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 
 import msgspec
 
@@ -11,6 +12,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.commands import COMMAND_S, PATIENCE_S, last_line
 from shoal.scenario.expectations import AGAIN_S
+from shoal.scenario.fault_counter import FaultCounter
 from shoal.scenario.faults import injections
 from shoal.scenario.lives import Lives, NotReturned
 from shoal.scenario.stage import Outcome, Stage
@@ -59,6 +61,7 @@ class Actions:
         self._user = user
         self._swarm = SwarmUser(stage, living)
         self._tasks = tasks
+        self.faults = FaultCounter(stage, user, living)
         self._lives = Lives(stage, user, living, tasks, not_returned)
 
     async def do(self, number: int, step: model.AnyStep) -> str:
@@ -69,14 +72,18 @@ class Actions:
         match step:
             case model.StoreMemberLostStep():
                 await self._stage.lose_store_member(step.member, step.lasts)
+                self.faults.done(number, step)
             case model.DiskStep():
-                await self._disturb_disk(step)
+                self.faults.done(number, step, await self._disturb_disk(step))
             case model.FaultStep():
                 return await self._fault(number, step)
             case model.HealStep():
-                await self._stage.heal(step.ids)
+                try:
+                    await self._stage.heal(step.ids)
+                except NodeError as error:
+                    raise Problem(str(error)) from None
             case model.LifeStep():
-                refusal = await self._lives.do(step)
+                refusal = await self.faults.life_step(number, step, self._lives.do)
                 if refusal and not step.optional:
                     raise Problem(refusal)
                 return refusal and f"{NOT_DONE}{refusal}"
@@ -93,23 +100,23 @@ class Actions:
     async def _fault(self, number: int, step: model.FaultStep) -> str:
         named = msgspec.structs.replace(step, id=step.id or f"step-{number}")
         homes = {name: (placed.node,) for name, placed in self._user.containers.items()}
+        warnings = []
         try:
-            warnings = [
-                f"{node}: {warning}"
-                for node, injection in injections(named, self._stage.nodes(), homes)
-                if (warning := await self._stage.inject(node, injection))
-            ]
+            for node, injection in injections(named, self._stage.nodes(), homes):
+                if warning := await self._stage.inject(node, injection):
+                    warnings.append(f"{node}: {warning}")
+                await self.faults.injected(number, step, node, injection, warning)
         except NodeError as error:
             raise Problem(str(error)) from None
         return "\n".join(warnings)
 
-    async def _disturb_disk(self, step: model.DiskStep) -> None:
+    async def _disturb_disk(self, step: model.DiskStep) -> Callable[[], int]:
         if bool(step.node) == bool(step.container) or not (step.delay > 0 or step.full):
             raise Problem("a fault of a disk needs either a node or a container, and delay or full")
         placed = self._user.containers.get(step.container)
         if placed is None and step.container:
             raise Problem(f'there is no container "{step.container}"')
-        await self._stage.disturb_disk(step.node if placed is None else placed.node, step)
+        return await self._stage.disturb_disk(step.node if placed is None else placed.node, step)
 
     async def return_all(self) -> None:
         """End all pauses and outages now."""

@@ -22,6 +22,7 @@ from shoal.scenario.actions import NOT_DONE, Actions, Problem
 from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.descriptions import describe
 from shoal.scenario.expectations import Expectations, dropped
+from shoal.scenario.fault_verdict import fault_verdict
 from shoal.scenario.judgement import judged
 from shoal.scenario.printed import with_printed
 from shoal.scenario.project_history import ProjectHistory
@@ -78,6 +79,7 @@ class Director:
         self._outputs: list[Line] = []
         """What failed commands printed."""
         self._story: list[Line] = []
+        self._has_played_all = False
         self._has_begun = asyncio.Event()
         self._over = asyncio.Event()
         """Is set when the rest of the run is useless."""
@@ -100,6 +102,8 @@ class Director:
                 await asyncio.wait([task])
             await self._tasks.close()
         lasted_s = self._stage.now()
+        faults = await self._actions.faults.effects_of(self._scenario)
+        self._add(fault_verdict(self._scenario, faults, is_whole=self._has_played_all))
         output = await self._stage.output()
         if not self._over.is_set():  # else later steps have started nothing
             self._add(never_started(self._scenario, output))
@@ -117,6 +121,7 @@ class Director:
             samples=tuple(self._traffic.samples),
             answers=(*self._watching.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
+            faults=faults,
             recoveries=tuple(self._meter.recoveries),
             broken=tuple(self._checkers.broken),
             verdict=Verdict(findings, self._verdict.undecided),
@@ -152,6 +157,7 @@ class Director:
             for container in watch.containers:
                 self._tasks.start(self._watching.run(name, watch, container), f"watch {name} in {container}")
         await self._run_timeline(expectations)
+        self._has_played_all = True
         self._add(expectations.verdict())
         await self._end()
 

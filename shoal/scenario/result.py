@@ -8,6 +8,7 @@ import msgspec
 
 from shoal.judge.verdict import Finding, Verdict
 from shoal.judge.verdict import Line as Line
+from shoal.scenario.fault_effects import FaultEffect
 
 SET_UP = "set-up"
 """The subject of a finding about what comes before the timeline."""
@@ -128,6 +129,8 @@ class Result(Frozen, frozen=True, kw_only=True):
     """Of watched commands and services, each in the order of time."""
     services: tuple[ServiceResult, ...] = ()
     """Of a Compose project."""
+    faults: tuple[FaultEffect, ...] = ()
+    """What each fault has touched."""
     recoveries: tuple[Recovered, ...] = ()
     broken: tuple[Finding, ...] = ()
     """The violations of invariants. The verdict has them, too."""

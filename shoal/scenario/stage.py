@@ -6,11 +6,13 @@ text says which world can.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
 from shoal.checkers.snapshot import SwarmSnapshot
 from shoal.node.chaos.faults import Injection
+from shoal.node.chaos.table import FaultCount
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange
 from shoal.scenario.model import DiskStep
@@ -85,8 +87,14 @@ class Hosts(Protocol):
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
         """End the faults with these ids on all nodes; without ids, all faults."""
 
-    async def disturb_disk(self, node: str, step: DiskStep) -> None:
-        """Make the disk of a node slow or full, as long as the step says. Raises NotHere."""
+    async def fault_counts(self, node: str) -> Sequence[FaultCount]:
+        """Return what the faults of a node have touched since its start; nothing if it does not answer."""
+
+    async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
+        """Make the disk of a node slow or full, as long as the step says. Raises NotHere.
+
+        Returns a function that says how many calls the fault has delayed or refused.
+        """
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
         """Take down one member of the store's cluster for a time. Raises NotHere."""

@@ -42,6 +42,7 @@ def _become(execution: dict[str, Any], files: list[int]) -> NoReturn:
     for place, number in enumerate(numbers, free):
         posix.dup2(place, number)
     _signal.signal(_signal.SIGPIPE, _signal.SIG_DFL)  # Python ignores it
+    _signal.signal(_signal.SIGXFSZ, _signal.SIG_IGN)  # after a handler, it would end the new program
     try:
         posix.chdir(execution["directory"])
         posix.execve(command[0], command, execution["environment"])

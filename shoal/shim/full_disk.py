@@ -6,6 +6,7 @@ SQLite, fail too. Python code gets the error of a full disk in place of "File to
 
 from __future__ import annotations
 
+import _signal  # type: ignore[import-not-found]
 import builtins
 import errno
 import io
@@ -18,12 +19,27 @@ from typing import Any
 OTHER_PARAMETERS = ("encoding", "errors", "newline", "closefd", "opener")
 """Of io.open, after buffering."""
 is_full = False
+_refused = {"errors": 0, "signals": 0}
+"""Failed writes. Python code sees each as an error. Those of C code show only as SIGXFSZ, of which several
+in a row arrive as one."""
+
+
+def take_refused() -> int:
+    """Return how many writes have failed since the last call, at least."""
+    count = max(_refused.values())
+    _refused.update(errors=0, signals=0)
+    return count
+
+
+def _count_signal(_number: int, _frame: object) -> None:
+    _refused["signals"] += 1
 
 
 def change(full: bool) -> None:
     """The disk is full from now on, or has room again."""
     global is_full
     is_full = full
+    take_refused()
     _, most = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (0 if full else most, most))
 
@@ -35,6 +51,7 @@ def _with_true_error(write: Callable[..., Any]) -> Callable[..., Any]:
         except OSError as error:
             if not (is_full and error.errno == errno.EFBIG):
                 raise
+        _refused["errors"] += 1
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     return checked
@@ -60,6 +77,7 @@ def _writer(raw: io.FileIO) -> Callable[[Any], Any]:
 
 def install() -> None:
     """Replace what writes to real files."""
+    _signal.signal(_signal.SIGXFSZ, _count_signal)
     real_open: Any = io.open
 
     def open_file(file: Any, mode: str = "r", buffering: int = -1, *arguments: Any, **named: Any) -> Any:

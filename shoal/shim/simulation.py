@@ -105,6 +105,8 @@ def _exchange(call: str) -> Any:
     global _pending_bytes
     collects = gc.isenabled()
     gc.disable()  # it can close sockets, and that would be a call within this one
+    if full_disk.is_full and (refused := full_disk.take_refused()):
+        _pending.append(f'["writes_refused",{refused}]')
     _write(connection, f"[[{','.join(_pending)}],{call}]".encode())
     _pending.clear()
     _pending_bytes = 0

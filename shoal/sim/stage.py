@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Sequence
 
 from shoal.checkers.snapshot import SwarmSnapshot
 from shoal.node.agent import Agent
+from shoal.node.chaos.container_ports import unreached
 from shoal.node.chaos.faults import Injection
+from shoal.node.chaos.table import FaultCount
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange
 from shoal.scenario.model import DiskStep
@@ -147,12 +150,13 @@ class SimStage(_WatchedWorld, EngineClients):
         self._changed()
 
     async def inject(self, node: str, injection: Injection) -> str:
-        """See Stage. Faults reach everything in a simulated world."""
-        agent = self._world.hosts[node].agent
+        """See Stage."""
+        agent, warning = self._world.hosts[node].agent, ""
         if agent is not None:
-            agent.faults.inject(injection, self._world.clock.now())
+            fault = agent.faults.inject(injection, self._world.clock.now())
+            warning = unreached(fault, agent.container_records.all())
         self._changed()
-        return ""
+        return warning
 
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
         """See Stage."""
@@ -165,12 +169,18 @@ class SimStage(_WatchedWorld, EngineClients):
                 faults.heal(ids or [seen.fault.id for seen in faults.list(now)], now)
         self._changed()
 
-    async def disturb_disk(self, node: str, step: DiskStep) -> None:
+    async def fault_counts(self, node: str) -> Sequence[FaultCount]:
+        """See Stage."""
+        agent = self._world.hosts[node].agent
+        return () if agent is None else agent.faults.counts(self._world.clock.now())
+
+    async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
         """See Stage."""
         disk = self._world.hosts[node].disk
         fault = DiskFault(step.container, step.delay, step.full)
         disk.faults[fault] = None
         self._world.loop.call_later(step.lasts, disk.faults.pop, fault, None)
+        return lambda: fault.hits
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
         """See Stage."""

@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
+import warnings
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -22,6 +24,9 @@ from shoal.scenario.actions import Actions, Problem
 from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
+from shoal.scenario.fault_counter import Subject
+from shoal.scenario.fault_effects import FaultEffect
+from shoal.scenario.fault_verdict import idle_text, unreached
 from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
 from shoal.scenario.stage import NotHere, Stage
@@ -76,8 +81,11 @@ class Session:
         """Hosts that run; the actions keep it up to date."""
         self._actions = Actions(stage, self.user, self._living, self._tasks, self._not_returned)
 
-    def wait_for(self, work: Awaitable[Value]) -> Value:
-        """Run a coroutine to its end. Raises RuntimeError inside async functions, and after the end."""
+    def wait_for(self, work: Awaitable[Value], *, ignores_crashes: bool = False) -> Value:
+        """Run a coroutine to its end. Raises RuntimeError inside async functions, and after the end.
+
+        It also raises what has failed in the background, unless it ``ignores_crashes``.
+        """
 
         async def finish() -> Value:
             return await work
@@ -91,6 +99,8 @@ class Session:
                 work.close()  # or Python warns that nobody awaited it
             raise
         value = self._runner.run(finish())
+        if ignores_crashes:
+            return value
         if self._crashed is not None:
             raise self._crashed
         if self._refusals:
@@ -117,25 +127,32 @@ class Session:
 
     def journal(self) -> list[LogLine]:
         """Return the lines that are known, with what the script did and what is missing."""
-        printed = self._runner.run(self.stage.output(others=True))  # also after a crash
+        printed = self.wait_for(self.stage.output(others=True), ignores_crashes=True)
         gaps = (LogLine(self.stage.now(), "", str(gap)) for gap in printed.gaps)
         return sorted([*log_lines(printed.lines), *self.deeds, *gaps], key=lambda line: line.at)
+
+    async def faults(self) -> tuple[FaultEffect, ...]:
+        """Return what each fault has touched so far."""
+        subject = Subject(containers=bool(self.user.containers), services=False)
+        return await self._actions.faults.effects(subject)
 
     def verdict(self) -> Verdict:
         """Return what is wrong whatever the script asserts, and what makes its assertions worthless.
 
         These are crashes, steps that could not end, violated invariants, and programs that never started.
         """
-        return self._runner.run(self._verdict())
-
-    async def _verdict(self) -> Verdict:
+        look = partial(self.wait_for, ignores_crashes=True)
         broken: list[Finding] = []
-        snapshot = await self.stage.snapshot()
+        snapshot = look(self.stage.snapshot())
         if snapshot.members:  # hosts that have formed swarms of their own use other stores
             CheckerRunner(checkers(), broken.append, self.stage.now).snapshot(snapshot)
-        programs = (await self.stage.output()).programs if self.unchecked else ()
+        programs = look(self.stage.output()).programs if self.unchecked else ()
         findings = (*self._crashes, *self._refusals, *broken)
-        return Verdict(findings, tuple(failed_starts(programs, self.unchecked)))
+        faults = look(self.faults())
+        # Only a warning: a script can draw its faults at random, and then some are idle.
+        for idle in [fault for fault in faults if fault.idle and not fault.unreached][:1]:
+            warnings.warn(f"the fault {idle_text(idle)}", stacklevel=1)
+        return Verdict(findings, (*failed_starts(programs, self.unchecked), *unreached(faults)))
 
     # -- steps and requests -----------------------------------------------------------------------
 

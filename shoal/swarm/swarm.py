@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from shoal.judge.verdict import Verdict
+from shoal.scenario.fault_effects import FaultEffect
 from shoal.swarm.container import Container
 from shoal.swarm.logs import LogLine
 from shoal.swarm.session import NEWS_S, Session
@@ -142,6 +143,11 @@ class Swarm:
         ''
         """
         return self._session.do(action, options | ({} if seconds is None else {"for": seconds}))
+
+    @property
+    def faults(self) -> tuple[FaultEffect, ...]:
+        """What each fault has touched so far: ``assert swarm.faults[0].hits``. ``str`` says it in words."""
+        return self.wait_for(self._session.faults())
 
     def heal(self) -> None:
         """End all faults and pauses now."""

@@ -146,7 +146,7 @@ def test_a_drawn_step_that_is_refused_is_reported_as_not_done():
     result = played(
         TWO + "chaos: [{containers: [bb], do: [kill], every: [1s, 1s], for: [1s, 1s], until: 2s}]"
     )
-    assert result.verdict.word == "passed"
+    assert not result.verdict.findings
     assert result.steps[0].said.startswith("not done: ")
     assert any(line.what == result.steps[0].said for line in result.story)
 

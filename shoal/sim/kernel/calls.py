@@ -81,6 +81,12 @@ class Emptied(Call, frozen=True, tag="emptied"):
     path: Path
 
 
+class WritesRefused(Call, frozen=True, tag="writes_refused"):
+    """So many more writes have failed because the disk is full."""
+
+    count: Annotated[int, Meta(gt=0, lt=1 << 32)]
+
+
 class SyncsItself(Call, frozen=True, tag="syncs_itself"):
     """From now on, the program syncs this file after each write, and files with a longer name."""
 
@@ -180,7 +186,7 @@ class Close(ChannelCall, frozen=True, tag="close"):
 EarlierCall = (
     Nothing | Output | Handles | Synced | Emptied | SyncsItself | Resolve | NameOf | OpenSocket
     | Bind | Listen | Accept | Connect | Send | SendTo | Receive | ReceiveFrom | Taken | SocketError
-    | Shutdown | LocalAddress | Close
+    | Shutdown | LocalAddress | Close | WritesRefused
 )  # fmt: skip
 AnyCall = EarlierCall | Wait | Exit
 

@@ -14,7 +14,7 @@ from shoal.sim.kernel.folders import remove
 from shoal.sim.kernel.fork_server import ForkServer
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(slots=True, eq=False)
 class DiskFault:
     """What is wrong with a disk, for one container or (without a name) for all."""
 
@@ -22,6 +22,16 @@ class DiskFault:
     delay_s: float = 0.0
     """So much longer takes each fsync."""
     is_full: bool = False
+    hits: int = 0
+    """The calls that it has delayed or refused."""
+    parts: tuple[DiskFault, ...] = ()
+    """The faults of which this is the sum."""
+
+    def count(self, calls: int = 1) -> None:
+        """Count calls that a full disk has refused, or else that a slow one has delayed."""
+        for part in self.parts:
+            if part.is_full or not self.is_full:
+                part.hits += calls
 
 
 HEALTHY = DiskFault()
@@ -40,8 +50,9 @@ class Disk:
         """Return the sum of the faults that the container with this name notices."""
         if not self.faults:
             return HEALTHY
-        faults = [fault for fault in self.faults if fault.container in ("", container)]
-        return DiskFault(container, sum(one.delay_s for one in faults), any(one.is_full for one in faults))
+        faults = tuple(fault for fault in self.faults if fault.container in ("", container))
+        delay_s, is_full = sum(one.delay_s for one in faults), any(one.is_full for one in faults)
+        return DiskFault(container, delay_s, is_full, parts=faults)
 
     def lay_out(
         self, container: ContainerRecord, files: Files, server: ForkServer

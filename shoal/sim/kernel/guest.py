@@ -58,6 +58,7 @@ class Guest:
             calls.Synced: lambda call: container_files.synced(process.userland.files, call.path),
             calls.Emptied: lambda call: container_files.emptied(process.userland.files, call.path),
             calls.SyncsItself: lambda call: container_files.syncs_itself(process.userland.files, call.path),
+            calls.WritesRefused: lambda call: self._disk_fault().count(call.count),
             calls.Resolve: lambda call: self._look_up(call, addresses_of, call.name),
             calls.NameOf: lambda call: self._look_up(call, name_of, call.address),
             **SocketCalls(self._channels, process.sandbox).table(),
@@ -108,9 +109,11 @@ class Guest:
                 await self._process.stdout.drain()
                 await self._wait(call.until)
             elif type(call) is calls.Synced and self._disk_fault().is_full:
+                self._disk_fault().count()
                 number = errno.ENOSPC
             else:
                 if type(call) is calls.Synced and (delay_s := self._disk_fault().delay_s):
+                    self._disk_fault().count()
                     await self._process.clock.sleep(delay_s)
                 number, result = self._answer(call)
             now = self._process.clock.now()

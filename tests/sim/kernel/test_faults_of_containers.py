@@ -7,6 +7,8 @@ from collections.abc import Iterator
 import pytest
 
 import shoal
+from shoal.sim import stage
+from shoal.sim.kernel.disk import DiskFault
 
 WRITER = """
 import os, sqlite3, time
@@ -45,6 +47,23 @@ def test_all_ways_to_write_fail_while_the_disk_is_full(host: shoal.Swarm) -> Non
     host.sleep(4)
     assert [line.text for line in full.logs] == [NO_SPACE] * 3 + ["disk I/O error"] + ["written"] * 4
     assert [line.text for line in other.logs] == ["written"] * 8
+
+
+def test_a_fault_of_a_disk_counts_the_calls_that_it_refuses_or_delays(host: shoal.Swarm, monkeypatch) -> None:
+    made = []
+    monkeypatch.setattr(stage, "DiskFault", lambda *given: made.append(DiskFault(*given)) or made[-1])
+    box = host.run("box", image="python")
+    for fault, program in (
+        ({"full": True}, "f = open('/a', 'wb', 0)\nfor _ in 'abc':\n with suppress(OSError): f.write(b'x')"),
+        ({"full": True}, "import sqlite3; sqlite3.connect('/b').execute('create table rows (value)')"),
+        ({"delay": 0.1}, "f = open('/c', 'w'); os.fsync(f); os.fsync(f)"),
+        ({"delay": 0.1}, "open('/d', 'w').write('never synced')"),
+    ):
+        host.do("disk", container="box", seconds=60, **fault)
+        box.execute("python", "-c", f"import os; from contextlib import suppress\n{program}")
+        host.heal()
+    writes, of_c_code, syncs, idle = (fault.hits for fault in made)
+    assert (writes, of_c_code > 0, syncs, idle) == (3, True, 2, 0)
 
 
 def test_a_fault_of_a_disk_outlives_a_shorter_one_until_it_is_healed(host: shoal.Swarm) -> None:
