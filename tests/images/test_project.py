@@ -180,3 +180,34 @@ def test_no_file_of_the_project_runs_as_a_part_of_shoal(sh: Terminal, tmp_path: 
         (tmp_path / f"{module}.py").write_text(f"open('{tmp_path}/has-run', 'w')")
     sh("trap 'shoal down --name here' EXIT; shoal up -d --name here --hosts 1 --no-swarm", tmp_path)
     assert not (tmp_path / "has-run").exists()
+
+
+@pytest.mark.exhaustive
+def test_a_placement_is_obeyed_and_each_fault_says_what_it_touched(sh: Terminal, tmp_path: Path) -> None:
+    deploy = "{placement: {constraints: [node.hostname!=node-1]}, restart_policy: {delay: 1s}}"
+    services = f"{{w: {{image: 'alpine:built-in', command: [sleep, '99'], deploy: {deploy}}}}}"
+    more = """traffic: [{from: client, to: w, every: 200ms}]
+timeline:
+  - {at: 0s, do: exec, container: w, command: ["true"]}
+  - {at: 0s, do: partition, groups: [[node-1], [node-2]], for: 1s}
+  - {at: 1500ms, do: delay, delay: 1ms, on: [node-2], planes: [data], for: 3s}
+  - {at: 3500ms, do: kill, node: node-2, for: 1s}
+"""
+    said = played(sh, tmp_path, services, more, "shoal")
+    assert "these keys have no effect: deploy.restart_policy.delay" in said
+    assert "only honored" not in said
+    assert "w-1 on node-2: down for" in said
+    assert re.search(r"cut node-1 \| node-2 for 1s: touched \d+ packet", said)
+    assert re.search(r"touched at least \d+ packets; node-2 lost it", said)
+    assert "touched 1 container; real programs keep what they wrote and did not sync" in said
+
+
+@pytest.mark.exhaustive
+def test_a_wrong_clock_for_a_real_program_is_no_pass(sh: Terminal, tmp_path: Path) -> None:
+    (tmp_path / "s.yaml").write_text(
+        "title: t\nnodes: 2\ncontainers: {db: {on: node-2, command: [sleep, '99']}}\n"
+        "timeline: [{at: 0s, do: clock-skew, on: [node-2], offset: 1h, for: 100ms}]"
+    )
+    said = sh("shoal play s.yaml --name default || echo exit code $?", tmp_path)
+    assert "cannot act here: the clock of real programs stays right" in said
+    assert "exit code 3" in said

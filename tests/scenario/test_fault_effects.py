@@ -1,0 +1,160 @@
+"""A run says what each fault has touched, and does not pass on a fault that touched nothing."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+import shoal
+from shoal.cli.commands.sim import command as sim
+from shoal.report.summary import summary
+from shoal.scenario.chaos import drawn
+from shoal.scenario.fork import forked
+from shoal.scenario.load import parse, written
+from shoal.scenario.result import Result
+from shoal.sim.play import play
+
+SWARM = """
+title: t
+networks: {app: {}}
+containers:
+  web: {on: node-1, network: app, restart: always}
+  probe: {on: node-2, network: app}
+  quiet: {on: node-2, network: app}
+"""
+PINGS = SWARM + "traffic: [{from: probe, to: web, every: 200ms}]\n"
+CUT = "{at: 1s, do: partition, groups: [[node-1], [node-2]], for: 2s}"
+EMPTY_CUT = "{at: 1s, do: partition, groups: [[node-1, node-2], [node-3]], for: 3s}"
+
+
+def played(*steps: str, base: str = PINGS, seed: int = 0) -> Result:
+    return play(parse(f"{base}timeline: [{', '.join(steps)}]"), seed).result
+
+
+def chaos(containers: str, more: str = "every: [500ms, 1s], until: 4s") -> str:
+    return f"{PINGS}chaos: [{{containers: [{containers}], do: [delay], for: [500ms, 500ms], {more}}}]\n"
+
+
+def test_the_summary_and_the_json_have_the_count(tmp_path: Path) -> None:
+    (file := tmp_path / "s.yaml").write_text(f"{PINGS}lasts: 5s\ntimeline: [{CUT}]")
+    shown = json.loads(CliRunner().invoke(sim, [str(file), "--json"]).stdout)
+    lost = sum(not sample["ok"] for sample in shown["samples"])
+    assert shown["verdict"] == "passed"
+    assert [(one["unit"], one["hits"]) for one in shown["faults"]] == [("packet", lost)]
+    assert (
+        f"cut node-1 | node-2 for 2s: touched {lost} packets" in CliRunner().invoke(sim, [str(file)]).stdout
+    )
+
+
+@pytest.mark.parametrize(
+    ("step", "advice"),
+    [
+        (EMPTY_CUT, "no container is on node-3"),
+        ("{at: 1s, do: slow-node, on: [node-3], delay: 10ms, for: 2s}", "no container is on node-3"),
+        ("{at: 1s, do: clock-skew, on: [node-3], offset: 1h, for: 2s}", "no container is on node-3"),
+        ("{at: 1s, do: kill, node: node-3, for: 1s}", "no container is on node-3"),
+        ("{at: 1s, do: pause, node: node-3, for: 1s}", "no container is on node-3"),
+        ("{at: 1s, do: loss, rate: 1, containers: [quiet], to: [web], for: 1s}", "add traffic"),
+        ("{at: 1s, do: loss, rate: 1, networks: [pap], for: 1s}", "check its nodes and names"),
+        ("{at: 1s, do: name-server-silent, on: [node-1], for: 1s}", "no container asked for a name"),
+        ("{at: 1s, do: port-dead, for: 1s}", "nobody asked for a published port"),
+        ("{at: 1s, do: watch-stalled, for: 1s}", "change something meanwhile"),
+    ],
+)
+def test_a_written_fault_that_touches_nothing_is_no_pass(step: str, advice: str) -> None:
+    result = played(step)
+    assert result.verdict.word == "undecided"
+    (reason,) = result.undecided
+    assert "touched nothing" in reason
+    assert advice in reason
+
+
+def test_heartbeats_count_only_where_the_swarm_is_tested() -> None:
+    (fault,) = played(EMPTY_CUT).faults
+    assert f"touched nothing of yours, only {fault.swarm_hits} calls of Shoal's own nodes" in str(fault)
+    assert played(EMPTY_CUT, "{at: 5s, do: expect, converged: true}", base=SWARM).passed
+    assert played(EMPTY_CUT.replace("for:", "planes: [control], for:")).passed
+
+
+def test_chance_does_not_make_a_fault_idle() -> None:
+    result = played("{at: 1s, do: loss, rate: 0.000001, planes: [data], for: 2s}")
+    assert result.passed
+    assert "touched 0 of 20 packets" in str(result.faults[0])
+
+
+def test_a_count_outlives_its_node() -> None:
+    delay = "{at: 1s, do: delay, delay: 1ms, on: [node-1], planes: [data], for: 5s}"
+    killed = played(delay, "{at: 2100ms, do: kill, node: node-1, for: 1s}")
+    assert "touched 12 packets; node-1 lost it when it went down at 2.1 s" in str(killed.faults[0])
+    restarted = played(delay, "{at: 2100ms, do: restart, node: node-1}")
+    assert "touched at least 12 packets" in str(restarted.faults[0])
+
+
+def test_a_fault_for_a_dead_node_is_idle() -> None:
+    result = played(
+        "{at: 0s, do: kill, node: node-1, for: 3s}", "{at: 1s, do: loss, rate: 1, on: [node-1], for: 1s}"
+    )
+    assert "its nodes were down" in result.undecided[0]
+
+
+def test_two_faults_with_one_id_have_counts_of_their_own() -> None:
+    loss = "{{at: {}s, do: loss, rate: 1, containers: [{}], to: [web], id: x, for: 1s}}"
+    result = played(loss.format(1, "probe"), loss.format(3, "quiet"))
+    assert [fault.hits > 0 for fault in result.faults] == [True, False]
+
+
+def test_a_slow_disk_touches_only_programs_that_sync() -> None:
+    base = "title: t\nnodes: 1\ncontainers: {db: {on: node-1, image: python, command: [sleep, '99']}}\n"
+    slow = "{{at: {}s, do: disk, container: db, delay: 10ms, for: 1s}}"
+    write = (
+        "{{at: {}s, do: exec, container: db, command: [python, -c, 'import os; {}(os.open(\"/a\", 65))']}}"
+    )
+    result = played(
+        slow.format(1), write.format(1, "os.fsync"), slow.format(3), write.format(3, "os.close"), base=base
+    )
+    assert "touched 1 disk call" in str(result.faults[0])
+    (reason,) = result.undecided
+    assert "at 3.0 s touched nothing: no Python program met it" in reason
+
+
+def test_one_drawn_fault_must_touch_something() -> None:
+    mixed = play(parse(chaos("web, quiet")), 1).result
+    assert {bool(fault.matched) for fault in mixed.faults} == {True, False}
+    assert mixed.passed
+    lonely = chaos("lonely").replace("containers:\n", "containers:\n  lonely: {on: node-3}\n")
+    assert "no fault of chaos touched anything" in play(parse(lonely)).result.undecided[0]
+    none = chaos("web", "every: [1h, 1h], until: 1ms")
+    assert "chaos drew no fault" in play(parse(none)).result.undecided[0]
+
+
+def test_a_drawn_scenario_is_written_as_an_ordinary_one() -> None:
+    scenario = drawn(parse(chaos("web")), 1)
+    assert parse(written(scenario)).timeline == scenario.timeline
+
+
+def test_a_fault_that_is_cut_short_is_only_reported() -> None:
+    ping = "{at: 2s, do: exec, container: probe, command: [ping, -c1, -W5, web], within: 9s}"
+    scenario = parse(f"{SWARM}timeline: [{CUT}, {ping}]")
+    for result in (play(scenario, until=1.5).result, play(forked(scenario, ["1@1.5"])).result):
+        assert result.faults[0].matched == 0
+        assert result.passed
+
+
+def test_a_long_list_of_faults_is_cut_with_a_word() -> None:
+    scenario = parse(chaos("web", "every: [50ms, 50ms], until: 2500ms"))
+    assert "and 10 more faults" in "\n".join(summary(scenario, play(scenario).result))
+
+
+def test_a_script_can_ask_what_its_faults_have_touched() -> None:
+    with shoal.simulated() as swarm:
+        swarm.create_network("app")
+        swarm.run("web", on="node-1", network="app")
+        probe = swarm.run("probe", on="node-2", network="app")
+        assert probe.ping("web")
+        swarm.partition(["node-3"], seconds=5)
+        swarm.partition(["node-2"], seconds=5)
+        assert not probe.ping("web")
+        assert [fault.hits for fault in swarm.faults] == [0, 1]
