@@ -155,8 +155,12 @@ class Agent:
             seams.clock,
             self.clock.now,
             Places(config.name, self.ledgers, lambda one: self.instances.of(one).running_sandbox is not None),
-            self.underlay.senders,
-            Transit(self.host, firewall, lambda: (one.sandbox for one in self.balancers.running.values())),
+            Transit(
+                self.host,
+                firewall,
+                lambda: (one.sandbox for one in self.balancers.running.values()),
+                self.underlay.senders,
+            ),
         )
         self.own.listeners.append(lambda _: self.container_faults.containers_changed())
 

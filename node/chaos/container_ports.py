@@ -23,7 +23,7 @@ from shoal.node.chaos.faults import Direction, Fault, IpProtocol, Scope, Traffic
 from shoal.node.chaos.impairments import DELIVER, Verdict
 from shoal.node.chaos.kinds import ClockSkew, Mode, Plane
 from shoal.node.chaos.places import NO_PLACE, Place, Places, names_of, namespace_owner
-from shoal.node.chaos.senders import REFUSAL, Senders
+from shoal.node.chaos.senders import REFUSAL
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.transit import Transit
 from shoal.node.chaos.underlay import HELD_MAX
@@ -56,7 +56,6 @@ class ContainerFaults:
         clock: Clock,
         now: Callable[[], float],
         places: Places,
-        senders: Senders,
         transit: Transit,
     ) -> None:
         self.listeners: list[Callable[[], None]] = []
@@ -66,7 +65,7 @@ class ContainerFaults:
         self._clock = clock
         self._now = now
         self._places = places
-        self._senders = senders
+        self._senders = transit.senders
         self._transit = transit
         self._line = DelayLine(clock)
         self._end: Timer | None = None
@@ -172,8 +171,7 @@ class ContainerFaults:
         transit, router = self._transit, self._transit.router_at(port.name)
         if router is None or (piece := transit.read(frame)) is None:
             return NO_PLACE
-        if self._senders.are_followed:
-            transit.entered(router, piece, self._senders.current)
+        transit.entered(router, piece)
         place = self._places.in_host_network() if router is transit.host else NO_PLACE
         return place if place.names and transit.ends_at_host(piece.flow) else NO_PLACE
 

@@ -10,11 +10,12 @@ from __future__ import annotations
 
 import math
 import random
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from shoal.node.chaos import kinds
 from shoal.node.chaos.faults import Fault, Traffic
-from shoal.node.chaos.kinds import Flows, Mode
+from shoal.node.chaos.kinds import OWN_PLANES, Flows, Mode
 
 ORDER = (
     *(kinds.Partition, kinds.MtuLimit, kinds.Loss, kinds.Corrupt, kinds.Duplicate, kinds.Bandwidth),
@@ -155,3 +156,36 @@ class Impairment:
 
     def _turn(self, now: float, period_s: float) -> float:
         return self.fault.start + (math.floor((now - self.fault.start) / period_s) + 1) * period_s
+
+
+def apply_all(
+    applying: Sequence[tuple[Impairment, Traffic]], now: float, rng: random.Random, *, can_wait: bool = True
+) -> Verdict:
+    """Apply faults to one packet, call or operation in the order of ORDER, and count it for each."""
+    if not applying:
+        return DELIVER
+    verdict, changing, is_own = DELIVER, [], applying[0][1].plane in OWN_PLANES
+    for active, traffic in sorted(applying, key=lambda one: _rank(one[0])):
+        kind = active.fault.kind
+        # A delay without effect still draws its jitter: stored recordings depend on the rng's state.
+        counts = not isinstance(kind, kinds.StalledWatch) and (can_wait or not isinstance(kind, kinds.Delay))
+        if counts:
+            active.matched += 1
+            active.own_matched += is_own
+        if verdict.mode is Mode.DROP:
+            continue
+        before, verdict = verdict, active.apply(verdict, traffic, now, rng)
+        if verdict.mode is not before.mode:
+            changing = [active]  # nobody notices what the others did to a packet that is lost
+        elif counts and verdict is not before and verdict.mode is None:
+            changing.append(active)
+    for active in changing:
+        active.hits += 1
+        active.own_hits += is_own
+    return verdict if verdict.mode is None else Verdict(verdict.mode)
+
+
+def _rank(active: Impairment) -> tuple[int, bool]:
+    """Sort by ORDER; a partition that drops applies before one that rejects."""
+    kind = active.fault.kind
+    return ORDER.index(type(kind)), getattr(kind, "mode", None) is Mode.REJECT

@@ -82,19 +82,21 @@ class FaultyStore(StoreWrapper):
         if self._next is not None:
             self._next.cancel()
             self._next = None
-        cut_at = self._table.next_cut(Plane.STORE, now)
+        cuts = self._table.cuts(Plane.STORE, now)
+        cut_at = min((cut.next_cut(now) for cut in cuts), default=math.inf)
         if cut_at <= now:
-            for watch in tuple(self._watches):
-                if not watch.is_broken:
-                    self._table.count_cut(Plane.STORE, now)
-                    watch.break_off()
+            cutting = next(cut for cut in cuts if cut.next_cut(now) <= now)
+            for watch in [one for one in self._watches if not one.is_broken]:
+                cutting.count_hit(is_own=True)
+                watch.break_off()
         elif cut_at < math.inf:
             self._next = self._clock.call_at(cut_at, self._break_watches)
 
     async def _news_may_come(self) -> None:
         """Wait until no fault stalls the watches."""
-        self._table.count_stall(self._clock.now())
-        while self._table.stalled_until(now := self._clock.now()) > now:
+        for stall in self._table.stalls(self._clock.now()):
+            stall.count_hit(is_own=True)
+        while self._table.stalls(self._clock.now()):
             await wait_for_change(self._table, self._clock)
 
 

@@ -13,8 +13,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from shoal.node.chaos.faults import Fault, Injection, Scope, Traffic
-from shoal.node.chaos.impairments import DELIVER, ORDER, Impairment, Verdict
-from shoal.node.chaos.kinds import OWN_PLANES, ClockSkew, Delay, Flows, Mode, Plane, StalledWatch
+from shoal.node.chaos.impairments import DELIVER, Impairment, Verdict, apply_all
+from shoal.node.chaos.kinds import ClockSkew, Flows, Plane, StalledWatch
 from shoal.node.errors import Conflict, Unavailable
 
 FAULTS_MAX = 64
@@ -62,12 +62,6 @@ class ClockPace:
     until: float
     causes: tuple[Impairment, ...] = field(default=(), compare=False)
     """The faults that count the readings of this clock."""
-
-
-def _rank(active: Impairment) -> tuple[int, bool]:
-    """Sort by ORDER; a partition that drops applies before one that rejects."""
-    kind = active.fault.kind
-    return ORDER.index(type(kind)), getattr(kind, "mode", None) is Mode.REJECT
 
 
 def _count(active: Impairment, *, is_over: bool) -> FaultCount:
@@ -150,53 +144,17 @@ class FaultTable:
         applying = [
             (active, traffic) for active in self._active.values() if active.fault.scope.covers(traffic)
         ]
-        return self._apply(applying, now, can_wait=can_wait)
+        return apply_all(applying, now, self._rng, can_wait=can_wait)
 
     def judge_as(self, met_as: Callable[[Scope], Traffic | None], now: float) -> Verdict:
         """Like judge, but ``met_as`` decides whether a scope covers the packet, and as which traffic."""
         self._expire(now)
         met = ((active, met_as(active.fault.scope)) for active in self._active.values())
-        return self._apply([(active, traffic) for active, traffic in met if traffic is not None], now)
+        applying = [(active, traffic) for active, traffic in met if traffic is not None]
+        return apply_all(applying, now, self._rng)
 
-    def _apply(
-        self, applying: Sequence[tuple[Impairment, Traffic]], now: float, *, can_wait: bool = True
-    ) -> Verdict:
-        if not applying:
-            return DELIVER
-        verdict, changing, is_own = DELIVER, [], applying[0][1].plane in OWN_PLANES
-        for active, traffic in sorted(applying, key=lambda one: _rank(one[0])):
-            kind = active.fault.kind
-            # A delay without effect still draws its jitter: stored recordings depend on the rng's state.
-            counts = not isinstance(kind, StalledWatch) and (can_wait or not isinstance(kind, Delay))
-            if counts:
-                active.matched += 1
-                active.own_matched += is_own
-            if verdict.mode is Mode.DROP:
-                continue
-            before, verdict = verdict, active.apply(verdict, traffic, now, self._rng)
-            if verdict.mode is not before.mode:
-                changing = [active]  # nobody notices what the others did to a packet that is lost
-            elif counts and verdict is not before and verdict.mode is None:
-                changing.append(active)
-        for active in changing:
-            active.hits += 1
-            active.own_hits += is_own
-        return verdict if verdict.mode is None else Verdict(verdict.mode)
-
-    def next_cut(self, plane: Plane, now: float) -> float:
-        """Return when a partition next cuts all traffic of a plane, in one direction or both.
-
-        Returns ``now`` if one does already, and inf if none will. This does not count as a hit.
-        """
-        return min((active.next_cut(now) for active in self._cuts(plane, now)), default=math.inf)
-
-    def count_cut(self, plane: Plane, now: float) -> None:
-        """Count an open connection that is ended because a partition cuts its plane now."""
-        for active in self._cuts(plane, now):
-            if active.next_cut(now) <= now:
-                active.count_hit(is_own=plane in OWN_PLANES)
-
-    def _cuts(self, plane: Plane, now: float) -> Sequence[Impairment]:
+    def cuts(self, plane: Plane, now: float) -> Sequence[Impairment]:
+        """Return the partitions that cut all flows of a plane, in one direction or both. They may flap."""
         self._expire(now)
         return [
             active
@@ -209,16 +167,8 @@ class FaultTable:
         self._expire(now)
         return min([self._next_end, *(active.next_change(now) for active in self._active.values())])
 
-    def stalled_until(self, now: float) -> float:
-        """Return until when the watches of the store are stalled; ``now`` if they are not."""
-        return max((active.fault.end for active in self._stalls(now)), default=now)
-
-    def count_stall(self, now: float) -> None:
-        """Count one batch of a watch, if a fault holds it back."""
-        for active in self._stalls(now):
-            active.count_hit(is_own=True)
-
-    def _stalls(self, now: float) -> Sequence[Impairment]:
+    def stalls(self, now: float) -> Sequence[Impairment]:
+        """Return the faults that stall the watches of the store."""
         self._expire(now)
         return [active for active in self._active.values() if isinstance(active.fault.kind, StalledWatch)]
 

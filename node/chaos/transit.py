@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple, TypeVar
 
 from shoal.node.chaos.faults import Traffic
+from shoal.node.chaos.senders import Senders
 from shoal.node.drivers.firewall import Firewall
 from shoal.node.stack.balancing_sandbox import BalancingSandbox
 from shoal.node.stack.sandbox import Sandbox
@@ -39,16 +40,19 @@ class Piece(NamedTuple):
 class Transit:
     """Knows the routers of one node. ``balancers()`` lists the sandboxes of its balancers."""
 
-    def __init__(self, host: Sandbox, firewall: Firewall, balancers: Callable[[], Iterable[Sandbox]]) -> None:
+    def __init__(
+        self, host: Sandbox, firewall: Firewall, balancers: Callable[[], Iterable[Sandbox]], senders: Senders
+    ) -> None:
+        self.senders = senders
         self.host = host
         self._firewall = firewall
         self._balancers = balancers
-        self._senders: dict[tuple[str, int, End, int, bool], Traffic | None] = {}
+        self._by_flow: dict[tuple[str, int, End, int, bool], Traffic | None] = {}
         self._fragmented: dict[tuple[bytes, bytes, int, int], Piece] = {}
 
     def forget(self) -> None:
         """Forget all flows."""
-        self._senders.clear()
+        self._by_flow.clear()
         self._fragmented.clear()
 
     def router_at(self, port: str) -> Sandbox | None:
@@ -74,10 +78,11 @@ class Transit:
             _put(self._fragmented, whole, Piece(flow, bool(quoted), is_first=False), FRAGMENTED_MAX)
         return Piece(flow, bool(quoted), is_first=True)
 
-    def entered(self, router: Sandbox, piece: Piece, sender: Traffic | None) -> None:
-        """Record the sender of a packet that a router gets."""
-        if piece.is_first:
-            _put(self._senders, _key(router, piece.flow, is_error=piece.is_error), sender, FLOWS_MAX)
+    def entered(self, router: Sandbox, piece: Piece) -> None:
+        """Record the sender of the packet that a router gets now."""
+        if piece.is_first and self.senders.are_followed:
+            key = _key(router, piece.flow, is_error=piece.is_error)
+            _put(self._by_flow, key, self.senders.current, FLOWS_MAX)
 
     def came_as(self, router: Sandbox, flow: Flow) -> Flow | None:
         """Return the flow whose data a router sends as ``flow``; None if it is no container's."""
@@ -92,7 +97,7 @@ class Transit:
 
     def sender_of(self, router: Sandbox, came: Flow, *, is_error: bool) -> Traffic | None:
         """Return the sender of the last packet that a router got in a flow; None if it is unknown."""
-        return self._senders.get(_key(router, came, is_error=is_error))
+        return self._by_flow.get(_key(router, came, is_error=is_error))
 
     def is_from_host(self, flow: Flow) -> bool:
         """Return whether the source of a flow is an address of the host."""

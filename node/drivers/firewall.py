@@ -135,7 +135,7 @@ class Firewall:
             is_question = (packet.protocol, number) == (ipv4.PROTOCOL_UDP, NAME_SERVER_PORT)
             if is_question and self._is_gateway(packet.destination):
                 self.offline(packet)  # the gateway of --host-port knows only its own name
-            elif (is_question or _is_global(packet.destination)) and self._is_far(packet.destination):
+            elif (is_question or _is_global(packet.destination)) and _is_far(self._host, packet.destination):
                 self.offline(packet)
                 return Refusal(
                     Drop.NO_INTERNET, True, icmp.PORT_UNREACHABLE if is_question else icmp.NET_UNREACHABLE
@@ -149,10 +149,6 @@ class Firewall:
 
     def _is_gateway(self, address: bytes) -> bool:
         return any(route.gateway == address for route in self._host.stack.routes.of_interface(self._lan))
-
-    def _is_far(self, address: bytes) -> bool:
-        route = self._host.stack.routes.find(address)
-        return route is None or route.gateway is not None
 
     def _is_own(self, address: bytes, interface: str = "") -> bool:
         """Whether the host has an address, on this interface if one is named."""
@@ -212,6 +208,11 @@ class Firewall:
         if answer.protocol == ipv4.PROTOCOL_UDP:
             return stack.udp.is_bound(answer.destination, answer.source)
         return stack.echo.find(answer.destination[1]) is not None
+
+
+def _is_far(host: Sandbox, address: bytes) -> bool:
+    route = host.stack.routes.find(address)
+    return route is None or route.gateway is not None
 
 
 @functools.lru_cache(4096)
