@@ -7,11 +7,15 @@ It never loses anything by itself: faults are added by the nodes (node/chaos/). 
 down are lost, as on a real network. All datagrams are counted:
 
     carried  =  arrived + nobody_there + buffer_full + waiting for a frozen node + in_flight
+
+Each datagram draws its own latency, so two that are close together may swap places. A delay with jitter
+promises to keep the order, but moves packets together: while one is in force, no datagram overtakes another.
 """
 
 from __future__ import annotations
 
 import asyncio
+import math
 import random
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
@@ -19,6 +23,8 @@ from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+from shoal.node.chaos.kinds import Delay
+from shoal.node.chaos.table import FaultTable
 from shoal.node.seams import Channel, Clock, ControlHandler, Unreachable
 
 IN_FLIGHT_MAX = 100_000
@@ -63,6 +69,35 @@ class FabricNode:
     """Set when the node goes down."""
 
 
+class Order:
+    """Keeps datagrams from overtaking each other while a delay with jitter is in force."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._in_order_until = -math.inf
+        self._last_arrivals: dict[tuple[str, str], float] = {}
+        """By source and destination."""
+
+    def follow(self, faults: FaultTable) -> None:
+        """Keep the order of datagrams for as long as the delays with jitter of a node were meant to last."""
+
+        def changed() -> None:
+            for seen in faults.list(self._clock.now()):
+                if isinstance(kind := seen.fault.kind, Delay) and kind.jitter_s:
+                    last_leaves = seen.fault.end + kind.delay_s + kind.jitter_s
+                    self._in_order_until = max(self._in_order_until, last_leaves)
+
+        faults.listeners.append(changed)
+
+    def arrival(self, source: str, destination: str, latency_s: float) -> float:
+        """Return when a datagram arrives that is sent now."""
+        now, link = self._clock.now(), (source, destination)
+        if now > self._in_order_until:
+            return now + latency_s
+        arrives = self._last_arrivals[link] = max(now + latency_s, self._last_arrivals.get(link, now))
+        return arrives
+
+
 class Fabric:
     """Connects the simulated nodes by their underlay addresses."""
 
@@ -79,6 +114,7 @@ class Fabric:
         self._rng = rng
         self._latency = latency or Latency()
         self._nodes: dict[str, FabricNode] = {}
+        self.order = Order(clock)
 
     def underlay(self, address: str) -> FabricUnderlay:
         """Return the Underlay of the node with this address."""
@@ -141,9 +177,8 @@ class Fabric:
         self.carried += 1
         for tap in self.taps:
             tap(channel, source, destination, datagram)
-        self._clock.call_at(
-            self._clock.now() + self.delay_s(), lambda: self._arrive(channel, source, destination, datagram)
-        )
+        arrives = self.order.arrival(source, destination, self.delay_s())
+        self._clock.call_at(arrives, lambda: self._arrive(channel, source, destination, datagram))
         return True
 
     def _arrive(self, channel: Channel, source: str, destination: str, datagram: bytes) -> None:
