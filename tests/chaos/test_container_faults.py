@@ -6,7 +6,8 @@ import asyncio
 
 import pytest
 
-from shoal.node.chaos.faults import Direction, Injection, IpProtocol, Scope
+from shoal.node.chaos.container_ports import unreached
+from shoal.node.chaos.faults import Direction, Fault, Injection, IpProtocol, Scope
 from shoal.node.chaos.kinds import (
     Bandwidth,
     Corrupt,
@@ -221,3 +222,22 @@ def test_what_makes_no_sense_is_refused_in_words() -> None:
             Scope(**{"planes": (HERE,), **scope})  # type: ignore[arg-type]
     with pytest.raises(InvalidParameter, match="leave out the flows"):
         Injection(Partition(flows=Flows.NEW), Scope(planes=(HERE,)), 1.0)
+
+
+def test_a_fault_between_containers_that_share_a_namespace_says_that_it_cannot_act() -> None:
+    async def scenario(world: World) -> None:
+        await neighbours(world)
+        for name, network in (("side", "container:web"), ("agent", "host"), ("daemon", "host")):
+            await start(world, "node-1", name, network)
+
+        def warning(container: str, to: str) -> str:
+            scope = Scope(planes=(HERE,), containers=(container,), to=(to,))
+            return unreached(
+                Fault("f", Partition(), scope, 0, 1), world.agent("node-1").container_records.all()
+            )
+
+        assert "web and side share a network namespace" in warning("web", "side")
+        assert "agent and daemon share a network namespace" in warning("agent", "daemon")
+        assert warning("side", "db") == warning("agent", "web") == warning("web", "web") == ""
+
+    play(scenario, nodes=1)

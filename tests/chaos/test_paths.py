@@ -13,7 +13,7 @@ from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Mode
 from shoal.node.chaos.senders import MARK, Senders, split_trailer
 from shoal.node.model.container import ContainerSpec
-from shoal.node.model.network import EndpointSpec
+from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.scenario import model
 from shoal.scenario.faults import injections
 from shoal.sim.world import World
@@ -86,6 +86,18 @@ async def service(world: World, name: str, *nodes: str, replicas: int = 1, publi
     return [one["Addr"].partition("/")[0] for one in shown["Endpoint"]["VirtualIPs"]][-2:]
 
 
+async def router(world: World) -> None:
+    """left-box and right-box on node-2, with a container between them that routes."""
+    for network in ("left", "right"):
+        await world.agent("node-2").controller.create(NetworkSpec(name=network, driver="bridge"))
+        await container(world, "node-2", f"{network}-box", network)
+    await container(world, "node-2", "router", "left", "right")
+    box(world, "router").stack.forwarding = True
+    routers = world.agent("node-2").containers
+    for network, endpoint in routers.endpoints(routers.find("router")).items():
+        box(world, f"{network}-box").set_default_route(endpoint.address.partition("/")[0], "eth0")
+
+
 async def swarm(world: World) -> list[Path]:
     for network in ("app", "second"):
         await overlay(world, network)
@@ -104,6 +116,8 @@ async def swarm(world: World) -> list[Path]:
         await macvlan(world, node, "wire", subnet="192.168.65.0/24", block=f"192.168.65.{64 * number}/27")
         await container(world, node, f"wired-{number}", "wire")
     await container(world, "node-1", "wired-other", "wire")
+    await router(world)
+    box(world, "wired-2").stack.interfaces["eth0"].add_address("192.168.65.250/24")
     await settle(world)
     db = world.agent("node-3").containers
     own = {
@@ -140,6 +154,14 @@ async def swarm(world: World) -> list[Path]:
         Path("macvlan", "wired-1", "wired-2", wired, other="wired-other"),
         Path("macvlan to the mesh", "wired-1", "db", two, 8080, other="wired-other"),
         Path("bridge to macvlan", "web", "wired-2", wired),
+        Path("an added address", "wired-1", "wired-2", "192.168.65.250", other="wired-other"),
+        Path(
+            "through a router",
+            "left-box",
+            "right-box",
+            address_of(world, "node-2", "right-box"),
+            other="router",
+        ),
         Path("broadcast", "wired-1", "wired-2", "192.168.65.255", other="wired-other"),
     ]
 
