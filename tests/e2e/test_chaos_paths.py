@@ -65,7 +65,8 @@ def test_a_cut_holds_at_vips_and_published_ports_and_for_later_tasks(real: Docke
         assert '"cp-agent" uses the network of node-1: the fault also hits all other programs' in told
         assert answering("cp-web", everything, 1) == answering("cp-agent", others, 1) == set()
         reaches("cp-other", everything)
-        assert sum(fault["hits"] for fault in json.loads(chaos("list", "--json"))) >= len(everything) + len(others)
+        hits = sum(fault["hits"] for fault in json.loads(chaos("list", "--json")))
+        assert hits >= len(everything) + len(others)
 
         task = real("node-2", "ps", "-q", "--filter", "name=cp-db").out.strip()
         assert real("node-2", "rm", "-f", task).code == 0
