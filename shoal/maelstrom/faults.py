@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Protocol
 
 from shoal.maelstrom.network import Link
+from shoal.maelstrom.result import ChangeKind
 from shoal.node.seams import Clock
 
 LOSS = 0.2
@@ -51,11 +52,18 @@ class Victims(Protocol):
         """Let a frozen node continue."""
 
 
+class Tell(Protocol):
+    """Records a Change (result.py)."""
+
+    def __call__(self, text: str, kind: ChangeKind = "network", node: str = "") -> None:
+        """Record it with the present time."""
+
+
 Repair = Callable[[], Awaitable[None]]
 
 
 class Faults:
-    """All faults of one run. ``tell`` gets a sentence for each change."""
+    """All faults of one run. ``tell`` gets each change."""
 
     def __init__(
         self,
@@ -63,7 +71,7 @@ class Faults:
         victims: Victims,
         clock: Clock,
         chance: random.Random,
-        tell: Callable[[str], None],
+        tell: Tell,
     ) -> None:
         self._wires = wires
         self._victims = victims
@@ -149,11 +157,11 @@ class Faults:
         name = self._choose_victim("crashed")
         if name is None:
             return _nothing
-        self._tell(f"{name} crashes")
+        self._tell(f"{name} crashes", "crash", name)
         await self._victims.crash(name)
 
         async def repair() -> None:
-            self._tell(f"{name} starts again")
+            self._tell(f"{name} starts again", "start", name)
             await self._victims.restart(name)
             del self._down[name]
 
@@ -164,11 +172,11 @@ class Faults:
         name = self._choose_victim("frozen")
         if name is None:
             return _nothing
-        self._tell(f"{name} freezes")
+        self._tell(f"{name} freezes", "pause", name)
         await self._victims.pause(name)
 
         async def repair() -> None:
-            self._tell(f"{name} continues")
+            self._tell(f"{name} continues", "resume", name)
             await self._victims.resume(name)
             del self._down[name]
 

@@ -81,6 +81,8 @@ class Network:
         self._kept: deque[tuple[Message, str]] = deque(maxlen=0)
         self.cuts: frozenset[Link] = frozenset()
         """What is sent this way does not arrive."""
+        self.typed_cuts: frozenset[tuple[Link, str]] = frozenset()
+        """Messages of this type that are sent this way do not arrive."""
         self.loss = 0.0
         """The part of the messages between nodes that is lost, from 0 to 1."""
         self.duplicates = 0.0
@@ -168,8 +170,9 @@ class Network:
         self._clock.call_at(self._clock.now() + seconds, lambda: self._deliver(message, source))
 
     def _deliver(self, message: Message, source: str) -> None:
-        receive = self._receivers.get(message.dest)
-        if receive is not None and (source, message.dest) not in self.cuts:
+        receive, link = self._receivers.get(message.dest), (source, message.dest)
+        is_cut = link in self.cuts or (link, str(message.body.get("type"))) in self.typed_cuts
+        if receive is not None and not is_cut:
             self.watch("recv", message)
             receive(message)
 

@@ -2,37 +2,29 @@
 
 from __future__ import annotations
 
-import asyncio
-import json
 from collections.abc import Callable, Sequence
-from typing import Any
+from dataclasses import replace
 
-from shoal.judge.verdict import Finding
+import msgspec
+
 from shoal.maelstrom import steps
-from shoal.maelstrom.client import Client, Refused, Unanswered
-from shoal.maelstrom.faults import Victims, Wires
-from shoal.maelstrom.messages import Body
+from shoal.maelstrom.client import Client
+from shoal.maelstrom.faults import Tell, Victims, Wires
 from shoal.maelstrom.network import Link, Network
-from shoal.maelstrom.services import key_of
+from shoal.maelstrom.questions import Questions, Unexpected
 from shoal.node.seams import Clock
+from shoal.node.tasks import TaskScope
 
-ANSWER_S = 2.0
-"""How long a client waits for an answer."""
-AGAIN_S = 0.5
-"""The time between two requests of one step."""
-SHOWN_CHARACTERS = 200
+__all__ = ["Script", "Unexpected", "step_name"]
 
 
-class Unexpected(Exception):
-    """A node has not done what a step expects."""
-
-    def __init__(self, sentence: str, at: float) -> None:
-        super().__init__(sentence)
-        self.finding = Finding("unexpected answer", f"at {at:.2f} s, {sentence}", at)
+def step_name(number: int) -> str:
+    """Return the subject of the findings of a step. The first step has the number 1."""
+    return f"step {number}"
 
 
 class Script:
-    """``new_client`` makes a client, with the given name or a new one. ``tell`` gets a sentence a fault."""
+    """``new_client`` makes a client, with the given name or a new one. ``tell`` gets each fault."""
 
     def __init__(
         self,
@@ -41,63 +33,110 @@ class Script:
         victims: Victims,
         clock: Clock,
         new_client: Callable[[str], Client],
-        tell: Callable[[str], None],
+        tell: Tell,
     ) -> None:
         self._network = network
         self._wires = wires
         self._victims = victims
         self._clock = clock
-        self._new_client = new_client
+        self._questions = Questions(clock, new_client)
         self._tell = tell
         self._names = {name: [name] for name in victims.names}
         self._killed: dict[str, None] = {}
         self._frozen: dict[str, None] = {}
         self._cuts: frozenset[Link] = frozenset()
-        self._given: dict[str, str] = {}
-        """Who gave each unique value, and when."""
+        self._errors: list[BaseException] = []
+        """Of the steps and of the requests in the background, the earliest first."""
+        self._background = TaskScope(lambda _, error: self._errors.append(error))
 
     async def play(self, script: Sequence[steps.AnyStep]) -> None:
         """Do all steps. Raises Unexpected, Failure."""
         begun = self._clock.now()
-        for step in script:
-            await self._clock.sleep(max(0.0, begun + step.at - self._clock.now()))
-            match step:
-                case steps.Wait():
-                    await self._clock.sleep(step.lasts)
-                case steps.Ask():
-                    await self._ask(step)
-                case steps.Find():
-                    await self._find(step)
-                case steps.Kill() | steps.Start() | steps.Pause():
-                    await self._change_nodes(step)
-                case steps.Repeat():
-                    senders = self._chosen(step.nodes)
-                    self._tell(f"the old messages of {', '.join(senders)} arrive once more")
-                    await self._network.repeat(senders)
-                case _:
-                    await self._change_network(step)
+        try:
+            for number, step in enumerate(script, 1):
+                await self._clock.sleep(max(0.0, begun + step.at - self._clock.now()))
+                try:
+                    await self._do(number, step)
+                except Unexpected as unexpected:
+                    if isinstance(step, steps.Question) and step.or_end:
+                        self._tell(f"the script ends before its case: {unexpected}", "note")
+                        break
+                    self._errors.append(_of_step(number, unexpected))
+                if self._errors:
+                    break
+        finally:
+            await self._background.close()
+        if self._errors:
+            raise self._errors[0]
+
+    async def _do(self, number: int, step: steps.AnyStep) -> None:
+        match step:
+            case steps.Wait():
+                await self._clock.sleep(step.lasts)
+            case steps.Ask(background=True):
+                for node in self._chosen(step.nodes):
+                    self._background.start(self._ask_in_background(number, step, node), step_name(number))
+            case steps.Ask():
+                await self._questions.ask(self._with_source(step), self._chosen(step.nodes))
+            case steps.Find():
+                await self._find(step)
+            case steps.Kill() | steps.Start() | steps.Pause():
+                await self._change_nodes(step)
+            case steps.Repeat():
+                senders = self._chosen(step.nodes)
+                self._tell(f"the old messages of {', '.join(senders)} arrive once more")
+                await self._network.repeat(senders)
+            case _:
+                await self._change_network(step)
 
     def _chosen(self, names: Sequence[str]) -> list[str]:
         if names:
             return [node for name in names for node in self._names[name]]
         return [node for node in self._victims.names if node not in self._killed and node not in self._frozen]
 
+    # -- questions --------------------------------------------------------------------------------
+
+    def _with_source(self, step: steps.Ask) -> steps.Ask:
+        """Replace a name that `find` has given by its first node, in `from` and in the body."""
+        if not step.source:
+            return step
+        node = self._names[step.source][0]
+        body = {key: node if value == step.source else value for key, value in step.body.items()}
+        return msgspec.structs.replace(step, source=node, body=body)
+
+    async def _ask_in_background(self, number: int, step: steps.Ask, node: str) -> None:
+        try:
+            await self._questions.ask_in_background(step, node)
+        except Unexpected as unexpected:
+            raise _of_step(number, unexpected) from None
+
+    async def _find(self, step: steps.Find) -> None:
+        asked = self._chosen(step.nodes)
+        found = await self._questions.find(step, asked)
+        self._names[step.name] = [found]
+        self._names[f"not-{step.name}"] = [node for node in self._victims.names if node != found]
+        rest, groups = [node for node in asked if node != found], len(step.others)
+        for at, name in enumerate(step.others):
+            self._names[name] = rest[at * len(rest) // groups : (at + 1) * len(rest) // groups]
+
     # -- faults -----------------------------------------------------------------------------------
 
     async def _change_nodes(self, step: steps.Kill | steps.Start | steps.Pause) -> None:
         is_start = isinstance(step, steps.Start)
         for node in list(self._killed) if is_start and not step.nodes else self._chosen(step.nodes):
+            if not is_start and node in self._killed:
+                continue
             if isinstance(step, steps.Kill):
-                self._tell(f"{node} crashes")
+                self._tell(f"{node} crashes", "crash", node)
                 self._killed[node] = None
                 self._frozen.pop(node, None)
                 await self._victims.crash(node)
             elif isinstance(step, steps.Pause):
-                self._tell(f"{node} freezes")
+                self._tell(f"{node} freezes", "pause", node)
                 self._frozen[node] = None
                 await self._victims.pause(node)
             elif node in self._killed:
-                self._tell(f"{node} starts again")
+                self._tell(f"{node} starts again", "start", node)
                 del self._killed[node]
                 await self._victims.restart(node)
 
@@ -106,13 +145,7 @@ class Script:
     ) -> None:
         match step:
             case steps.Partition():
-                some = self._chosen(step.nodes)
-                others = [node for node in self._chosen(step.to or self._victims.names) if node not in some]
-                self._cuts |= {(one, other) for one in some for other in others}
-                if not step.one_way:
-                    self._cuts |= {(other, one) for one in some for other in others}
-                await self._wires.cut(self._cuts)
-                self._tell(f"cut {', '.join(some)} {'--x-->' if step.one_way else '|'} {', '.join(others)}")
+                await self._partition(step)
             case steps.Loss():
                 await self._wires.lose(step.rate)
                 self._tell(f"{step.rate:.0%} of the messages are lost")
@@ -120,84 +153,34 @@ class Script:
                 await self._wires.duplicate(step.rate)
                 self._tell(f"{step.rate:.0%} of the messages arrive twice")
             case steps.Heal():
-                self._cuts = frozenset()
+                self._cuts = self._network.typed_cuts = frozenset()
                 await self._wires.cut(self._cuts)
                 await self._wires.lose(0.0)
                 await self._wires.duplicate(0.0)
                 while self._frozen:
                     await self._victims.resume(self._frozen.popitem()[0])
-                self._tell("all is healed")
+                self._tell("all is healed", "heal")
 
-    # -- questions --------------------------------------------------------------------------------
-
-    async def _ask(self, step: steps.Ask) -> None:
-        begun, count = self._clock.now(), 0
-        while count < step.times or self._clock.now() < begun + step.lasts:
-            problem = next(filter(None, (await self._ask_all(step)).values()), "")
-            if problem and self._clock.now() >= begun + step.within:
-                raise Unexpected(
-                    problem + (f", also after {step.within:g} s" if step.within else ""), self._clock.now()
-                )
-            count += not problem
-            if problem or step.lasts:
-                await self._clock.sleep(AGAIN_S)
-
-    async def _find(self, step: steps.Find) -> None:
-        deadline = self._clock.now() + step.within
-        while self._clock.now() < deadline:
-            problems = await self._ask_all(steps.Ask(nodes=step.nodes, body=step.body, answer=step.answer))
-            if len(found := [node for node, problem in problems.items() if not problem]) == 1:
-                self._names[step.name] = found
-                self._names[f"not-{step.name}"] = [node for node in self._victims.names if node not in found]
-                return
-            await self._clock.sleep(AGAIN_S)
-        raise Unexpected(
-            f"for {step.within:g} s, not exactly one of {', '.join(self._chosen(step.nodes))} has answered "
-            f"{_shown(step.body)} with {_shown(step.answer)}",
-            self._clock.now(),
-        )
-
-    async def _ask_all(self, step: steps.Ask) -> dict[str, str]:
-        if not (nodes := self._chosen(step.nodes)):
-            raise Unexpected(
-                "the script asks while no node runs: it needs a `start` or `heal` before", self._clock.now()
-            )
-        if step.source:  # only one client can have that name at a time
-            return {node: await self._ask_one(step, node) for node in nodes}
-        return dict(
-            zip(nodes, await asyncio.gather(*(self._ask_one(step, node) for node in nodes)), strict=True)
-        )
-
-    async def _ask_one(self, step: steps.Ask, node: str) -> str:
-        """Return what is wrong with the answer of a node, or ""."""
-        client = self._new_client(step.source)
-        try:
-            answer = await client.ask(node, step.body, ANSWER_S)
-        except Unanswered:
-            return "" if step.fails else f"{node} does not answer {_shown(step.body)} within {ANSWER_S:g} s"
-        except Refused as refused:
-            return "" if step.fails else f"{node} answers {_shown(step.body)} with {refused}"
-        finally:
-            client.close()
-        wanted = {"type": f"{step.body.get('type')}_ok", **step.answer}
-        fits = all(_same(answer.get(key), value, any_order=step.any_order) for key, value in wanted.items())
-        if fits is step.fails:
-            instead = "which it must not" if step.fails else f"not with {_shown(wanted)}"
-            return f"{node} answers {_shown(step.body)} with {_shown(answer)}, {instead}"
-        if step.unique:
-            value = key_of(answer.get(step.unique))
-            if value in self._given:
-                return f"{node} gives the {step.unique} {value[:SHOWN_CHARACTERS]}, as {self._given[value]}"
-            self._given[value] = f"{node} did at {self._clock.now():.2f} s"
-        return ""
+    async def _partition(self, step: steps.Partition) -> None:
+        some = self._chosen(step.nodes)
+        others = [node for node in self._chosen(step.to or self._victims.names) if node not in some]
+        links = {(one, other) for one in some for other in others}
+        if not links:
+            return  # a group of `find` can be empty
+        if not step.one_way:
+            links |= {(other, one) for one, other in links}
+        text = f"cut {', '.join(some)} {'--x-->' if step.one_way else '|'} {', '.join(others)}"
+        if step.type:
+            self._network.typed_cuts |= {(link, step.type) for link in links}
+            self._tell(f"{text}, for {step.type}")
+        else:
+            self._cuts |= links
+            await self._wires.cut(self._cuts)
+            self._tell(text)
 
 
-def _same(found: Any, wanted: Any, *, any_order: bool) -> bool:
-    if any_order and isinstance(found, list) and isinstance(wanted, list):
-        return sorted(map(key_of, found)) == sorted(map(key_of, wanted))
-    return bool(found == wanted)
-
-
-def _shown(body: Body) -> str:
-    text = json.dumps({key: value for key, value in body.items() if key not in ("msg_id", "in_reply_to")})
-    return text if len(text) <= SHOWN_CHARACTERS else f"{text[:SHOWN_CHARACTERS]}..."
+def _of_step(number: int, unexpected: Unexpected) -> Unexpected:
+    found = unexpected.finding
+    return Unexpected(
+        replace(found, sentence=f"at {found.at:.2f} s, {found.sentence}", subject=step_name(number))
+    )

@@ -26,10 +26,23 @@ class NodeStep(Step, frozen=True, kw_only=True):
     nodes: tuple[str, ...] = ()
 
 
-class Ask(NodeStep, tag="ask", frozen=True, kw_only=True):
-    """A client sends the same request to nodes at the same moment. Each must answer with TYPE_ok."""
+class Question(NodeStep, frozen=True, kw_only=True):
+    """A step that sends a request, and can fail."""
 
     body: dict[str, Any]
+    every: Seconds = seconds(0.5)
+    """The pause before the client asks again."""
+    why: str = ""
+    """What a student reads if an answer is wrong, in place of the condition's sentence."""
+    silent: str = ""
+    """What a student reads if no answer comes, in place of the lab's sentence."""
+    or_end: bool = False
+    """If the step fails, the script ends without a finding: its case does not apply to this program."""
+
+
+class Ask(Question, tag="ask", frozen=True, kw_only=True):
+    """A client sends the same request to nodes at the same moment. Each must answer with TYPE_ok."""
+
     answer: dict[str, Any] = msgspec.field(default_factory=dict)
     """The answer has these values. It can have others, too."""
     any_order: bool = False
@@ -38,6 +51,8 @@ class Ask(NodeStep, tag="ask", frozen=True, kw_only=True):
     """Such an answer must not come: an error, another answer or silence is right."""
     within: Seconds = seconds(0.0)
     """The client asks again until the answer is right, for at most this duration."""
+    final: bool = False
+    """With `within`: the client asks again only if it gets no answer. A wrong one fails at once."""
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """The client asks again and again for this duration, and each answer must be right."""
     times: Annotated[int, msgspec.Meta(ge=1, le=10_000)] = 1
@@ -45,15 +60,22 @@ class Ask(NodeStep, tag="ask", frozen=True, kw_only=True):
     """No two answers of the whole run have the same value in this field."""
     source: str = msgspec.field(name="from", default="")
     """The request seems to come from this node, which must be killed."""
+    rising: str = ""
+    """The number in this field of the body grows by 1 each time that the client asks again."""
+    background: bool = False
+    """The script goes on at once. An answer is judged if it comes before the script ends."""
 
 
-class Find(NodeStep, tag="find", frozen=True, kw_only=True):
-    """Wait until one of the nodes gives an answer. Later steps call it NAME, and the others not-NAME."""
+class Find(Question, tag="find", frozen=True, kw_only=True):
+    """Wait until exactly one node gives an answer. Later steps call it NAME, and the others not-NAME."""
 
     name: str
-    body: dict[str, Any]
     answer: dict[str, Any]
     within: Seconds
+    takes_any: bool = msgspec.field(name="any", default=False)
+    """Several nodes may give the answer, and the first of them counts."""
+    others: tuple[str, ...] = ()
+    """Names for equal groups of the other nodes that were asked. The last groups get what is left over."""
 
 
 class Wait(Step, tag="wait", frozen=True, kw_only=True):
@@ -68,6 +90,8 @@ class Partition(NodeStep, tag="partition", frozen=True, kw_only=True):
     to: tuple[str, ...] = ()
     one_way: bool = False
     """Only what these nodes send is lost."""
+    type: str = ""
+    """Only messages of this type are lost."""
 
 
 class Loss(Step, tag="loss", frozen=True, kw_only=True):

@@ -1,0 +1,151 @@
+"""Does the steps `ask` and `find` of a script: sends requests, and compares the answers."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import json
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from shoal.judge.verdict import Finding, MaelstromKind
+from shoal.maelstrom import steps
+from shoal.maelstrom.client import Client, Refused, Unanswered
+from shoal.maelstrom.messages import Body
+from shoal.maelstrom.services import key_of
+from shoal.node.seams import Clock
+
+ANSWER_S = 2.0
+"""The timeout of a request."""
+BACKGROUND_S = 86_400.0
+"""The timeout of a request in the background. The end of the script comes first."""
+SHOWN_CHARACTERS = 200
+SILENT: MaelstromKind = "no answer"
+WRONG: MaelstromKind = "unexpected answer"
+UNAVAILABLE = frozenset({0, 10, 11, 13, 14})
+"""Error codes that say nothing about the data. Such an error counts as no answer."""
+
+
+class Unexpected(Exception):
+    """A node has not done what a step expects."""
+
+    def __init__(self, finding: Finding) -> None:
+        super().__init__(finding.sentence)
+        self.finding = finding
+
+
+class Questions:
+    """``new_client`` makes a client, with the given name or a new one. Methods raise Unexpected."""
+
+    def __init__(self, clock: Clock, new_client: Callable[[str], Client]) -> None:
+        self._clock = clock
+        self._new_client = new_client
+        self._given: dict[str, str] = {}
+        """Who gave each unique value, and when."""
+
+    async def ask(self, step: steps.Ask, nodes: Sequence[str]) -> None:
+        """Ask as often and as long as the step says."""
+        begun, count, rounds = self._clock.now(), 0, itertools.count()
+        first: dict[tuple[str, str], Finding] = {}
+        while count < step.times or self._clock.now() < begun + step.lasts:
+            found = await self._ask_all(step, nodes, next(rounds))
+            problems = sorted(filter(None, found), key=lambda one: one.kind == SILENT)
+            for one in problems:
+                first.setdefault((one.subject, one.kind), one)
+            if problems and step.final and problems[0].kind == WRONG:
+                raise Unexpected(problems[0])
+            if problems and self._clock.now() >= begun + step.within:
+                last = problems[0]
+                raise Unexpected(_lasting(first[last.subject, last.kind], last, step.within))
+            count += not problems
+            if problems or step.lasts:
+                await self._clock.sleep(step.every)
+
+    async def ask_in_background(self, step: steps.Ask, node: str) -> None:
+        """Send one request, and judge its answer whenever it comes."""
+        problem = await self._ask_one(step, node, step.body, BACKGROUND_S)
+        if problem is not None and problem.kind == WRONG:
+            raise Unexpected(problem)
+
+    async def find(self, step: steps.Find, nodes: Sequence[str]) -> str:
+        """Return the node that gives the answer."""
+        deadline, ask = self._clock.now() + step.within, steps.Ask(body=step.body, answer=step.answer)
+        while True:
+            problems = await self._ask_all(ask, nodes)
+            found = [node for node, problem in zip(nodes, problems, strict=True) if problem is None]
+            if len(found) == 1 or (found and step.takes_any):
+                return found[0]
+            if self._clock.now() >= deadline:
+                break
+            await self._clock.sleep(step.every)
+        silent = [one for one in problems if one is not None and one.kind == SILENT]
+        if silent and not found:
+            raise Unexpected(silent[0])
+        sentence = (
+            f"for {step.within:g} s, not exactly one of {', '.join(nodes)} has answered {_shown(step.body)} "
+            f"with {_shown(step.answer)}; in the end, {' and '.join(found) or 'none'} did"
+        )
+        raise Unexpected(self._finding(WRONG, "", sentence))
+
+    async def _ask_all(self, step: steps.Ask, nodes: Sequence[str], earlier: int = 0) -> list[Finding | None]:
+        """``earlier`` is how often the step has asked before."""
+        if not nodes:
+            sentence = "the script asks while no node runs: it needs a `start` or `heal` before"
+            raise Unexpected(self._finding(WRONG, "", sentence))
+        body = step.body | ({step.rising: step.body[step.rising] + earlier} if step.rising else {})
+        if step.source:  # only one client can have that name at a time
+            return [await self._ask_one(step, node, body, ANSWER_S) for node in nodes]
+        return await asyncio.gather(*(self._ask_one(step, node, body, ANSWER_S) for node in nodes))
+
+    async def _ask_one(self, step: steps.Ask, node: str, body: Body, timeout_s: float) -> Finding | None:
+        """Return what is wrong with the answer of a node."""
+        client, refusal = self._new_client(step.source), None
+        try:
+            answer = await client.ask(node, body, timeout_s)
+        except Unanswered:
+            sentence = f"{node} does not answer {_shown(body)} within {timeout_s:g} s"
+            return None if step.fails else self._finding(SILENT, node, sentence)
+        except Refused as refused:
+            answer, refusal = {"type": "error", "code": refused.code}, refused
+        finally:
+            client.close()
+        wanted = {"type": f"{body.get('type')}_ok", **step.answer}
+        fits = all(_same(answer.get(key), value, any_order=step.any_order) for key, value in wanted.items())
+        if fits is step.fails:
+            said = f"{node} answers {_shown(body)} with {refusal or _shown(answer)}"
+            if step.fails:
+                return self._finding(WRONG, node, f"{said}, which it must not")
+            if refusal is not None and refusal.code in UNAVAILABLE:
+                return self._finding(SILENT, node, said)
+            return self._finding(WRONG, node, f"{said}, not with {_shown(wanted)}")
+        if step.unique and refusal is None:
+            value = key_of(answer.get(step.unique))
+            if value in self._given:
+                said = f"{node} gives the {step.unique} {value[:SHOWN_CHARACTERS]}"
+                return self._finding(WRONG, node, f"{said}, as {self._given[value]}")
+            self._given[value] = f"{node} did at {self._clock.now():.2f} s"
+        return None
+
+    def _finding(self, kind: MaelstromKind, node: str, sentence: str) -> Finding:
+        return Finding(kind, sentence, self._clock.now(), subject=node)
+
+
+def _lasting(first: Finding, last: Finding, within_s: float) -> Finding:
+    """Join the first and the last wrong answer of a node. A replay ends at the time of the first."""
+    if first is last:
+        return first
+    after = f"after {within_s:g} s"
+    rest = f", also {after}" if first.sentence == last.sentence else f"; {after}, {last.sentence}"
+    return replace(first, sentence=first.sentence + rest)
+
+
+def _same(found: Any, wanted: Any, *, any_order: bool) -> bool:
+    if any_order and isinstance(found, list) and isinstance(wanted, list):
+        return sorted(map(key_of, found)) == sorted(map(key_of, wanted))
+    return bool(found == wanted)
+
+
+def _shown(body: Body) -> str:
+    text = json.dumps({key: value for key, value in body.items() if key not in ("msg_id", "in_reply_to")})
+    return text if len(text) <= SHOWN_CHARACTERS else f"{text[:SHOWN_CHARACTERS]}..."
