@@ -61,4 +61,5 @@ def print_grade(grade: Grade, *, as_json: bool) -> None:
                 else textwrap.wrap(line, width - len(INDENT), break_on_hyphens=False)
             )
             click.echo(textwrap.indent("\n".join(parts), INDENT))
-    click.echo(styled(f"\n{grade.lab}: {grade.points} of {grade.points_max} points", bold=True))
+    rest = ", undecided" if grade.verdict.word == "undecided" else ""
+    click.echo(styled(f"\n{grade.lab}: {grade.points} of {grade.points_max} points{rest}", bold=True))

@@ -139,15 +139,9 @@ class Classroom:
     def _remarks(self, grades: list[Grade]) -> Iterator[str]:
         right = {grade.seed: self._facts(grade.seed) if grade.answers else set() for grade in grades}
         for grade in grades:
-            if not grade.digest:
-                yield f"{grade.student}: {grade.marks[0].why} The next run tries again."
-            elif grade.marks[0].state == "not checked":
-                yield f"{grade.student}: {grade.marks[0].why}"
-            yield from (
-                f"{grade.student}: {note}"
-                for note in grade.notes
-                if note.startswith(("The lab was", "The submission has no"))
-            )
+            again = "" if grade.digest else " The next run tries again."
+            yield from (f"{grade.student}: {reason}{again}" for reason in grade.verdict.undecided)
+            yield from (f"{grade.student}: {remark}" for remark in grade.remarks)
             wrong = {(key, answer.casefold()) for key, answer in grade.answers.items()} - right[grade.seed]
             other = max(grades, key=lambda other: len(wrong & right[other.seed]))
             if len(copied := sorted(key for key, _ in wrong & right[other.seed])) >= COPIED_FACTS_MIN:

@@ -11,8 +11,9 @@ from urllib.parse import quote
 from msgspec.structs import replace
 
 from shoal.checkers.catalogue import checkers
-from shoal.course.grade import Miss, fits, shown
+from shoal.course.grade import Outcome, fits, shown, unmet
 from shoal.course.lab import Condition, Inspection, Lab
+from shoal.judge.verdict import Verdict
 from shoal.scenario.load import written
 from shoal.scenario.model import FaultStep
 from shoal.scenario.sequence import do_steps, find_containers
@@ -32,12 +33,12 @@ def beginning_of(lab: Lab, seed: int) -> Beginning:
     )
 
 
-async def examine(condition: Condition, stage: Stage) -> Miss | None:
-    """Return why a condition is not true in a cluster, or None. Its faults end with it."""
+async def examine(condition: Condition, stage: Stage) -> Outcome:
+    """Decide whether a condition is true in a cluster. Its faults end with it."""
     if condition.inspect is not None:
-        return await _inspect(condition, condition.inspect, stage)
+        return Outcome(await _inspect(condition, condition.inspect, stage))
     if condition.invariants:
-        return await _invariants(condition.invariants, stage)
+        return Outcome(await _invariants(condition.invariants, stage))
     steps = [
         replace(step, id=step.id or f"check-{number}") if isinstance(step, FaultStep) else step
         for number, step in enumerate(condition.steps)
@@ -45,20 +46,20 @@ async def examine(condition: Condition, stage: Stage) -> Miss | None:
     problem = await do_steps(steps, stage, condition.traffic)
     if faults := tuple(step.id for step in steps if isinstance(step, FaultStep)):
         await stage.heal(faults)
-    return Miss(problem) if problem else None
+    return Outcome(unmet(problem) if problem else Verdict())
 
 
-async def _inspect(condition: Condition, what: Inspection, stage: Stage) -> Miss | None:
-    if isinstance(value := await _value(what, stage), Miss):
+async def _inspect(condition: Condition, what: Inspection, stage: Stage) -> Verdict:
+    if isinstance(value := await _value(what, stage), Verdict):
         return value
     name = what.container or what.network or what.service
     seen = f"{what.field} of {name} is {shown(value)[:VALUE_CHARACTERS_MAX] or 'empty'}"
     if condition.apart_from is not None:
-        if isinstance(other := await _value(condition.apart_from, stage), Miss):
+        if isinstance(other := await _value(condition.apart_from, stage), Verdict):
             return other
         if not _are_apart(shown(value), shown(other)):
-            return Miss(f"{seen}, and the other is {shown(other)[:VALUE_CHARACTERS_MAX] or 'empty'}")
-    return None if fits(condition, value) else Miss(seen)
+            return unmet(f"{seen}, and the other is {shown(other)[:VALUE_CHARACTERS_MAX] or 'empty'}")
+    return Verdict() if fits(condition, value) else unmet(seen)
 
 
 def _are_apart(one: str, other: str) -> bool:
@@ -69,7 +70,7 @@ def _are_apart(one: str, other: str) -> bool:
 
 
 async def _value(what: Inspection, stage: Stage) -> Any:
-    """Return a value of `docker inspect`, or a Miss."""
+    """Return a value of `docker inspect`, or the Verdict if there is nothing to inspect."""
     node, name = what.on or stage.nodes()[0], what.container or what.network or what.service
     path = f"/{'networks' if what.network else 'services'}/{quote(name)}"
     if what.container:
@@ -78,7 +79,7 @@ async def _value(what: Inspection, stage: Stage) -> Any:
             node = placed.node
     outcome = await stage.request(node, "GET", path)
     if outcome.code != 200:
-        return Miss(f"{node}: {complaint(outcome)}")
+        return unmet(f"{node}: {complaint(outcome)}")
     return _field(json.loads(outcome.text), what.field.removeprefix("."))
 
 
@@ -92,13 +93,13 @@ def _field(value: Any, path: str) -> Any:
     return value[path] if path in value else _field(value.get(key), rest)
 
 
-async def _invariants(names: Sequence[str], stage: Stage) -> Miss | None:
+async def _invariants(names: Sequence[str], stage: Stage) -> Verdict:
     """Look twice, because some problems count only if they last."""
     chosen = checkers(names)
     for wait_s in (0.0, max(checker.within_s for checker in chosen) + 0.01):
         await stage.sleep_until(stage.now() + wait_s)
         snapshot = await stage.snapshot()
         for checker in chosen:
-            for violation in checker.check(snapshot):
-                return Miss(violation.sentence)
-    return None
+            if findings := tuple(checker.check(snapshot)):
+                return Verdict(findings)
+    return Verdict()

@@ -15,10 +15,13 @@ from shoal.course.grade import Grade
 from shoal.report.junit import clean
 from shoal.stored_formats import GRADE, MARK
 
+JUNIT_KINDS = {"passed": "", "failed": "failure", "not checked": "skipped"}
+
 
 def plain(grade: Grade) -> dict[str, Any]:
-    """Return a grade as values of JSON, with its sums."""
-    return {"points": grade.points, "points_max": grade.points_max, **msgspec.to_builtins(grade)}
+    """Return a grade as values of JSON, with its sums and its verdict."""
+    sums = {"points": grade.points, "points_max": grade.points_max}
+    return {**sums, **grade.verdict.as_json(), **msgspec.to_builtins(grade)}
 
 
 def as_json(grade: Grade) -> str:
@@ -42,23 +45,26 @@ def gradescope(grade: Grade) -> str:
         for number, mark in enumerate(grade.marks, 1)
     ]
     whole = {"score": grade.points, "output": "\n".join(grade.notes), "output_format": "text", "tests": tests}
-    return json.dumps({**whole, "extra_data": {"seed": grade.seed}}, indent=2) + "\n"
+    return (
+        json.dumps({**whole, "extra_data": {"seed": grade.seed, "verdict": grade.verdict.word}}, indent=2)
+        + "\n"
+    )
 
 
 def junit(grade: Grade) -> str:
     """Return XML with a test case for each check."""
-    states = [mark.state for mark in grade.marks]
+    kinds = ["error" if mark.undecided else JUNIT_KINDS[mark.state] for mark in grade.marks]
     counts = {
-        "tests": len(states),
-        "failures": states.count("failed"),
-        "skipped": states.count("not checked"),
+        "tests": len(kinds),
+        "failures": kinds.count("failure"),
+        "errors": kinds.count("error"),
+        "skipped": kinds.count("skipped"),
     }
     suite = ElementTree.Element("testsuite", {key: str(count) for key, count in counts.items()})
     suite.set("name", clean(f"{grade.lab}: {grade.student}"))
-    for mark in grade.marks:
+    for mark, kind in zip(grade.marks, kinds, strict=True):
         case = ElementTree.SubElement(suite, "testcase", classname=clean(grade.lab), name=clean(mark.name))
-        if mark.state != "passed":
-            kind = "failure" if mark.state == "failed" else "skipped"
+        if kind:
             ElementTree.SubElement(case, kind, message=clean(mark.why)).text = clean(mark.reason())
     ElementTree.indent(suite)
     return ElementTree.tostring(suite, encoding="unicode", xml_declaration=True) + "\n"
@@ -74,7 +80,6 @@ def table(grades: Mapping[str, Grade]) -> str:
         name = (
             grade.student if grade.student[:1].isalnum() else f"'{grade.student}"
         )  # or it could be a formula
-        writer.writerow(
-            [name, folder, grade.points, grade.points_max, *(mark.points for mark in grade.marks)]
-        )
+        points = [mark.points for mark in grade.marks]
+        writer.writerow([name, folder, grade.points, grade.points_max, *points])
     return text.getvalue()

@@ -42,6 +42,7 @@ class Job:
     """The student's own, and then those with which a program must pass, too."""
     files: Mapping[str, bytes]
     notes: tuple[str, ...] = ()
+    """For the student and the teacher."""
     trusts: bool = False
     """Whether it runs also where no jails are possible."""
     time_limit_s: float = TIME_LIMIT_S
@@ -52,15 +53,17 @@ class Job:
         """It changes if anything changes that a grade follows from."""
         return hashlib.sha256(msgspec.json.encode((code_digest(), self))).hexdigest()
 
-    def graded(self, lab: Lab, found: tuple[Mark, ...], *notes: str) -> Grade:
-        """Return its grade with these marks."""
+    def graded(self, lab: Lab, found: tuple[Mark, ...], *notes: str, remark: str = "") -> Grade:
+        """Return its grade with these marks. ``remark`` is a note that the teacher gets, too."""
+        remarks = tuple(map(visible, filter(None, (*self.notes, remark))))
         answers = pairs_of(self.files.get(ANSWERS, b""))
         return Grade(
             lab=lab.title,
             student=self.student,
             seed=self.seeds[0],
             marks=found,
-            notes=tuple(map(visible, (*self.notes, *notes))),
+            notes=(*remarks, *map(visible, notes)),
+            remarks=remarks,
             answers={key: visible(answers.get(key, "")) for key in lab.facts},
             digest=self.digest,
         )
@@ -89,12 +92,14 @@ def grade(job: Job, show: Callable[[bytes], None] = lambda text: None) -> Grade:
 def _commands(job: Job, lab: Lab, show: Callable[[bytes], None]) -> Grade:
     beginning = cluster_checks.beginning_of(lab, job.seeds[0])
     with closing(Driver(beginning, (), lambda _: None, hurries=True)) as driver:
-        notes = [f"The submission has no file {SCRIPT}."]
-        if SCRIPT in job.files:
+        notes, remark = list[str](), ""
+        if SCRIPT not in job.files:
+            remark = f"The submission has no file {SCRIPT}."
+        else:
             notes = asyncio.run(AnswerScript(driver, job.files, show).run(job.time_limit_s))
         simulation, answers = driver.simulation, pairs_of(job.files.get(ANSWERS, b""))
         found = marks(lab, answers, lambda one: simulation.run(cluster_checks.examine(one, simulation.stage)))
-        return job.graded(lab, tuple(found), *notes)
+        return job.graded(lab, tuple(found), *notes, remark=remark)
 
 
 def _program(job: Job, lab: Lab) -> Grade:

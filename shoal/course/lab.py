@@ -15,8 +15,10 @@ from shoal.scenario.containers import ScenarioTraffic, Seconds, Struct, seconds
 from shoal.scenario.model import AnyStep, Scenario
 
 Value = str | int | bool
-Measure = Literal["requests", "answered", "messages", "messages_per_request", "spread_s"]
-"""See Result.measures (shoal/maelstrom/result.py)."""
+Measure = Literal[
+    "requests", "answered", "messages", "messages_per_request", "messages_of_one_node", "spread_s"
+]
+"""See Result.measures (shoal/maelstrom/result.py), and Senders (program_checks.py)."""
 
 
 class LabError(Exception):
@@ -97,6 +99,8 @@ class Lab(Struct, frozen=True, kw_only=True):
     facts: dict[str, str] = msgspec.field(default_factory=dict)
     """The questions of answers.yaml, by their keys."""
     runs: dict[str, Run] = msgspec.field(default_factory=dict)
+    silent: str = ""
+    """What a student reads if a script gets no answer, in place of the condition's sentence."""
     checks: Annotated[tuple[Check, ...], Meta(min_length=1)]
 
     @property

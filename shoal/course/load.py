@@ -63,15 +63,7 @@ class LabFile:
 
     def lab(self, seed: int) -> Lab:
         """Return the lab that a student with this seed has."""
-        name, drawn = f"{self.name}/{FILE}", self.values(seed).values()
-        try:
-            value, positions = read(self.filled(self.text, seed), name)
-            converted(_completed(value, lambda word: True), positions, name, Lab, _problems)
-            return converted(
-                _completed(value, lambda word: word in drawn), positions, name, Lab, _cluster_problems
-            )
-        except ScenarioError as error:
-            raise LabError(str(error)) from None
+        return _lab(self, seed)
 
 
 def built_in() -> list[Path]:
@@ -94,6 +86,19 @@ def find(name: str) -> Path:
 def load(folder: Path) -> LabFile:
     """Read the lab in a folder. Raises OSError."""
     return LabFile(folder.name, (folder / FILE).read_text("utf-8-sig", "replace"))
+
+
+@lru_cache(32)
+def _lab(file: LabFile, seed: int) -> Lab:
+    name, drawn = f"{file.name}/{FILE}", file.values(seed).values()
+    try:
+        value, positions = read(file.filled(file.text, seed), name)
+        converted(_completed(value, lambda word: True), positions, name, Lab, _problems)
+        return converted(
+            _completed(value, lambda word: word in drawn), positions, name, Lab, _cluster_problems
+        )
+    except ScenarioError as error:
+        raise LabError(str(error)) from None
 
 
 @lru_cache(32)
@@ -194,5 +199,18 @@ def _run_problems(run: Run) -> Iterator[Problem]:
                     ("script", number),
                     f'there is no node "{name}": write one of {", ".join(sorted(known))}',
                 )
+        if isinstance(step, steps.Question) and step.every <= 0:
+            yield ("script", number), "every must be more than 0s"
         if isinstance(step, steps.Find):
-            known |= {step.name, f"not-{step.name}"}
+            known |= {step.name, f"not-{step.name}", *step.others}
+        if isinstance(step, steps.Ask):
+            yield from ((("script", number), reason) for reason in _ask_problems(step))
+
+
+def _ask_problems(step: steps.Ask) -> Iterator[str]:
+    if step.rising and not isinstance(step.body.get(step.rising), int):
+        yield f'rising needs a whole number in the field "{step.rising}" of the body'
+    if step.final and not step.within:
+        yield "final needs within"
+    if step.background and (step.within or step.lasts or step.times > 1 or step.source or step.or_end):
+        yield "a client in the background asks once: leave out within, for, times, from and or_end"

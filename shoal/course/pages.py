@@ -50,7 +50,7 @@ def student_page(grade: Grade) -> str:
         )
         for number, mark in enumerate(grade.marks, 1)
     ]
-    about = tag("p", f"{grade.student}, seed {grade.seed}", cls="about")
+    about = tag("p", f"{grade.student}, seed {grade.seed}: {grade.verdict.word}", cls="about")
     return page(
         f"{grade.lab}: {grade.points} of {grade.points_max} points",
         about,
@@ -63,7 +63,8 @@ def class_page(grades: Mapping[str, Grade], remarks: Sequence[str]) -> str:
     """Return the page of a class. ``grades`` has at least one, by the name of its folder."""
     first = next(iter(grades.values()))
     head = tag(
-        "tr", [tag("th", name) for name in ("student", "points", *(mark.name for mark in first.marks))]
+        "tr",
+        [tag("th", name) for name in ("student", "points", "verdict", *(mark.name for mark in first.marks))],
     )
     rows = [_row(f"{quote(folder)}/index.html", grade) for folder, grade in grades.items()]
     return page(
@@ -79,7 +80,9 @@ def summary(grades: Sequence[Grade]) -> str:
     """Describe a class in a sentence."""
     median, whole = statistics.median(grade.points for grade in grades), sum(grade.passed for grade in grades)
     most = grades[0].points_max
-    return f"{whole} of {len(grades)} submissions have all {most} points. The median is {median:g}."
+    undecided = sum(grade.verdict.word == "undecided" for grade in grades)
+    rest = f" Undecided: {undecided}." if undecided else ""
+    return f"{whole} of {len(grades)} submissions have all {most} points. The median is {median:g}.{rest}"
 
 
 def commonest_mistakes(grades: Sequence[Grade]) -> list[str]:
@@ -88,8 +91,8 @@ def commonest_mistakes(grades: Sequence[Grade]) -> list[str]:
     Each student reads other names in it, so the first student's sentence stands for all.
     """
     failed = [mark for grade in grades for mark in grade.marks if mark.state == "failed"]
-    sentences = {(mark.name, mark.condition): mark.why for mark in reversed(failed)}
-    counts = Counter((mark.name, mark.condition) for mark in failed)
+    sentences = {(mark.name, mark.condition or mark.why): mark.why for mark in reversed(failed)}
+    counts = Counter((mark.name, mark.condition or mark.why) for mark in failed)
     return [
         f'{count} of {len(grades)} in "{key[0]}": {sentences[key]}'
         for key, count in counts.most_common(MISTAKES_MAX)
@@ -101,7 +104,8 @@ def _row(link: str, grade: Grade) -> Markup:
         tag("td", tag("a", mark.points, href=f"{link}#check-{number}"), title=mark.why, style=_color(mark))
         for number, mark in enumerate(grade.marks, 1)
     ]
-    return tag("tr", tag("td", tag("a", grade.student, href=link)), tag("td", grade.points), cells)
+    student = tag("td", tag("a", grade.student, href=link))
+    return tag("tr", student, tag("td", grade.points), tag("td", grade.verdict.word), cells)
 
 
 def _color(mark: Mark) -> str:

@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
 import sys
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
 import msgspec
 
-from shoal.course.grade import Miss
-from shoal.course.lab import Condition, Lab, Run
+from shoal.course.grade import Outcome, unmet
+from shoal.course.lab import Condition, Lab, LabError, Run
 from shoal.judge.verdict import Finding, Verdict
-from shoal.maelstrom.messages import Message
+from shoal.maelstrom import steps
+from shoal.maelstrom.messages import Message, is_client
 from shoal.maelstrom.network import Latency
 from shoal.maelstrom.play import BROKEN, FLOOD, QUIET, Watch, play
 from shoal.maelstrom.programs.choose import Choice, find_interpreter
+from shoal.maelstrom.questions import SILENT, WRONG
 from shoal.maelstrom.result import Result
+from shoal.maelstrom.script import step_name
 from shoal.maelstrom.services import key_of
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
@@ -31,6 +36,7 @@ MEASURES = {
     "answered": "the nodes carried out {:.0%} of the requests",
     "messages": "the nodes sent each other {:.0f} messages",
     "messages_per_request": "the nodes sent each other {:.1f} messages for each request",
+    "messages_of_one_node": "one node sent {:.0f} messages to the others",
     "spread_s": "a value took {:.2f} s to reach all nodes",
 }
 
@@ -56,7 +62,14 @@ def limits_here() -> Limits | None:
 def play_run(
     run: Run, choice: Choice, seed: int, jail: Limits | None, watch: Watch = QUIET, cluster: str = ""
 ) -> Result:
-    """Play one run of a lab; with ``cluster`` in its containers. Raises NoStart, Failed, ClusterError."""
+    """Play one run of a lab; with ``cluster`` in its containers.
+
+    Raises NoStart, Failed, ClusterError, LabError.
+    """
+    if cluster and any(isinstance(step, steps.Partition) and step.type for step in run.script):
+        raise LabError(
+            "this run drops messages by type, which real packets cannot do: leave out --in-containers"
+        )
     nodes = tuple(f"n{number}" for number in range(1, run.nodes + 1))
     settings = Settings(
         workload=run.workload,
@@ -72,19 +85,39 @@ def play_run(
         jail=jail,
         cluster=cluster,
     )
-    senders: dict[str, dict[str, None]] = {}
+    senders = Senders(run.one_sender)
 
-    def note_sender(event: str, message: Message) -> None:
-        if event == "send" and (field := run.one_sender.get(kind := str(message.body.get("type")))):
-            what = f"{kind} with {field} {key_of(message.body.get(field))}"
-            senders.setdefault(what, {})[message.src] = None
+    def note(event: str, message: Message) -> None:
+        senders.watch(event, message)
         if watch.messages is not None:
             watch.messages(event, message)
 
-    result = play(settings, choice, seed, replace(watch, messages=note_sender))
-    shared = [f"{' and '.join(who)} have sent {what}" for what, who in senders.items() if len(who) > 1]
-    more = [Finding("two senders", sentence, 0.0) for sentence in shared[:1]]
-    return msgspec.structs.replace(result, verdict=Verdict(tuple(more)) + result.verdict)
+    result = play(settings, choice, seed, replace(watch, messages=note))
+    measures = {**result.measures, "messages_of_one_node": max(senders.sent[node] for node in nodes)}
+    return msgspec.structs.replace(result, verdict=senders.verdict + result.verdict, measures=measures)
+
+
+class Senders:
+    """Counts the messages of each node, and finds the first that breaks a run's `one_sender`."""
+
+    def __init__(self, fields: Mapping[str, str]) -> None:
+        self._fields = fields
+        self._first: dict[str, str] = {}
+        self._begun: float | None = None
+        self.verdict = Verdict()
+        self.sent = Counter[str]()
+        """By sender, without the answers to clients."""
+
+    def watch(self, event: str, message: Message) -> None:
+        """See Network.watch."""
+        now = asyncio.get_running_loop().time()
+        self._begun = now if self._begun is None else self._begun
+        self.sent[message.src] += event == "send" and not is_client(message.dest)
+        if event == "send" and (field := self._fields.get(kind := str(message.body.get("type")))):
+            what = f"{kind} with {field} {key_of(message.body.get(field))}"
+            if (first := self._first.setdefault(what, message.src)) != message.src and self.verdict:
+                sentence = f"{first} and {message.src} have sent {what}"
+                self.verdict = Verdict((Finding("two senders", sentence, now - self._begun),))
 
 
 class ProgramChecks:
@@ -97,36 +130,63 @@ class ProgramChecks:
         self._jail = jail
         self._results: dict[tuple[str, int], Result] = {}
 
-    def examine(self, condition: Condition) -> Miss | None:
-        """Return why a condition is not true with the first seed that shows it, or None. Raises NoStart."""
+    def examine(self, condition: Condition) -> Outcome:
+        """Return the outcome of the first seed that fails, or else is undecided. Raises NoStart."""
         place = next(place for place, one in _by_place(self._own).items() if one is condition)
+        worst = Outcome(Verdict())
         for seed, lab in self._labs.items():
             varied = _by_place(lab).get(place)
             if varied is None or not varied.run:
                 continue  # `only` leaves it out for this seed
-            key = varied.run, seed
+            run, key = lab.runs[varied.run], (varied.run, seed)
             if key not in self._results:
-                self._results[key] = play_run(lab.runs[varied.run], self._choice, seed, self._jail)
-            if miss := _miss(varied, self._results[key]):
-                return msgspec.structs.replace(miss, replay=f"lab replay {varied.run} --seed {seed}")
-        return None
+                self._results[key] = play_run(run, self._choice, seed, self._jail)
+            verdict = _verdict(varied, run, self._results[key])
+            replay = f"lab replay {varied.run} --seed {seed}"
+            if verdict.findings:
+                return Outcome(verdict, _why(lab, varied, verdict.findings[0]), replay)
+            if verdict.undecided and worst.verdict:
+                worst = Outcome(verdict, replay=replay)
+        return worst
 
 
 def _by_place(lab: Lab) -> dict[tuple[str, int], Condition]:
     return {(check.name, number): one for check in lab.checks for number, one in enumerate(check.conditions)}
 
 
-def _miss(condition: Condition, result: Result) -> Miss | None:
-    for mistake in result.mistakes:
-        if mistake.kind in (BROKEN, FLOOD) and mistake.kind not in (condition.without or ()):
-            return Miss(mistake.sentence, CRASHED)
-        if condition.without is None or mistake.kind in condition.without:
-            return Miss(mistake.sentence)
-    for sentence in result.undecided:
-        return Miss(sentence, "The judge cannot decide this run. Too many requests may have got no answer.")
+def _verdict(condition: Condition, run: Run, result: Result) -> Verdict:
+    """Return what a run says about one condition."""
+    kinds = condition.without
+    for finding in result.mistakes:
+        is_unexpected = _step_of(run, finding) is not None and WRONG in (kinds or ())
+        if kinds is None or finding.kind in (*kinds, BROKEN, FLOOD) or is_unexpected:
+            return Verdict((finding,))
+    for finding in result.mistakes:
+        if _step_of(run, finding) is not None:
+            return Verdict(undecided=(f"the run has ended early: {finding.sentence}",))
+    verdict = Verdict(undecided=result.undecided)
     for bounds, sign, word in ((condition.at_most, 1, "most"), (condition.at_least, -1, "least")):
         for name, bound in bounds.items():
-            if (found := result.measures.get(name, 0.0)) * sign > bound * sign:
+            if (found := result.measures.get(name)) is None:
+                verdict += Verdict(undecided=(f"the run has not measured {name}",))
+            elif found * sign > bound * sign:
                 limit = f"{bound:.0%}" if name == "answered" else f"{bound:g}"
-                return Miss(f"{MEASURES[name].format(found)}; the lab asks for at {word} {limit}")
+                return unmet(f"{MEASURES[name].format(found)}; the lab asks for at {word} {limit}")
+    return verdict
+
+
+def _why(lab: Lab, condition: Condition, finding: Finding) -> str:
+    """Return the sentence that stands for the condition's own, or ""."""
+    if finding.kind in (BROKEN, FLOOD) and finding.kind not in (condition.without or ()):
+        return CRASHED
+    if (step := _step_of(lab.runs[condition.run], finding)) is None:
+        return ""
+    return (finding.kind == SILENT and (step.silent or lab.silent)) or step.why
+
+
+def _step_of(run: Run, finding: Finding) -> steps.Question | None:
+    """Return the step of the script that has made a finding."""
+    for number, step in enumerate(run.script, 1):
+        if isinstance(step, steps.Question) and finding.subject == step_name(number):
+            return step
     return None

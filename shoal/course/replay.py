@@ -5,12 +5,11 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import json
-import math
 from collections import deque
 
 from shoal.judge.verdict import Verdict
 from shoal.maelstrom.messages import Message, is_client
-from shoal.maelstrom.result import Result, text_of
+from shoal.maelstrom.result import Change, Result, text_of
 from shoal.node.model.overview import HostOverview, Overview
 from shoal.node.swarm.address_book import LAN
 from shoal.report.messages import Row
@@ -65,9 +64,10 @@ def _text(message: Message) -> str:
     return text if len(text) <= TEXT_CHARACTERS else f"{text[:TEXT_CHARACTERS]}..."
 
 
-def replay_page(log: MessageLog, result: Result, diagram: list[str], again: str) -> str:
-    """Return the page that plays a run: nodes stand for hosts, and messages for packets."""
-    names, rows = log.rows(result, math.inf, MESSAGES_MAX)
+def replay_page(log: MessageLog, result: Result, until_s: float, diagram: list[str], again: str) -> str:
+    """Return the page that plays a run up to a time: nodes stand for hosts, and messages for packets."""
+    names, rows = log.rows(result, until_s, MESSAGES_MAX)
+    changes = iter(result.faults)  # each row without a source is one of them, in the same order
     recorder = Recorder(journal := Journal())
     recorder.advance(0.0)
     for name in names:
@@ -82,7 +82,7 @@ def replay_page(log: MessageLog, result: Result, diagram: list[str], again: str)
             if lost:
                 journal.add("drops", {"node": row.target, "network": LAN, "reason": lost, "count": 1})
         else:
-            _record_fault(recorder, row.text)
+            _record_fault(recorder, next(changes))
     findings = tuple(dataclasses.replace(one, at=one.at or journal.now) for one in result.mistakes)
     journal.advance(max([journal.now, *(one.at for one in findings)]))
     verdict = Verdict(findings, result.undecided)
@@ -99,21 +99,20 @@ def replay_page(log: MessageLog, result: Result, diagram: list[str], again: str)
     )
 
 
-def _record_fault(recorder: Recorder, text: str) -> None:
-    """Record a sentence of shoal/maelstrom/faults.py or script.py."""
+def _record_fault(recorder: Recorder, change: Change) -> None:
     journal, well = recorder.journal, Overview(host=HostOverview())
-    journal.add("event", text)
-    match text.split(" ", 1):
-        case [node, "crashes"]:
-            recorder.absent(node, "dead")
-        case [node, "freezes"]:
-            recorder.absent(node, "frozen")
-        case [node, "starts again" | "continues"]:
-            recorder.answered(node, well, ())
-        case ["all", "is healed"]:
+    journal.add("event", change.text)
+    match change.kind:
+        case "crash":
+            recorder.absent(change.node, "dead")
+        case "pause":
+            recorder.absent(change.node, "frozen")
+        case "start" | "resume":
+            recorder.answered(change.node, well, ())
+        case "heal":
             journal.set("change", "network", None)
             for node, host in journal.all("host").items():
                 if host["state"] == "frozen":
                     recorder.answered(node, well, ())
-        case _:
-            journal.set("change", "network", f"The last change of the network: {text}.")
+        case "network":
+            journal.set("change", "network", f"The last change of the network: {change.text}.")

@@ -102,6 +102,8 @@ def _problem(found: Grade, wrong: WrongAnswer | None) -> str:
     failed = {mark.name: mark for mark in found.marks if mark.state == "failed"}
     if wrong is None and found.passed:
         return ""
+    if undecided := found.verdict.undecided:
+        return "\n  ".join(["it is undecided", *undecided])
     if wrong is not None and set(failed) == set(wrong.loses):
         if any(wrong.says in mark.why for mark in failed.values()):
             return ""

@@ -123,7 +123,7 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
 def check(seeds: int, name: str, as_json: bool) -> int:
     """Check your cluster or your program, and show the reason for each lost point.
 
-    Exit code 0: you have all points.
+    Exit code 0: you have all points. 1: a check fails. 3: none fails, but one is undecided.
     """
     from shoal.course.grading import grade
 
@@ -139,12 +139,13 @@ def check(seeds: int, name: str, as_json: bool) -> int:
         )
     print_grade(found, as_json=as_json)
     if not found.passed:
-        next_step(suggested("lab hint"))
+        if found.verdict.findings:
+            next_step(suggested("lab hint"))
     elif has_cluster:
         next_step(suggested("lab run", name), "it grades answer.sh, as your teacher does")
     else:
         click.echo("Hand in this folder.", err=True)
-    return 0 if found.passed else 1
+    return found.verdict.exit_code
 
 
 @command.command()
@@ -202,7 +203,7 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
     click.echo(
         "Hand in this folder." if found.passed else "Only the commands in answer.sh count here.", err=True
     )
-    return 0 if found.passed else 1
+    return found.verdict.exit_code
 
 
 @command.command()
@@ -231,18 +232,21 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
                 f'this lab has no program: "{suggested("trace --help")}" shows how to follow packets'
             )
         run, result = _play(place, run, seed, Watch(messages=log.watch), "")
-        until = until or min((one.at or math.inf for one in result.mistakes), default=math.inf)
+        if until is None:
+            until = min((one.at or math.inf for one in result.mistakes), default=math.inf)
+        undecided = [f"undecided: {reason}" for reason in result.undecided]
         verdict = (
-            "\n".join(one.sentence for one in result.mistakes)
+            "\n".join([*(one.sentence for one in result.mistakes), *undecided])
             or "The judge finds no wrong answer in this run."
         )
         lanes, rows = log.rows(result, until, LINES_DRAWN)
         drawn = replay_page(
-            log, result, [*text_of(lanes, rows)], suggested(f"lab replay {run} --seed {result.seed}")
+            log, result, until, [*text_of(lanes, rows)], suggested(f"lab replay {run} --seed {result.seed}")
         )
         Path("replay.html").write_text(drawn, "utf-8")
     if as_json:
-        print_json(msgspec.to_builtins({"mistakes": result.as_json()["mistakes"], "events": rows}))
+        shown = {"mistakes": result.as_json()["mistakes"], "events": msgspec.to_builtins(rows)}
+        print_json({**result.verdict.as_json(), **shown})
         return
     click.echo("\n".join([*text_of(*log.rows(result, until, LINES_SHOWN)), "", verdict]))
     next_step("xdg-open replay.html", "it plays the run; --until shows earlier messages here")
