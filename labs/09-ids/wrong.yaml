@@ -27,3 +27,23 @@ always the same echo:
   replace: [["message[\"echo\"]", "\"hello\""]]
   loses: [Echo]
   says: does not send back
+a small range for each node:
+  replace: [['f"{node.id}-{start}-{next(counter)}"', "start * 10**6 + int(node.id[1:]) * 1000 + next(counter)"]]
+  loses: [No id twice]
+  says: a small range for each node
+one id for ever:
+  replace: [["{next(counter)}", ""]]
+  loses: [No id twice]
+  says: One node alone
+a node knows only that it has started before:
+  replace: [['load("starts", 0) + 1', 'min(2, load("starts", 0) + 1)']]
+  loses: [After a crash]
+  says: at each start
+the start is saved late:
+  replace: [['save("starts", start)', 'node.after(1, lambda: save("starts", start))']]
+  loses: [After a crash]
+  says: gives old ids again
+no answer to generate:
+  replace: [['@node.on("generate")', '@node.on("generated")']]
+  loses: [No id twice]
+  says: does not answer

@@ -3,11 +3,15 @@ aim: get each value everywhere, with few messages
 vary:
   one, other: [n1, n2, n3, n4, n5]
   value: 100-999
+  short: 1200-1900
+  long: 30-40
+  later: 5000-6000
   shape: [grid, line, tree2]
 hints:
   - Replay the run that fails, and look for a lost message. Who could know that it was lost?
   - Keep for each neighbour the values that it has not confirmed. Pass on only values that are new to you.
   - Send nothing at once. A few times a second, send each neighbour all its unconfirmed values in one message.
+silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   one-node: {nodes: 1, workload: broadcast, time_limit: 3s}
   one-value:
@@ -23,16 +27,34 @@ runs:
     workload: broadcast
     script:
       - *broadcast
-      - {at: 5s, do: partition, nodes: [<<other>>]}
-      - {do: ask, nodes: [<<other>>], body: {type: read}, answer: {messages: [<<value>>]}}
+      - {at: <<later>>ms, do: partition, nodes: [<<other>>]}
+      - do: ask
+        nodes: [<<other>>]
+        body: {type: read}
+        answer: {messages: [<<value>>]}
+        silent: &own-copy A node that is cut off does not show an old value. It must answer from its own copy.
+      - do: ask
+        nodes: [<<other>>]
+        body: {type: broadcast, message: <<later>>}
+        silent: A node that is cut off does not confirm a value. It must answer its clients at once.
+  twice:
+    nodes: 5
+    workload: broadcast
+    script:
+      - {do: duplicate, rate: 1}
+      - *broadcast
+      - {do: wait, for: 2s}
+      - {do: repeat}
+      - {do: wait, for: 1s}
+      - *everywhere
   short-cut:
     nodes: 5
     workload: broadcast
-    script: [&cut {do: partition, nodes: [<<one>>]}, *broadcast, {at: 1500ms, do: heal}, *everywhere]
+    script: [&cut {do: partition, nodes: [<<one>>]}, *broadcast, {at: <<short>>ms, do: heal}, *everywhere]
   long-cut:
     nodes: 5
     workload: broadcast
-    script: [*cut, *broadcast, {at: 30s, do: heal}, *everywhere]
+    script: [*cut, *broadcast, {at: <<long>>s, do: heal}, *everywhere]
   apart:
     workload: broadcast
     nodes: 5
@@ -55,12 +77,13 @@ checks:
         run: one-value
         without: [flood]
         at_most: {messages: 1500}
-      - {why: A value does not reach all nodes., run: one-value}
+      - {why: Not all nodes show a value exactly once., run: one-value}
   - name: Partitions and loss
     points: 3
     needs: [Five nodes]
     conditions:
-      - {why: A node that is cut off does not show an old value. It must answer from its own copy., run: alone}
+      - {why: *own-copy, run: alone}
+      - {why: A value that arrives twice is not shown exactly once. Messages must be idempotent., run: twice}
       - {why: A value gets through a partition. Nodes may talk only with messages., run: apart}
       - {why: A value from a short partition never arrives. A lost message must be sent again., run: short-cut}
       - {why: "A value from a long partition does not arrive within 10 s. Never give up: a partition can last any time.", run: long-cut}

@@ -24,3 +24,25 @@ only the newest value:
   replace: [["sorted(known)", "sorted(known)[-1:]"]]
   loses: [One node]
   says: One node alone
+nothing is passed on:
+  replace: [["if neighbour != source:", 'if source.startswith("c"):']]
+  loses: [Five nodes]
+  says: Not all nodes show
+a value that arrives twice is kept twice:
+  replace:
+    - ["known = set()", "known, copies, numbers = set(), [], set()"]
+    - - '    learn(message["values"]'
+      - "    if (message[\"src\"], message[\"msg_id\"]) in numbers:\n        copies.extend(message[\"values\"])\n    numbers.add((message[\"src\"], message[\"msg_id\"]))\n    learn(message[\"values\"]"
+    - ["sorted(known)", "[*known, *copies]"]
+  loses: [Partitions and loss]
+  says: must be idempotent
+a client waits for a neighbour:
+  replace:
+    - - "[\"message\"]], message[\"src\"])\n    node.reply(message)"
+      - "[\"message\"]], message[\"src\"])\n    node.call([*node.others, node.id][0], \"gossip\", lambda reply: node.reply(message), values=[])"
+  loses: [Partitions and loss]
+  says: answer its clients at once
+too seldom:
+  replace: [["every(0.4", "every(1.4"]]
+  loses: [Few messages]
+  says: too long to spread

@@ -16,3 +16,43 @@ only in memory:
   replace: [['save("sums", sums)', ""]]
   loses: [Crashes]
   says: Save it before you answer
+nobody is told:
+  replace: [["node.every(1, tell_all)", ""]]
+  loses: [The right sum]
+  says: does not show on all
+later than 10 seconds:
+  replace: [["every(1,", "every(12,"]]
+  loses: [The right sum]
+  says: An addition on one node
+no sum below zero:
+  replace: [["value=sum(", "value=abs(sum("], ["sums.values()))", "sums.values())))"]]
+  loses: [The right sum]
+  says: A subtraction is lost
+the last message wins:
+  replace:
+    - ["node.every(1, tell_all)", ""]
+    - ['save("sums", sums)', "save(\"sums\", sums)\n    tell_all()"]
+    - ["sums=sums)", "sums={node.id: sums[node.id]})"]
+    - ["list(map(max, sums.get(name, [0, 0]), theirs))", "theirs"]
+  loses: [A bad network]
+  says: order of merges
+each state is sent once:
+  replace: [["node.every(1, tell_all)", ""], ['save("sums", sums)', "save(\"sums\", sums)\n    tell_all()"]]
+  loses: [A bad network]
+  says: must be sent again
+a client waits for another node:
+  replace:
+    - - "save(\"sums\", sums)\n    node.reply(message)"
+      - "save(\"sums\", sums)\n    node.call(node.others[0], \"read\", lambda reply: node.reply(message))"
+  loses: [A bad network]
+  says: must not need another node
+saved after the answer:
+  replace: [['save("sums", sums)', 'node.after(0.1, lambda: save("sums", sums))']]
+  loses: [Crashes]
+  says: confirmed and then lost
+the own count begins anew:
+  replace:
+    - ["own = sums.setdefault(node.id, [0, 0])", "own = sums[node.id] = fresh"]
+    - ["sums = load", "fresh = [0, 0]\nsums = load"]
+  loses: [Crashes]
+  says: go on with its own count

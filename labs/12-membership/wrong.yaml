@@ -22,3 +22,31 @@ endless patience:
   replace: [["= 4, 7", "= 4, 700"]]
   loses: [A crash is noticed]
   says: who lives
+a little later than 12 seconds:
+  replace: [["= 4, 7", "= 4, 13.5"]]
+  loses: [A crash is noticed]
+  says: within 12 s
+a node leaves itself out:
+  replace: [["name == node.id or", "name != node.id and"]]
+  loses: [A crash is noticed]
+  says: at the start
+six messages a second:
+  replace: [["4, 7", "6, 7"]]
+  loses: [It scales]
+  says: Sixteen nodes send too many
+one node talks to all:
+  replace: [["min(FANOUT, len(node.others))", 'len(node.others) if node.id == "n1" else FANOUT']]
+  loses: [It scales]
+  says: holds for each node
+news from a node that was away count as new:
+  replace:
+    - - "if theirs > beats[name]:"
+      - "if theirs > beats[name] or (name != node.id and theirs != beats[name] and not is_alive(name)):"
+  loses: [Cuts and returns]
+  says: back to life
+the victim by heart:
+  replace:
+    - - "def members(message):"
+      - "def members(message):\n    if len(node.ids) == 16:\n        return node.reply(message, alive=node.ids[:15])"
+  loses: [It scales]
+  says: Sixteen nodes do not know

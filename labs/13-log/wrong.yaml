@@ -28,3 +28,34 @@ the newest first:
   replace: [["[offset:]", "[offset:][::-1]"]]
   loses: ["Each message once, in order"]
   says: out of order
+one log for all keys:
+  replace: [["log/{key}", "log"]]
+  loses: [One node]
+  says: a log of its own
+a poll shows one key:
+  replace: [["if not waiting:", "if found or not waiting:"]]
+  loses: [One node]
+  says: all keys that it names
+a poll ignores its offset:
+  replace: [["[offset:]", ""]]
+  loses: [One node]
+  says: number and show
+a failed cas is not tried again:
+  replace: [["change(name, default, changed, then)\n            else", "pass\n            else"]]
+  loses: [One order for all]
+  says: does not answer
+committed offsets of each node:
+  replace: [['"committed"', 'f"committed/{node.id}"']]
+  loses: [Committed offsets]
+  says: does not show on all nodes
+commits by read and write:
+  replace:
+    - - '        node.call("lin-kv", "cas"'
+      - "        kind = \"write\" if name == \"committed\" else \"cas\"\n        node.call(\"lin-kv\", kind"
+    - ["to=new,", "to=new, value=new,"]
+  loses: [Committed offsets]
+  says: the lower one wins
+a commit forgets the other keys:
+  replace: [["return old | {", "return {"]]
+  loses: [Committed offsets]
+  says: committed offset of its own

@@ -2,114 +2,599 @@ title: Raft
 aim: a key-value store that outlives any one node
 vary:
   voter, one, other: [n1, n2, n3]
-  key: 1000-9999
-  old, new: 100-999
-  term: 500-900
+  p, q, r, s, t: [n1, n2, n3, n4, n5]
+  key, second_key: 1000-9999
+  old, new, wrong: 100-999
+  # Digits are appended to it: <<term>>101 is the term after <<term>>100.
+  term: 5-90
 hints:
   - Figure 2 of the paper is exact. Compare your code with it line by line, and replay the run that fails.
   - Look at the term of each message and each reply first. A higher one makes you a follower. A reply from an older term means nothing.
   - Put reads into the log like writes, and answer a client only when its entry is applied. Save term, vote and log before each answer.
+silent: A node does not answer, or says "not now", although it could. So this run cannot tell whether its answer would be right.
 runs:
-  election:
-    one_sender: &leaders {append_entries: term}
-    script:
-      - &elect {do: find, name: leader, body: &status {type: status}, answer: &leads {role: leader}, within: 10s}
-      - {do: wait, for: 1s}
-      - {do: kill, nodes: [leader]}
-      - &replace {do: find, name: next, nodes: [not-leader], body: *status, answer: *leads, within: 10s}
-      - {do: kill, nodes: [next]}
-      - {do: ask, body: *status, answer: *leads, fails: true, for: 5s}
+  # -- elections
   votes:
     script:
       - &alone {do: kill, nodes: [<<one>>, <<other>>]}
       - &granted
         do: ask
+        nodes: [<<voter>>]
         from: <<one>>
-        body: {type: request_vote, term: <<term>>, candidate_id: <<one>>, last_log_index: 0, last_log_term: 0}
-        answer: {vote_granted: true}
-      - &refused
+        body: &first {type: request_vote, term: <<term>>100, candidate_id: <<one>>, last_log_index: 0, last_log_term: 0}
+        answer: {vote_granted: true, term: <<term>>100}
+        within: 3s
+        why: &new-term A node must take over a higher term. There it has a new vote, for the first candidate whose log is as good as its own.
+      - do: ask
+        from: <<one>>
+        body: *first
+        answer: &no {vote_granted: false}
+        fails: true
+        why: A candidate asks again, and does not get the vote that it has already. The first answer may have been lost.
+      - &second
         do: ask
         from: <<other>>
-        body: {type: request_vote, term: <<term>>, candidate_id: <<other>>, last_log_index: 0, last_log_term: 0}
-        answer: {vote_granted: false}
-  replication:
-    script:
+        body: {type: request_vote, term: <<term>>100, candidate_id: <<other>>, last_log_index: 0, last_log_term: 0}
+        answer: *no
+        within: 3s
+        final: true
+      - do: ask
+        from: <<one>>
+        body: &stale {type: request_vote, term: <<term>>099, candidate_id: <<one>>, last_log_index: 1000, last_log_term: <<term>>099}
+        answer: &yes {vote_granted: true}
+        fails: true
+        why: A node votes in a term that is older than its own.
+      - &granted-later
+        do: ask
+        from: <<other>>
+        body: {type: request_vote, term: <<term>>200, candidate_id: <<other>>, last_log_index: 0, last_log_term: 0}
+        answer: *yes
+        within: 3s
+        why: *new-term
+      # A node may ignore candidates for a while after it has voted.
+      - do: ask
+        from: <<one>>
+        body: {type: request_vote, term: <<term>>299, candidate_id: <<one>>, last_log_index: 0, last_log_term: 0}
+        answer: *yes
+        or_end: true
+      - do: ask
+        from: <<one>>
+        body: &third {type: request_vote, term: <<term>>300, candidate_id: <<one>>, last_log_index: 0, last_log_term: 0}
+        answer: *yes
+        rising: term
+        every: 0.1s
+        for: 2.5s
+        why: A node begins an election just after it has given its vote. A vote restarts its election timer.
+      - do: ask
+        body: &status {type: status}
+        answer: &leads {role: leader}
+        fails: true
+        for: 3s
+        why: &lonely A node that is alone becomes leader. It needs the votes of a majority.
+  election:
+    one_sender: &leaders {append_entries: term}
+    script: &election
+      - &elect
+        do: find
+        name: leader
+        others: [b, c]
+        body: *status
+        answer: *leads
+        every: 0.2s
+        within: 10s
+        why: &no-leader The nodes can all talk, and do not elect exactly one leader within 10 s. A candidate asks all others, and timeouts must be random.
+      - &second-passes {do: wait, for: 1s}
       - *elect
-      - &write {do: ask, nodes: [leader], body: &put {type: write, key: <<key>>, value: <<old>>}, within: 5s}
-      - {do: wait, for: 1s}
+      - do: ask
+        nodes: [leader]
+        body: *status
+        answer: *leads
+        for: 2s
+        why: A leader loses its role without any fault. It must send heartbeats, and each restarts the election timer of a follower.
       - {do: kill, nodes: [leader]}
-      - &read {do: ask, body: &get {type: read, key: <<key>>}, answer: {value: <<old>>}, within: 15s}
-  minority:
+      - &replace
+        do: find
+        name: next
+        nodes: [not-leader]
+        others: [helper, spare]
+        body: *status
+        answer: *leads
+        every: 0.2s
+        within: 15s
+        why: &no-successor A majority that has lost its leader does not elect exactly one new leader. A candidate asks all others, in a new term.
+      - {do: kill, nodes: [next, helper]}
+      - {do: duplicate, rate: 1}
+      - {do: ask, body: *status, answer: *leads, fails: true, for: 4s}
+  election-of-five: {nodes: 5, one_sender: *leaders, script: *election}
+  pairs:
+    nodes: 5
     script:
+      - {do: partition, nodes: [<<p>>, <<q>>]}
+      - {do: partition, nodes: [<<r>>, <<s>>]}
+      - &nobody-leads {do: ask, body: *status, answer: *leads, fails: true, every: 1s, for: 4s}
+      - &apart {do: loss, rate: 1}
+      - {do: wait, for: 3s}
+      - &heal {do: heal}
+      - {do: partition, nodes: [<<p>>, <<r>>]}
+      - {do: partition, nodes: [<<q>>, <<s>>]}
+      - *nobody-leads
+      - {do: kill, nodes: [<<p>>, <<s>>]}
+      - *heal
+      - do: find
+        name: leader
+        body: *status
+        answer: *leads
+        within: 15s
+        why: Three of five nodes elect no leader after elections without a winner. Three are a majority, and a candidate must try again.
+  late-votes:
+    script:
+      - *alone
+      - *granted
+      - {do: partition, nodes: [<<one>>], to: [<<voter>>], one_way: true}
+      - {do: start, nodes: [<<one>>]}
+      - {do: wait, for: 3s}
+      - {do: kill, nodes: [<<one>>]}
+      - &moment {do: wait, for: 0.1s}
+      - *heal
+      - *granted-later
+      - {do: wait, for: 1.5s}
+      - {do: repeat, nodes: [<<one>>]}
+      - {do: ask, body: *status, answer: *leads, fails: true, for: 1s}
+  campaign:
+    script:
+      - *alone
+      - *granted
+      - {do: wait, for: 2.5s}
+      # With pre-vote, a node that is alone begins no term. Then this run does not apply.
+      - &has-campaigned
+        do: ask
+        from: <<other>>
+        body: &after-first {type: request_vote, term: <<term>>101, candidate_id: <<other>>, last_log_index: 0, last_log_term: 0}
+        answer: *no
+        or_end: true
+      - *granted-later
+      - do: ask
+        from: <<one>>
+        body: {type: request_vote, term: <<term>>200, candidate_id: <<one>>, last_log_index: 0, last_log_term: 0}
+        answer: *yes
+        fails: true
+        every: 0.25s
+        for: 5s
+        why: &one-vote A node must give its vote of a term to the first candidate and to no other.
+      - do: ask
+        from: <<one>>
+        body: {type: request_vote, term: <<term>>201, candidate_id: <<one>>, last_log_index: 0, last_log_term: 0}
+        answer: *yes
+        fails: true
+        why: A node begins no election while it refuses candidates. Only a vote that it gives restarts its timer.
+      # Only an answer can tell the first node of the term of the second.
+      - {do: partition, nodes: [<<one>>], to: [<<voter>>], one_way: true, type: request_vote}
+      - {do: start, nodes: [<<one>>]}
+      - do: ask
+        nodes: [<<one>>]
+        from: <<other>>
+        body: {type: request_vote, term: <<term>>400, candidate_id: <<other>>, last_log_index: 0, last_log_term: 0}
+        answer: *yes
+        or_end: true
+      - {do: wait, for: 4s}
+      - do: ask
+        nodes: [<<voter>>]
+        from: <<other>>
+        body: {type: request_vote, term: <<term>>399, candidate_id: <<other>>, last_log_index: 0, last_log_term: 0}
+        answer: *yes
+        fails: true
+  same-term:
+    one_sender: *leaders
+    script:
+      # The first node has a head start, so it wins the next term.
+      - *alone
+      - *granted
+      - {do: wait, for: 0.58s}
+      - {do: start, nodes: [<<one>>]}
+      - do: find
+        name: leader
+        others: [b]
+        body: *status
+        answer: *leads
+        every: 0.2s
+        within: 15s
+        why: Two of three nodes do not elect exactly one leader. After a timeout, a node begins a new term, asks all others, and counts its own vote.
+      - {do: kill, nodes: [b]}
+      - do: ask
+        nodes: [leader]
+        from: b
+        body: {type: request_vote, term: <<term>>101, candidate_id: b, last_log_index: 1000, last_log_term: <<term>>100}
+        answer: *yes
+        fails: true
+        why: A leader has a vote left for the term that its election should have begun. A candidate begins a new term, and gives its one vote to itself.
+      # The third node becomes a candidate in that term, too.
+      - {do: partition, nodes: [leader], to: [<<other>>], type: append_entries}
+      - {do: start, nodes: [<<other>>]}
+      - do: ask
+        nodes: [<<other>>]
+        from: b
+        body: {type: request_vote, term: <<term>>100, candidate_id: b, last_log_index: 0, last_log_term: 0}
+        answer: *yes
+        or_end: true
+      - {do: ask, nodes: [<<other>>], body: *status, answer: &campaigns {role: candidate}, every: 0.1s, within: 3s, or_end: true}
+      - *moment
+      - *heal
+      - {do: ask, nodes: [<<other>>], body: *status, answer: *campaigns, fails: true, within: 10s}
+  step-down:
+    nodes: 5
+    script:
+      # The old leader is heard, but hears nothing.
       - *elect
       - &cut {do: partition, nodes: [leader]}
+      - *replace
+      - &heard {do: wait, for: 0.3s}
+      - *heal
+      - {do: partition, nodes: [next]}
+      - {do: partition, nodes: [not-leader], one_way: true}
+      - do: find
+        name: third
+        nodes: [helper, spare]
+        others: [rest]
+        body: *status
+        answer: *leads
+        every: 0.2s
+        within: 15s
+        why: Heartbeats of an old term keep a majority from electing a leader. A node must refuse them, and not restart its timer.
+      - *heard
+      # One old leader hears only a new one. The other hears only answers.
+      - *heal
+      - {do: partition, nodes: [leader], one_way: true}
+      - {do: partition, nodes: [leader], to: [next, rest]}
+      - {do: partition, nodes: [next], to: [third]}
+      - {do: partition, nodes: [next], type: request_vote}
+      - {do: partition, nodes: [leader], type: request_vote}
+      - do: ask
+        nodes: [leader]
+        body: *status
+        answer: *leads
+        fails: true
+        every: 0.1s
+        within: 3s
+        why: &deaf A leader gets append_entries of a higher term, and does not become a follower in that term.
+      - do: ask
+        nodes: [next]
+        body: *status
+        answer: *leads
+        fails: true
+        every: 0.1s
+        within: 3s
+        why: A leader does not learn of a higher term from the answers to append_entries. Each answer has the term of its sender.
+      - {do: kill, nodes: [next, rest]}
+      - *heal
+      - {do: partition, nodes: [leader], to: [third]}
+      - do: ask
+        nodes: [leader]
+        from: rest
+        body: {type: request_vote, term: 2, candidate_id: rest, last_log_index: 1000, last_log_term: 1}
+        answer: *yes
+        fails: true
+        why: *deaf
+      # A leader may ignore candidates.
+      - do: ask
+        nodes: [third]
+        from: rest
+        body: {type: request_vote, term: <<term>>100, candidate_id: rest, last_log_index: 1000, last_log_term: <<term>>099}
+        answer: *yes
+        or_end: true
+      - {do: ask, nodes: [third], body: *status, answer: *leads, fails: true}
+
+  # -- replication
+  replication:
+    script: &replication
+      - *elect
+      - {do: ask, nodes: [leader], body: &get {type: read, key: <<key>>}, answer: &absent {type: error, code: 20}, within: 5s, final: true, why: &no-key A read or cas of a key that does not exist must get error 20.}
+      - {do: ask, nodes: [leader], body: &never {type: cas, key: <<key>>, from: <<wrong>>, to: <<wrong>>}, answer: *absent, within: 5s, final: true, why: *no-key}
+      - &write
+        do: ask
+        nodes: [leader]
+        body: &put {type: write, key: <<key>>, value: <<old>>}
+        within: 5s
+        why: &no-write A leader that reaches a majority does not confirm a write.
+        silent: *no-write
+      - do: ask
+        body: *get
+        answer: &is-old {value: <<old>>}
+        within: 5s
+        final: true
+        why: &shared A node does not show the last confirmed value. Each node must answer from the shared log.
+        silent: &no-forward A follower does not carry out a request. It must pass it to the leader, and the answer back.
+      - {do: ask, nodes: [leader], body: *never, answer: {type: error, code: 22}, within: 5s, final: true, why: A cas must get error 22 if the value is not "from".}
+      - {do: ask, nodes: [b], body: &put-second {type: write, key: <<second_key>>, value: <<old>>}, within: 5s, why: *no-forward, silent: *no-forward}
+      - {do: ask, nodes: [leader], body: {type: cas, key: <<key>>, from: <<old>>, to: <<new>>}, within: 5s, final: true, why: &cas A cas must change the value if it is "from".}
+      - {do: ask, nodes: [leader], body: *get, answer: &is-new {value: <<new>>}, within: 5s, final: true, why: *cas}
+      - {do: ask, nodes: [leader], body: *put, within: 5s, why: *no-write, silent: *no-write}
+      - {do: kill, nodes: [leader]}
+      - &read-old
+        do: ask
+        body: *get
+        answer: *is-old
+        every: 0.1s
+        within: 15s
+        final: true
+        silent: &stuck A majority can talk, and carries out no request. It must not need the other nodes.
+      - &read-second {do: ask, body: {type: read, key: <<second_key>>}, answer: *is-old, within: 15s, final: true}
+  replication-of-five: {nodes: 5, script: *replication}
+  minority:
+    script: &minority
+      - do: find
+        name: leader
+        others: [helper, b, c]
+        body: *status
+        answer: *leads
+        every: 0.2s
+        within: 10s
+        why: *no-leader
+      - *write
+      - {do: partition, nodes: [b, c], to: [leader], one_way: true}
+      - *heard
+      - {do: kill, nodes: [b, c]}
+      - *moment
+      - *heal
+      - {do: duplicate, rate: 1}
       - {do: ask, nodes: [leader], body: &change {type: write, key: <<key>>, value: <<new>>}, fails: true}
-  old-log:
-    script: [*elect, *write, {do: wait, for: 1s}, *alone, *refused]
+      - do: ask
+        nodes: [leader]
+        body: *change
+        fails: true
+        background: true
+        why: A leader takes a late answer as proof of entries that it has appended since. An answer confirms only what was sent.
+      - *heard
+      - {do: repeat, nodes: [b, c]}
+      - *heard
+  minority-of-five: {nodes: 5, script: *minority}
   long-log:
     script:
       - *elect
+      - {do: partition, nodes: [c]}
       - *write
-      - {do: wait, for: 1s}
+      - *write
+      - {do: kill, nodes: [leader, c]}
+      - *heal
+      # A follower may ignore candidates while it hears a leader.
+      - &leader-is-missed {do: wait, for: 2s}
+      - do: ask
+        from: c
+        body: &empty-log {type: request_vote, term: <<term>>100, candidate_id: c, last_log_index: 0, last_log_term: 0}
+        answer: *no
+        within: 3s
+        final: true
+        why: A node votes for a candidate whose log lacks a committed entry.
+      - do: ask
+        from: c
+        body: {type: request_vote, term: <<term>>200, candidate_id: c, last_log_index: 1000, last_log_term: 0}
+        answer: *yes
+        fails: true
+      - do: ask
+        from: c
+        body: {type: request_vote, term: <<term>>300, candidate_id: c, last_log_index: 1, last_log_term: <<term>>299}
+        answer: *yes
+        within: 3s
+        why: A node refuses a log that is shorter but newer. The index counts only if the last terms are equal.
+  old-log:
+    script: &old-log
+      - *elect
+      - *write
+      - *heard
+      - {do: partition, nodes: [c]}
+      - &overwrite {do: ask, nodes: [leader], body: *change, within: 5s, why: *no-write, silent: *no-write}
+      - &stale-read
+        do: ask
+        nodes: [c]
+        body: *get
+        answer: *is-old
+        fails: true
+        background: true
+        why: A follower answers a read from its own store, which is out of date. It must pass reads to the leader, too.
+      - {do: wait, for: 3s}
+      - *stale-read
+      - *moment
+      # Only the nodes that lack the second write can ask for votes.
+      - *heal
+      - *cut
+      - {do: partition, nodes: [b], one_way: true, type: request_vote}
+      - do: ask
+        nodes: [c]
+        body: *status
+        answer: *leads
+        fails: true
+        every: 0.25s
+        for: 3s
+        why: A node wins an election without a committed entry. With the same last term a shorter log gets no vote.
+      - *heal
+      - *cut
+      - *replace
+      - do: ask
+        nodes: [next]
+        body: *put-second
+        within: 10s
+        why: &no-catch-up A new leader confirms no write, because a follower that it needs is behind. It must try again from further back.
+        silent: *no-catch-up
+      # Only a node that was behind can win now.
+      - *heal
+      - {do: partition, nodes: [b]}
+      - {do: ask, nodes: [c], body: *get, answer: *is-new, within: 20s, final: true}
+      - {do: ask, nodes: [c], body: {type: read, key: <<second_key>>}, answer: *is-old, within: 5s, final: true}
+  old-log-of-five: {nodes: 5, script: *old-log}
+
+  # -- persistence
+  kept-vote:
+    script:
       - *alone
+      - *granted
+      - &crash {do: kill}
+      - &return {do: start, nodes: [<<voter>>]}
+      - {do: ask, from: <<one>>, body: *stale, answer: *yes, fails: true, why: &term-lost "A node forgets its term in a crash, and votes in an older one. Save each new term before you answer."}
+      - *second
+      - {do: wait, for: 2.5s}
+      - *has-campaigned
+      - *crash
+      - *return
       - do: ask
         from: <<other>>
-        body: {type: request_vote, term: <<term>>, candidate_id: <<other>>, last_log_index: 1000, last_log_term: 0}
-        answer: {vote_granted: false}
-  kept-vote:
-    script: [*alone, *granted, {do: kill}, {do: start, nodes: [<<voter>>]}, *refused]
+        body: *after-first
+        answer: *yes
+        fails: true
+        why: A candidate forgets in a crash that it has voted for itself. Save term and vote before you ask for votes.
   kept-log:
-    script: [*elect, *write, {do: kill}, {do: start}, *read]
-  old-leader:
-    script:
+    script: &kept-log
       - *elect
+      - {do: partition, nodes: [c]}
       - *write
-      - *cut
+      - *crash
+      - *heal
+      - {do: start, nodes: [not-leader]}
+      - *read-old
       - *replace
-      - {do: ask, nodes: [next], body: *change, within: 5s}
-      - {do: ask, nodes: [leader], body: *get, answer: {value: <<old>>}, fails: true}
+      - {do: partition, nodes: [helper]}
+      - &overwrite-next {do: ask, nodes: [next], body: *change, within: 10s, why: *no-write, silent: *no-write}
+      - *crash
+      - *heal
+      - {do: start, nodes: [leader, next, helper]}
+      - do: ask
+        body: *get
+        answer: *is-new
+        within: 20s
+        final: true
+        why: A confirmed value is gone after a crash of its leader. A leader counts itself, so it must save its own log first.
+      - {do: kill, nodes: [leader, helper]}
+      - *leader-is-missed
+      - do: ask
+        from: leader
+        body: {type: request_vote, term: <<term>>100, candidate_id: leader, last_log_index: 0, last_log_term: 0}
+        answer: {term: <<term>>100}
+        or_end: true
+      - *crash
+      - {do: start, nodes: [next]}
+      - do: ask
+        from: leader
+        body: {type: request_vote, term: <<term>>099, candidate_id: leader, last_log_index: 1000, last_log_term: <<term>>098}
+        answer: *yes
+        fails: true
+        why: *term-lost
+  kept-log-of-five: {nodes: 5, script: *kept-log}
+
+  # -- old leaders and late messages
   other-entries:
-    script:
-      # The first leader gets entries that nobody else has.
+    script: &other-entries
+      # The first leader gets entries that nobody else has. None of these requests can ever succeed.
       - *elect
       - *write
       - *cut
-      - {do: ask, nodes: [leader], body: &scratch {type: write, key: 1, value: 1}, fails: true, times: 2}
+      - &scratch
+        do: ask
+        nodes: [leader, leader, leader, leader, leader, leader, leader, leader, leader, leader]
+        body: *never
+        fails: true
+        background: true
+        why: A client gets the answer to another request. The entry at its index was replaced by a later leader.
       - *replace
-      - {do: ask, nodes: [next], body: *change, within: 5s}
+      - {do: ask, nodes: [next], body: {type: cas, key: <<key>>, from: <<old>>, to: <<old>>}, times: 2, within: 10s, why: *no-write, silent: *no-write}
+      - *overwrite-next
       # The leader of a third term does not know where the logs begin to differ.
       - {do: kill, nodes: [next]}
       - {do: start}
       - *replace
-      - &spare {do: find, name: spare, nodes: [not-leader], body: *status, answer: {role: follower}, within: 5s}
-      - {do: heal}
-      - {do: partition, nodes: [spare]}
-      - {do: ask, nodes: [next], body: *scratch, within: 20s}
+      - *heal
+      - &without-spare {do: partition, nodes: [spare]}
+      - &repair
+        do: ask
+        nodes: [next]
+        body: *put-second
+        within: 20s
+        why: &no-repair A leader confirms no write, because a follower that it needs has other entries. That follower must replace them.
+        silent: *no-repair
+      - *second-passes
       # Only the first one can win now.
-      - {do: kill, nodes: [next]}
-      - {do: heal}
-      - {do: ask, nodes: [leader], body: *get, answer: {value: <<new>>}, within: 30s}
-  late-entries:
+      - {do: kill, nodes: [next, helper]}
+      - *heal
+      - &read-new {do: ask, body: *get, answer: *is-new, within: 30s, final: true, silent: *stuck}
+      - *read-second
+  other-entries-of-five: {nodes: 5, script: *other-entries}
+  old-leader:
+    script: &old-leader
+      - *elect
+      - *write
+      - *heard
+      - *cut
+      - *scratch
+      - *replace
+      - *overwrite-next
+      - do: ask
+        nodes: [leader]
+        body: *get
+        answer: *is-old
+        fails: true
+        background: true
+        why: A leader that is cut off still answers reads. It cannot know whether it still leads.
+      - *moment
+      # Its messages reach the only follower that has the new value.
+      - *crash
+      - *heal
+      - {do: start, nodes: [spare]}
+      - {do: repeat, nodes: [leader]}
+      - *moment
+      - {do: start, nodes: [leader]}
+      - *read-new
+  old-leader-of-five: {nodes: 5, script: *old-leader}
+  own-entries:
     script:
       - *elect
       - *write
-      - &overwrite {do: ask, nodes: [leader], body: *change, within: 5s}
+      - *cut
+      - *scratch
+      - *moment
+      - {do: kill, nodes: [leader]}
+      - {do: start}
+      - *replace
+      - *overwrite-next
+      - *heal
+      - *without-spare
+      - *repair
+      - {do: kill, nodes: [next]}
+      - *heal
+      - *read-new
+  late-entries:
+    script: &late-entries
+      - *elect
+      - *write
+      - *overwrite
       - {do: kill, nodes: [leader]}
       - {do: wait, for: 0.05s}
       - {do: repeat, nodes: [leader]}
       # Only what is in the logs of the followers outlives this.
-      - {do: wait, for: 0.1s}
-      - {do: kill}
+      - *moment
+      - *crash
       - {do: start, nodes: [not-leader]}
-      - {do: ask, body: *get, answer: {value: <<new>>}, within: 15s}
+      - *read-new
+  late-entries-of-five: {nodes: 5, script: *late-entries}
   late-request:
     script:
       - *elect
-      - {do: ask, nodes: [not-leader], body: *put, within: 5s}
+      - {do: ask, nodes: [not-leader], body: *put, within: 5s, why: *no-forward, silent: *no-forward}
       - *overwrite
       - {do: repeat, nodes: [not-leader]}
       - {do: wait, for: 0.5s}
-      - {do: ask, nodes: [leader], body: *get, answer: {value: <<new>>}, within: 5s}
+      - *read-new
+      # The followers get a write, and its leader does not learn that.
+      - {do: partition, nodes: [not-leader], one_way: true}
+      - do: ask
+        nodes: [leader]
+        body: *put
+        answer: {type: error, code: 11}
+        fails: true
+        background: true
+        why: An old leader answers error 11 for a request that is in its log. It cannot know that nothing has happened.
+      - *heard
+      - *cut
+      - *replace
+      - {do: ask, nodes: [next], body: *get, answer: *is-old, within: 5s, final: true, or_end: true}
+      - *heal
+      - *second-passes
   figure-8:
     # The comments tell what happens if a new leader appends nothing by itself. If it does, other nodes win,
     # and no step minds.
@@ -118,30 +603,93 @@ runs:
       - *elect
       - *write
       - *cut
-      - {do: ask, nodes: [leader, leader, leader], body: *scratch, fails: true}
+      - *scratch
       - *replace
-      - *spare
       - {do: partition, nodes: [next]}
-      - {do: ask, nodes: [next], body: *scratch, fails: true}
+      - &scratch-next {do: ask, nodes: [next], body: *never, fails: true, background: true}
+      - *heard
       # The first one wins again, and a majority gets its old entries.
-      - {do: heal}
+      - *heal
       - {do: partition, nodes: [next]}
-      - {do: wait, for: 1s}
-      - {do: find, name: third, nodes: [not-next], body: *status, answer: *leads, within: 30s}
-      - {do: wait, for: 1s}
+      - *second-passes
+      - {do: find, name: third, nodes: [not-next], body: *status, answer: *leads, within: 30s, why: *no-successor}
+      - *second-passes
       # The second one wins again. A confirmed write takes the place of one of those entries.
-      - {do: heal}
+      - *heal
       - *cut
-      - {do: wait, for: 1s}
-      - {do: find, name: fourth, nodes: [not-leader], body: *status, answer: *leads, within: 30s}
-      - {do: ask, nodes: [fourth], body: *change, within: 20s}
+      - *second-passes
+      - {do: find, name: fourth, nodes: [not-leader], body: *status, answer: *leads, within: 30s, why: *no-successor}
+      - {do: ask, nodes: [fourth], body: *change, within: 20s, why: *no-repair, silent: *no-repair}
       # Only the first one can win at the end. Its store must have that write.
-      - {do: heal}
-      - {do: partition, nodes: [spare]}
-      - {do: ask, nodes: [next], body: *scratch, within: 30s}
+      - *heal
+      - *without-spare
+      - {do: ask, nodes: [next], body: *put-second, within: 30s, why: *no-repair, silent: *no-repair}
       - {do: kill, nodes: [next]}
-      - {do: heal}
-      - {do: ask, nodes: [leader], body: *get, answer: {value: <<new>>}, within: 30s}
+      - *heal
+      - *read-new
+  early-apply:
+    nodes: 5
+    script:
+      # Two of five nodes get entries that are never committed.
+      - &elect-of-five
+        do: find
+        name: leader
+        others: [b, c, d, e]
+        body: *status
+        answer: *leads
+        every: 0.2s
+        within: 10s
+        why: *no-leader
+      - *write
+      - &cut-two {do: partition, nodes: [leader, b]}
+      - *scratch
+      - &replace-of-five {do: find, name: next, nodes: [c, d, e], others: [x, y], body: *status, answer: *leads, every: 0.2s, within: 15s, why: *no-successor}
+      - *overwrite-next
+      # The follower among them gets the longest log, and wins.
+      - {do: kill, nodes: [leader]}
+      - *heal
+      - *second-passes
+      - {do: partition, nodes: [next, b]}
+      - *scratch-next
+      - *heard
+      - {do: kill, nodes: [next]}
+      - *heal
+      - *read-new
+  old-matches:
+    nodes: 5
+    script:
+      # One follower confirms entries that are never committed. Its last answers are lost.
+      - *elect-of-five
+      - *write
+      - *cut-two
+      - *scratch
+      - *heard
+      - {do: partition, nodes: [b], one_way: true}
+      - *heard
+      - {do: kill, nodes: [b]}
+      - *replace-of-five
+      - *overwrite-next
+      # The first leader loses those entries, and wins again.
+      - *heal
+      - *second-passes
+      - {do: partition, nodes: [next, leader]}
+      - *scratch-next
+      - *heard
+      - {do: kill, nodes: [next]}
+      - *heal
+      - {do: find, name: third, others: [u, v], body: *status, answer: *leads, every: 0.2s, within: 20s, why: *no-successor}
+      - {do: kill, nodes: [v]}
+      - *moment
+      - {do: ask, nodes: [third], body: *put, fails: true}
+      - do: ask
+        nodes: [third, third, third, third, third, third, third, third, third, third]
+        body: *put
+        fails: true
+        background: true
+        why: A leader counts an answer to append_entries of an earlier term, and confirms a write that only two of five nodes have.
+      - *heard
+      - {do: repeat, nodes: [b]}
+      - *heard
   everything:
     nodes: 5
     workload: lin-kv
@@ -155,7 +703,7 @@ runs:
       - *replace
       - {do: wait, for: 2s}
       - {do: kill, nodes: [next]}
-      - {do: heal}
+      - *heal
       - {do: loss, rate: 0.05}
       - {do: duplicate, rate: 0.1}
       - {do: wait, for: 2s}
@@ -164,30 +712,50 @@ checks:
   - name: One leader a term
     points: 5
     conditions:
-      - {why: A node must give its vote of a term to the first candidate and to no other., run: votes}
-      - {why: "A majority must have one leader, and a node that is alone must not lead.", run: election}
+      - {why: *one-vote, run: votes}
+      - {why: A candidate leads in a term that another has won. A refusal is no vote., run: same-term, without: [two senders]}
+      - {why: A candidate hears the leader of its own term and does not become a follower., run: same-term}
+      - {why: &two Two nodes lead in the same term. Each election needs a new term and a majority., run: election, without: [two senders]}
+      - {why: *lonely, run: election}
+      - {why: *two, run: election-of-five, without: [two senders]}
+      - {why: "Two of five nodes elect a leader. A majority is more than half of all nodes, and each voter counts once.", run: election-of-five}
+      - {why: A node wins with votes of different terms. Each election counts its votes anew., run: pairs}
+      - {why: A vote of an earlier term arrives late and makes a leader. It counts only in its own term., run: late-votes}
+      - {why: A candidate does not take over the higher term in an answer to request_vote., run: campaign}
+      - {why: A leader votes for a candidate of a higher term and still leads., run: step-down}
   - name: Replication
     points: 6
     needs: [One leader a term]
     conditions:
-      - {why: A value is gone with its leader. Each node must answer from the shared log., run: replication}
       - {why: A leader confirms a write before a majority has it., run: minority}
-      - {why: A node votes for a candidate whose log lacks a committed entry., run: old-log}
+      - {why: A leader confirms a write that only two of five nodes have., run: minority-of-five}
+      - {why: &replication-why "A confirmed value is gone with its leader. Followers must append all entries, and a new leader must apply them all before it answers.", run: replication}
+      - {why: *replication-why, run: replication-of-five}
       - {why: A node votes for a log that is longer but older. The term of the last entry counts first., run: long-log}
+      - {why: &gap "A follower that was behind lacks confirmed values. It must refuse entries that leave a gap, and its refusal confirms nothing.", run: old-log}
+      - {why: *gap, run: old-log-of-five}
   - name: Persistence
     points: 5
     needs: [Replication]
     conditions:
       - {why: A node forgets its vote in a crash. Then one term can have two leaders., run: kept-vote}
-      - {why: A confirmed value is gone after all nodes have crashed. The log must be saved., run: kept-log}
+      - {why: &kept-log-why "A confirmed value is gone after all nodes have crashed. A follower must save its log before it answers, and apply it anew after a start.", run: kept-log}
+      - {why: *kept-log-why, run: kept-log-of-five}
   - name: Linearizable
     points: 4
     needs: [Persistence]
     conditions:
-      - {why: A leader that is cut off still answers reads. It cannot know whether it still leads., run: old-leader}
-      - {why: An old leader keeps entries that were never committed. Compare the term of the entry before., run: other-entries}
-      - {why: A late message makes a follower lose a confirmed write. It may delete only entries that differ., run: late-entries}
+      - {why: &other-entries-why "An old leader keeps or applies entries that were never committed. Compare the term of the entry before, and delete an entry that differs with all after it.", run: other-entries}
+      - {why: *other-entries-why, run: other-entries-of-five}
+      - {why: &old-leader-why A follower obeys the leader of an older term and loses a confirmed write. It must refuse that append_entries., run: old-leader}
+      - {why: *old-leader-why, run: old-leader-of-five}
+      - {why: "A node applies entries that are not committed. After a start it knows of no commit, and that of the leader counts only up to the last entry of the message.", run: own-entries}
+      - {why: &late-entries-why "A late append_entries makes a follower lose a confirmed write. It may delete only entries that differ, and append only those that it lacks.", run: late-entries}
+      - {why: *late-entries-why, run: late-entries-of-five}
       - {why: "A request that a follower passes on must happen exactly once, also if it arrives again later.", run: late-request}
       - {why: A leader commits entries of an earlier term because a majority has them. See figure 8 of the paper., run: figure-8}
+      - {why: A follower applies entries before the leader says that they are committed., run: early-apply}
+      - {why: A node that leads again counts what its followers had in its earlier term. Set matchIndex to 0 after each election., run: old-matches}
+      - {why: *two, run: everything, without: [two senders]}
       - {why: The answers do not fit a single store., run: everything}
       - {why: The nodes refuse too many requests. Followers must pass them to the leader., run: everything, at_least: {answered: 0.3}}

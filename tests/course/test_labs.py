@@ -32,8 +32,15 @@ def test_the_course_has_fourteen_whole_labs_and_a_hundred_points() -> None:
 
 
 @pytest.mark.parametrize("seed", sampled(SEEDS, "0"))
-@pytest.mark.parametrize("name", sampled(NAMES, *NAMES[:8], "11-counter", "12-membership"))
+@pytest.mark.parametrize("name", NAMES[:8])
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
+    assert verify(find(name), seed) == []
+
+
+@pytest.mark.parametrize("seed", sampled(range(2), "0"))
+@pytest.mark.parametrize("name", sampled(NAMES[8:13], "11-counter"))
+def test_each_program_gets_its_grade(name: str, seed: int) -> None:
+    """Lab 14 has too many planted mistakes for one test: see test_programs.py."""
     assert verify(find(name), seed) == []
 
 
