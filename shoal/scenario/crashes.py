@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 
 from shoal.judge.verdict import Finding, Verdict
 
+FRAME = re.compile(r'([^/"]+)", line (\d+)')
+"""A file and a line in a traceback."""
 CRASHES_MAX = 20
 """Further ones add nothing to the verdict."""
 
@@ -22,9 +25,10 @@ class Crashes:
         """Look at one event of a node."""
         if event == "node.bug":
             task = str(fields.get("task", "a task"))
-            where = str(fields.get("where", "")).rstrip()
+            frames = FRAME.findall(str(fields.get("where", "")))
+            where = "".join(f" ({file}, line {line})" for file, line in frames[-1:])
             sentence = f"a bug of Shoal in {node}: {task} ended with {fields.get('error') or 'an error'}"
-            self._add(Finding("crash", f"{sentence}\n{where}".rstrip(), at, subject=task))
+            self._add(Finding("crash", sentence + where, at, subject=task))
         elif event == "keeper.crashed":
             sentence = (
                 f"the keeper of {node} has crashed, and all its containers with it: see {fields['log']}"
