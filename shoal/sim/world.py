@@ -190,6 +190,7 @@ class World:
         seams = self._seams(host, owner, session, underlay, stores)
         rng = random_numbers(self.seed, f"{name}/{host.starts}")
         agent = Agent(host.config, seams, rng)
+        self.fabric.order.follow(agent.faults)
         host.run = Run(agent, owner, session, underlay, stores)
         for listener in self.listeners:
             listener.agent_created(name, agent)
