@@ -10,10 +10,8 @@ import os
 import time
 from typing import Any
 
-from .clock import monotonic
+from .clock import in_nanoseconds, monotonic
 from .threads import MOMENT_S, Threads, look
-
-NANOSECONDS = 1_000_000_000
 
 
 def processor_time() -> float:
@@ -31,7 +29,7 @@ def install() -> None:
     """Replace the functions of time, os and resource."""
     for name in ("process_time", "thread_time"):
         setattr(time, name, processor_time)
-        setattr(time, f"{name}_ns", lambda: round(processor_time() * NANOSECONDS))
+        setattr(time, f"{name}_ns", lambda: in_nanoseconds(processor_time()))
     real_gettime = time.clock_gettime
 
     def gettime(clock: int) -> float:
@@ -41,7 +39,10 @@ def install() -> None:
         return real_gettime(clock)
 
     time.clock_gettime = gettime
-    time.clock_gettime_ns = lambda clock: round(gettime(clock) * NANOSECONDS)
+    time.clock_gettime_ns = lambda clock: in_nanoseconds(gettime(clock))
+    time.pthread_getcpuclockid = lambda thread_id: (
+        time.CLOCK_THREAD_CPUTIME_ID
+    )  # C would take it for an address
     os.times = _times
     os.getloadavg = lambda: (0.0, 0.0, 0.0)
     try:

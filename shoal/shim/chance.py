@@ -9,6 +9,8 @@ import sys
 from typing import Any
 
 _chance = _random.Random(0)
+_of_libraries = _random.Random(0)
+"""How much OpenSSL and SQLite draw depends on their versions. That does not move the program's numbers."""
 
 
 def urandom(size: int) -> bytes:
@@ -16,6 +18,11 @@ def urandom(size: int) -> bytes:
     if size < 0:
         raise ValueError("negative argument not allowed")
     return _chance.getrandbits(8 * size).to_bytes(size, "big") if size else b""
+
+
+def for_libraries(size: int) -> bytes:
+    """Return random bytes for a library in C."""
+    return _of_libraries.getrandbits(8 * size).to_bytes(size, "big")
 
 
 class Random(_random.Random):
@@ -45,5 +52,6 @@ def begin(seed: str) -> int:
     import random
 
     _chance.seed(int.from_bytes(seed.encode(), "big"))
+    _of_libraries.seed(int.from_bytes(f"{seed}/libraries".encode(), "big"))
     random.seed(_chance.getrandbits(256))
     return _chance.getrandbits(64)

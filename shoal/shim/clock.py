@@ -8,10 +8,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from .c_types import replace_methods
 from .simulation import Clock
 from .threads import look, wait_for
 
 NANOSECONDS = 1_000_000_000
+WALL_CLOCKS = (0, 5, 8, 11)
+"""CLOCK_REALTIME, CLOCK_REALTIME_COARSE, CLOCK_REALTIME_ALARM and CLOCK_TAI."""
 
 
 def monotonic() -> float:
@@ -33,8 +36,14 @@ def sleep(seconds: float) -> None:
     wait_for(Clock.now + seconds)
 
 
+def in_nanoseconds(seconds: float) -> int:
+    """Convert a time. One multiplication would change its last digits."""
+    whole, rest = divmod(seconds, 1)
+    return int(whole) * NANOSECONDS + round(rest * NANOSECONDS)
+
+
 def _in_nanoseconds(clock: Callable[[], float]) -> Callable[[], int]:
-    return lambda: round(clock() * NANOSECONDS)
+    return lambda: in_nanoseconds(clock())
 
 
 def _of_now(function: Callable[[float], Any]) -> Callable[..., Any]:
@@ -43,7 +52,7 @@ def _of_now(function: Callable[[float], Any]) -> Callable[..., Any]:
 
 
 def _gettime(clock: int) -> float:
-    return wall() if clock == time.CLOCK_REALTIME else monotonic()
+    return wall() if clock in WALL_CLOCKS else monotonic()
 
 
 def _refuse_to_set(clock: int, value: float) -> None:
@@ -61,8 +70,9 @@ def install() -> None:
         setattr(time, f"{name}_ns", _in_nanoseconds(monotonic))
     time.clock_settime = time.clock_settime_ns = _refuse_to_set  # type: ignore[assignment]
     time.sleep = sleep  # type: ignore[assignment]
+    os.sched_yield = lambda: sleep(0)
     time.clock_gettime = _gettime
-    time.clock_gettime_ns = lambda clock: round(_gettime(clock) * NANOSECONDS)
+    time.clock_gettime_ns = lambda clock: in_nanoseconds(_gettime(clock))
     for name in ("localtime", "gmtime", "ctime"):
         setattr(time, name, _of_now(getattr(time, name)))
     time.strftime = lambda form, moment=None: strftime(form, moment or time.localtime())
@@ -70,14 +80,8 @@ def install() -> None:
 
 
 def install_datetime() -> None:
-    """Replace datetime.now and its relatives, which read the machine's clock in C.
-
-    The class stays as it is, for programs and C libraries compare it by identity. So its methods are replaced
-    in its own table, which Python does not offer.
-    """
-    import ctypes
+    """Replace datetime.now and its relatives, which read the machine's clock in C."""
     import datetime
-    import gc
 
     def now(kind: Any, tz: Any = None) -> Any:
         return kind.fromtimestamp(time.time(), tz)
@@ -92,6 +96,4 @@ def install_datetime() -> None:
         (datetime.datetime, {"now": now, "utcnow": utcnow, "today": today}),
         (datetime.date, {"today": today}),
     ):
-        (table,) = (each for each in gc.get_referents(kind.__dict__) if isinstance(each, dict))
-        table.update({name: classmethod(method) for name, method in methods.items()})
-        ctypes.pythonapi.PyType_Modified(ctypes.py_object(kind))
+        replace_methods(kind, {name: classmethod(method) for name, method in methods.items()})

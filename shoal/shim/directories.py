@@ -4,7 +4,50 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from types import GenericAlias
 from typing import Any
+
+from .file_status import inode_number
+from .file_times import Watched
+from .threads import look
+
+
+class Entry:
+    """Replaces os.DirEntry, whose stat and inode would be the kernel's."""
+
+    __slots__ = ("_directory", "_real", "_status", "name", "path")
+
+    def __init__(self, real: Any, directory: int | None) -> None:
+        self.name, self.path = real.name, real.path
+        self._real = real
+        self._directory = directory
+        self._status: dict[bool, os.stat_result] = {}
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._real, name)
+
+    def __fspath__(self) -> Any:
+        return self.path
+
+    def __repr__(self) -> str:
+        return repr(self._real)
+
+    def __class_getitem__(cls, kind: Any) -> Any:
+        return GenericAlias(cls, kind)
+
+    def stat(self, *, follow_symlinks: bool = True) -> os.stat_result:
+        """See os.DirEntry."""
+        follows = follow_symlinks and self._real.is_symlink()
+        if follows not in self._status:
+            self._status[follows] = os.stat(self.path, dir_fd=self._directory, follow_symlinks=follows)
+        return self._status[follows]
+
+    def inode(self) -> int:
+        """See os.DirEntry."""
+        try:
+            return self.stat(follow_symlinks=False).st_ino
+        except FileNotFoundError:  # it was removed after the listing
+            return inode_number(Watched.disk, self._real.inode())
 
 
 class Entries:
@@ -36,11 +79,17 @@ def install() -> None:
 
     def listed(path: Any = None) -> list[Any]:
         """See os.listdir."""
+        look()  # the program may wait for a file in a loop
         return sorted(real_list(path))
 
     def scanned(path: Any = None) -> Entries:
         """See os.scandir."""
+        look()
+        directory = path if isinstance(path, int) else None
         with real_scan(path) as entries:
-            return Entries(sorted(entries, key=lambda entry: entry.name))
+            return Entries(
+                [Entry(entry, directory) for entry in sorted(entries, key=lambda entry: entry.name)]
+            )
 
     os.listdir, os.scandir = listed, scanned  # type: ignore[assignment]
+    os.DirEntry = Entry  # type: ignore[misc,assignment]

@@ -92,5 +92,5 @@ def install() -> None:
         return opened
 
     builtins.open = io.open = open_file
-    for name in ("write", "writev", "pwrite", "ftruncate", "posix_fallocate"):
+    for name in ("write", "writev", "pwrite", "pwritev", "ftruncate", "posix_fallocate"):
         setattr(os, name, _with_true_error(getattr(os, name)))

@@ -10,11 +10,23 @@ import runpy
 import signal
 import sys
 import threading
+import time
 import traceback
 import types
 from typing import Any
 
-from . import chance, full_disk, names, processes, signals, simulation, standard_streams
+from . import (
+    chance,
+    file_locks,
+    file_times,
+    full_disk,
+    names,
+    processes,
+    signals,
+    simulation,
+    special_files,
+    standard_streams,
+)
 from .simulation import Clock
 from .threads import Threads
 
@@ -34,6 +46,10 @@ def become(description: dict[str, Any], connection: int) -> None:
     Threads.chance.seed(chance.begin(description["seed"]))
     os.environ.clear()
     os.environ.update(description["environment"])
+    time.tzset()  # the fork server has the machine's time zone
+    file_times.begin()
+    special_files.begin(description["seed"])
+    file_locks.begin(has_locks=description["jail"].get("has_locks", True))
     os.chdir(description["directory"])
     standard_streams.begin(is_terminal=description["is_terminal"])
     simulation.connection = connection
@@ -43,7 +59,7 @@ def become(description: dict[str, Any], connection: int) -> None:
     full_disk.change(description["is_disk_full"])
     code = _run(description["arguments"])
     code = _finish() or code
-    simulation.ask("exit", code)
+    simulation.end(code)
 
 
 def _run(arguments: list[str]) -> int:

@@ -20,13 +20,12 @@ from typing import Any
 
 from . import simulation
 from .simulation import ENDED, READABLE, WRITABLE, Clock
-from .threads import wait_for
+from .threads import look, wait_for
 
 FIRST_NUMBER = 1024
 """Real files have smaller numbers: a program may open no more of them."""
 PIPE_BYTES_MAX = 65_536
 """As on Linux (pipe(7))."""
-STANDARD_PATHS = {"/dev/stdin": 0, "/dev/stdout": 1, "/dev/stderr": 2}
 CLOSED = READABLE | WRITABLE | ENDED
 """Who waits for a file that is closed meanwhile goes on, and gets EBADF."""
 
@@ -50,6 +49,7 @@ class OpenFile:
 
     is_socket = False
     is_terminal = False
+    kind_of_file = stat.S_IFIFO
 
     def __init__(self) -> None:
         self.numbers: set[int] = set()
@@ -65,6 +65,10 @@ class OpenFile:
         """Return what has come, b"" at the end. Raises OSError EAGAIN if nothing has."""
         raise error(errno.EBADF)
 
+    def read_at(self, count: int) -> bytes:
+        """See pread(2). Raises OSError ESPIPE."""
+        raise error(errno.ESPIPE)
+
     def write(self, data: bytes) -> int:
         """Take as many bytes as there is room for. Raises OSError EAGAIN, EPIPE."""
         raise error(errno.EBADF)
@@ -72,11 +76,17 @@ class OpenFile:
     def end(self) -> None:
         """The last descriptor is closed."""
 
+    def status(self) -> os.stat_result:
+        """See fstat(2): asyncio wants to know whether it is a pipe or a socket."""
+        kind = stat.S_IFSOCK if self.is_socket else stat.S_IFCHR if self.is_terminal else self.kind_of_file
+        return os.stat_result((kind | 0o600, min(self.numbers, default=0), 0, 1, 0, 0, 0, 0, 0, 0))
+
     def wait(self, bits: int, timeout: float | None) -> None:
         """Wait until it is ready. Raises BlockingIOError for a timeout of 0, and TimeoutError."""
         if self.ready & bits:
             return
         if timeout == 0.0:
+            look()  # the program may try again in a loop
             raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
         until = None if timeout is None else Clock.now + timeout
         if not wait_for(until, lambda: self.ready & bits):
@@ -190,16 +200,32 @@ def _read(file: OpenFile, count: int) -> bytes:
 
 
 def _write(file: OpenFile, data: Any) -> int:
+    """See write(2). A blocking one returns when all is written."""
+    whole = bytes(data)
     file.wait(WRITABLE, None if file.is_blocking else 0.0)
-    return file.write(bytes(data))
+    count = file.write(whole)
+    while file.is_blocking and count < len(whole):
+        file.wait(WRITABLE, None)
+        count += file.write(whole[count : count + PIPE_BYTES_MAX])
+    return count
+
+
+def _read_into(file: OpenFile, buffers: Any) -> int:
+    views = [memoryview(buffer).cast("B") for buffer in buffers]
+    rest = data = _read(file, sum(map(len, views)))
+    for view in views:
+        piece, rest = rest[: len(view)], rest[len(view) :]
+        view[: len(piece)] = piece
+    return len(data)
 
 
 def _set_blocking(file: OpenFile, blocking: bool) -> None:
     file.is_blocking = blocking
 
 
-def _pipe() -> tuple[int, int]:
+def _pipe(flags: int = 0) -> tuple[int, int]:
     reading, writing = pipe_ends()
+    reading.is_blocking = writing.is_blocking = not flags & os.O_NONBLOCK
     return add(reading), add(writing)
 
 
@@ -209,12 +235,6 @@ def _control(file: OpenFile, command: int, argument: int = 0) -> int:
         file.is_blocking = not argument & os.O_NONBLOCK
         return 0
     return 0 if command != fcntl.F_GETFL or file.is_blocking else os.O_NONBLOCK
-
-
-def _status(file: OpenFile) -> os.stat_result:
-    """See fstat(2): asyncio wants to know whether it is a pipe or a socket."""
-    kind = stat.S_IFSOCK if file.is_socket else stat.S_IFCHR if file.is_terminal else stat.S_IFIFO
-    return os.stat_result((kind | 0o600, min(file.numbers, default=0), 0, 1, 0, 0, 0, 0, 0, 0))
 
 
 def _terminal_name(file: OpenFile) -> str:
@@ -319,7 +339,11 @@ def install() -> None:
     _for_open_files("dup", add)
     _for_open_files("set_inheritable", lambda file, inheritable: None)
     _for_open_files("get_inheritable", lambda file: False)
-    _for_open_files("fstat", _status)
+    _for_open_files("pread", lambda file, count, offset: file.read_at(count))
+    _for_open_files("readv", _read_into)
+    _for_open_files("writev", lambda file, buffers: _write(file, b"".join(buffers)))
+    if hasattr(os, "readinto"):
+        _for_open_files("readinto", lambda file, buffer: _read_into(file, [buffer]))
     _for_open_files("isatty", lambda file: file.is_terminal)
     _for_open_files("ttyname", _terminal_name)
     real_close_range, real_duplicate = os.closerange, os.dup2
@@ -347,13 +371,11 @@ def install() -> None:
 
     os.dup2, os.closerange = duplicate, close_range
     os.close, os.pipe, fcntl.fcntl = close_number, _pipe, control  # type: ignore[assignment]
-    os.pipe2 = lambda flags: _pipe()
+    os.pipe2 = _pipe
     real_open = io.open
 
     def open_any(file: Any, mode: str = "r", buffering: int = -1, *arguments: Any, **named: Any) -> Any:
-        """See io.open. A number can be an open file's, and /dev/stdout is what 1 is."""
-        if file in STANDARD_PATHS and STANDARD_PATHS[file] in open_files:
-            file = os.dup(STANDARD_PATHS[file])
+        """See io.open. A number can be an open file's."""
         if type(file) is not int or file not in open_files:
             return real_open(file, mode, buffering, *arguments, **named)
         return stream(file, mode, buffering, *arguments, **named)

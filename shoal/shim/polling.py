@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import math
 import os
+import posix
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
@@ -48,7 +49,7 @@ def find_within(find: Callable[[], list[Found]], timeout: float | None) -> list[
 def is_open(number: int) -> bool:
     """Whether a descriptor belongs to a file, of the simulation or of the machine."""
     try:
-        return number in open_files or os.fstat(number) is not None
+        return number in open_files or posix.fstat(number) is not None
     except OSError:
         return False
 

@@ -18,8 +18,8 @@ def _refuse_to_start(*_: Any, **__: Any) -> None:
 
 
 def _exit(status: int) -> None:
-    """See os._exit. The simulation ends this process when it hears it."""
-    simulation.ask("exit", status)
+    """See os._exit."""
+    simulation.end(status)
 
 
 def install() -> None:

@@ -18,6 +18,8 @@ REFUSED = {
     "grpc": "HTTP, or gRPC in pure Python (grpclib)",
     "psycopg": "a client in pure Python (pg8000)",
     "psycopg2": "a client in pure Python (pg8000)",
+    "_interpreters": "threads",
+    "_xxsubinterpreters": "threads",
     "pycurl": "requests",
     "MySQLdb": "a client in pure Python (PyMySQL)",
     "confluent_kafka": "a client in pure Python (kafka-python)",

@@ -10,14 +10,17 @@ import _socket as real
 import errno
 import sys
 import types
+from typing import Any
 
-from . import threads
+from . import locks, threads
 
 threads.install()  # first of all: the modules below take their locks when they are imported
+locks.install()
 
 import _thread  # noqa: E402
 import os  # noqa: E402
 import time  # noqa: E402
+from functools import partial  # noqa: E402
 
 from . import (  # noqa: E402
     accounting,
@@ -28,13 +31,21 @@ from . import (  # noqa: E402
     directories,
     durability,
     epoll,
+    file_locks,
+    file_status,
+    file_times,
     full_disk,
+    kernel_pipes,
     names,
     open_files,
     polling,
     processes,
     refused_modules,
+    semaphores,
     sockets,
+    special_files,
+    sqlite,
+    synced_in_c,
 )
 
 INTERFACES = ("lo", "eth0")
@@ -113,11 +124,16 @@ def _select_module() -> types.ModuleType:
 
 def _static(module: types.ModuleType) -> None:
     """Make static methods of the functions that this package has put into a module."""
-    if sys.version_info < (3, 10):  # a static method cannot be called there
-        return
+    static: Any = staticmethod if sys.version_info >= (3, 10) else partial  # which can be called there
     for name, value in list(vars(module).items()):
         if isinstance(value, types.FunctionType) and value.__module__.startswith(f"{__package__}."):
-            setattr(module, name, staticmethod(value))
+            setattr(module, name, static(value))
+
+
+def _keep_support() -> None:
+    """Tell that the new functions of os take what the old ones took: shutil asks for that."""
+    for functions in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
+        functions.update([getattr(os, function.__name__) for function in functions])
 
 
 def install() -> None:
@@ -127,7 +143,15 @@ def install() -> None:
     full_disk.install()
     open_files.install()
     directories.install()
+    file_times.install()
+    file_status.install()
+    file_locks.install()
+    kernel_pipes.install()
     durability.install()
+    special_files.install()
+    synced_in_c.install()
+    sqlite.install()
+    semaphores.install()
     processes.install()
     accounting.install()
     sys.modules["_socket"] = _socket_module()
@@ -135,6 +159,8 @@ def install() -> None:
     chance.install()
     for module in (sys.modules["_socket"], sys.modules["select"], _thread, time, os):
         _static(module)
+    _keep_support()
+    locks.install_polls()
     from . import selector
 
     selector.install()

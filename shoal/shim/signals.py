@@ -78,7 +78,7 @@ def handle() -> None:
 
 def _end(number: int) -> None:
     """End the program as a signal does: at once."""
-    simulation.ask("exit", 128 + number)
+    simulation.end(128 + number)
 
 
 def raise_signal(signum: int) -> None:

@@ -14,6 +14,7 @@ import gc
 import json
 import marshal
 import os
+from collections.abc import Callable
 from typing import Any
 
 from . import full_disk
@@ -70,6 +71,8 @@ connection = -1
 channels: dict[int, Channel] = {}
 signals: list[int] = []
 """Signals that have come, and are not handled yet."""
+settle: Callable[[], bool] = lambda: False  # noqa: E731 - durability.py replaces it
+"""Brings files up to date before time goes on. Returns whether that took a call."""
 _pending: list[str] = []
 _pending_bytes = 0
 _answer = bytearray(ANSWER_BYTES_MAX)
@@ -97,8 +100,16 @@ def ask(name: str, *arguments: object) -> Any:
 
 
 def wait(until: float | None) -> None:
-    """Stand still until there is news, or until this time."""
+    """Stand still until there is news, or until this time. It can return earlier."""
+    if settle():
+        return  # the answer may have brought news
     _exchange('["wait",null]' if until is None else f'["wait",{until!r}]')
+
+
+def end(code: int) -> None:
+    """End the program. The simulation kills this process when it hears it."""
+    settle()
+    ask("exit", code)
 
 
 def _exchange(call: str) -> Any:

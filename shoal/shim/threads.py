@@ -1,18 +1,19 @@
-"""Replaces locks and threads. Threads are real, but one runs at a time, and the seed chooses which.
+"""Replaces threads. Threads are real, but one runs at a time, and the seed chooses which.
 
 A thread runs until it waits: for a lock, a socket or a time. Then another one runs that can go on. If none
-can, the program calls the simulation, and stands still until there is news. Where a thread takes a lock, the
-seed also lets another one run now and then: this finds code that relies on an order of threads.
+can, the program calls the simulation, and stands still until there is news. Locks are in locks.py.
 
 threading, queue and concurrent.futures use the functions of _thread, so they need no change.
 """
 
 from __future__ import annotations
 
+import _imp
 import _random
 import _thread
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from . import simulation
@@ -24,8 +25,10 @@ LOOKS_MAX = 2000
 MOMENT_S = 0.001
 NEVER_S = 1000.0
 """Python itself interrupts no thread: they change places where they wait."""
-INTERRUPTIONS = 0.05
-"""How often a thread that takes a free lock lets others run first."""
+POLL_S = 0.01
+"""How often a waiting thread looks at what another process can change: a lock on a file, a named pipe."""
+LARGE_STACKS_MAX, SMALL_STACK_BYTES = 32, 2 << 20
+"""Further threads get small stacks, or 128 of them would take all memory that a program may have."""
 
 _allocate_lock, _start_new_thread = _thread.allocate_lock, _thread.start_new_thread
 _real_sentinel: Any = getattr(_thread, "_set_sentinel", None)
@@ -37,7 +40,7 @@ _thread_handle: Any = getattr(_thread, "_ThreadHandle", None)
 class Thread:
     """One thread of the program. It runs while it holds its turn."""
 
-    __slots__ = ("condition", "ident", "sentinel", "turn", "until", "value")
+    __slots__ = ("condition", "ident", "is_in_c", "sentinel", "turn", "until", "value")
     last_ident = 1
 
     def __init__(self) -> None:
@@ -49,7 +52,10 @@ class Thread:
         self.until: float | None = None
         self.condition: Callable[[], Any] | None = None
         self.value: Any = None
-        self.sentinel: Lock | None = None
+        self.sentinel: Any = None
+        """A lock that is released when the thread ends."""
+        self.is_in_c = False
+        """Whether a library in C has called the shim."""
 
 
 class Threads:
@@ -57,6 +63,8 @@ class Threads:
 
     main = current = Thread()
     waiting: dict[Thread, None] = {}  # noqa: RUF012 - one program, one table
+    polled: set[object] = set()  # noqa: RUF012
+    """Open files that another process can make ready."""
     chance = _random.Random(0)
     looks = 0
     moments = 0
@@ -78,7 +86,7 @@ def wait_for(until: float | None = None, condition: Callable[[], Any] | None = N
     Threads.waiting[thread] = None
     while True:
         _let_another_run(thread)
-        if thread is Threads.main and simulation.signals:
+        if thread is Threads.main and simulation.signals and not thread.is_in_c:
             Threads.waiting.pop(thread, None)
             Threads.handle_signals()
             # The handler may have waited, too.
@@ -94,8 +102,28 @@ def look(count: int = 1) -> None:
     """Count a look at the clock or at sockets without waiting; or something that takes as long as several."""
     Threads.looks += count
     if Threads.looks > LOOKS_MAX and simulation.connection >= 0:
+        # A finalizer can run in a thread that waits already. The lock of imports is a real one.
+        if Threads.current in Threads.waiting or _imp.lock_held():
+            return
         Threads.moments += 1
         wait_for(Clock.now + MOMENT_S)
+
+
+def look_at_threads() -> None:
+    """Count a look at something that only another thread can change."""
+    if Threads.waiting:
+        look()
+
+
+@contextmanager
+def called_from_c() -> Iterator[None]:
+    """Handle no signal in the block, as in a call of C: what a handler raises would be lost."""
+    thread = Threads.current
+    before, thread.is_in_c = thread.is_in_c, True
+    try:
+        yield
+    finally:
+        thread.is_in_c = before
 
 
 def _let_another_run(thread: Thread | None) -> None:
@@ -136,7 +164,7 @@ def _next() -> Thread:
         for thread in Threads.waiting:
             thread.value = thread.condition() if thread.condition is not None else None
             due = thread.until
-            has_signal = simulation.signals and thread is Threads.main
+            has_signal = simulation.signals and thread is Threads.main and not thread.is_in_c
             if thread.value or has_signal or (due is not None and due <= now):
                 able.append(thread)
             elif due is not None and (until is None or due < until):
@@ -146,126 +174,9 @@ def _next() -> Thread:
         if able:
             return able[int(Threads.chance.random() * len(able))]
         Threads.looks = 0
+        if Threads.polled and (until is None or until > now + POLL_S):
+            until = now + POLL_S
         simulation.wait(until)
-
-
-class Lock:
-    """Replaces _thread.lock. trio makes sure that it is one, by the name of its module."""
-
-    __module__ = "_thread"
-    __slots__ = ("__weakref__", "_is_held")
-
-    def __init__(self) -> None:
-        self._is_held = False
-
-    def __repr__(self) -> str:
-        state = "locked" if self._is_held else "unlocked"
-        return f"<{state} _thread.lock object at {id(self):#x}>"
-
-    def _is_free(self) -> bool:
-        return not self._is_held
-
-    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        """See threading.Lock."""
-        if timeout != -1:
-            if not blocking:
-                raise ValueError("can't specify a timeout for a non-blocking call")
-            if timeout < 0:
-                raise ValueError("timeout value must be a non-negative number")
-            if timeout > _thread.TIMEOUT_MAX:
-                raise OverflowError("timeout value is too large")
-        if self._is_held:
-            if not blocking:
-                return False
-            if not wait_for(None if timeout < 0 else Clock.now + timeout, self._is_free):
-                return False
-        elif Threads.waiting and blocking and Threads.chance.random() < INTERRUPTIONS:
-            wait_for(None, self._is_free)
-        self._is_held = True
-        return True
-
-    def release(self) -> None:
-        """See threading.Lock."""
-        if not self._is_held:
-            raise RuntimeError("release unlocked lock")
-        self._is_held = False
-
-    def locked(self) -> bool:
-        """See threading.Lock."""
-        return self._is_held
-
-    def __enter__(self) -> bool:
-        return self.acquire()
-
-    def __exit__(self, *_: object) -> None:
-        self.release()
-
-    def _at_fork_reinit(self) -> None:
-        self._is_held = False
-
-    acquire_lock, release_lock, locked_lock = acquire, release, locked
-
-
-class RLock:
-    """Replaces _thread.RLock."""
-
-    __module__ = "_thread"
-    __slots__ = ("__weakref__", "_count", "_lock", "_owner")
-
-    def __init__(self) -> None:
-        self._lock = Lock()
-        self._owner: Thread | None = None
-        self._count = 0
-
-    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        """See threading.RLock."""
-        if self._owner is Threads.current:
-            self._count += 1
-            return True
-        if not self._lock.acquire(blocking, timeout):
-            return False
-        self._owner, self._count = Threads.current, 1
-        return True
-
-    def release(self) -> None:
-        """See threading.RLock."""
-        if self._owner is not Threads.current:
-            raise RuntimeError("cannot release un-acquired lock")
-        self._count -= 1
-        if not self._count:
-            self._owner = None
-            self._lock.release()
-
-    def locked(self) -> bool:
-        """See threading.RLock."""
-        return self._lock.locked()
-
-    def __enter__(self) -> bool:
-        return self.acquire()
-
-    def __exit__(self, *_: object) -> None:
-        self.release()
-
-    def _is_owned(self) -> bool:
-        return self._owner is Threads.current
-
-    def _recursion_count(self) -> int:
-        return self._count if self._is_owned() else 0
-
-    def _release_save(self) -> tuple[int, Thread | None]:
-        if not self._count:
-            raise RuntimeError("cannot release un-acquired lock")
-        state = self._count, self._owner
-        self._count, self._owner = 0, None
-        self._lock.release()
-        return state
-
-    def _acquire_restore(self, state: tuple[int, Thread | None]) -> None:
-        self._lock.acquire()
-        self._count, self._owner = state
-
-    def _at_fork_reinit(self) -> None:
-        self.__init__()  # type: ignore[misc]  # as after a fork: nobody holds it
 
 
 def start_new_thread(
@@ -295,12 +206,20 @@ def start_new_thread(
     handles: list[Any] = []
     begun = _allocate_lock()
     begun.acquire()
+    chosen_bytes = _thread.stack_size()
+    _thread.stack_size(chosen_bytes or (SMALL_STACK_BYTES if len(Threads.waiting) >= LARGE_STACKS_MAX else 0))
+    try:
+        if _real_sentinel is not None:
+            _start_new_thread(run, ())
+        else:
+            handles.append(_thread_handle())
+            _start_joinable_thread(run, handle=handles[0], daemon=True)
+    except RuntimeError as error:
+        limit = f"shoal: the program has {len(Threads.waiting) + 1} threads, and its jail permits no more"
+        raise RuntimeError(f"{error} ({limit})") from None
+    finally:
+        _thread.stack_size(chosen_bytes)
     Threads.waiting[thread] = None
-    if _real_sentinel is not None:
-        _start_new_thread(run, ())
-    else:
-        handles.append(_thread_handle())
-        _start_joinable_thread(run, handle=handles[0], daemon=True)
     begun.acquire()
     return thread.ident
 
@@ -308,12 +227,6 @@ def start_new_thread(
 def _ident() -> int:
     """See threading.get_ident."""
     return Threads.current.ident
-
-
-def _set_sentinel() -> Lock:
-    """Return a lock that is released when this thread ends (until Python 3.12)."""
-    Threads.current.sentinel = Lock()
-    return Threads.current.sentinel
 
 
 class ThreadHandle:
@@ -329,6 +242,7 @@ class ThreadHandle:
 
     def is_done(self) -> bool:
         """Whether the thread has ended."""
+        look_at_threads()
         return self._is_done
 
     def _set_done(self) -> None:
@@ -339,7 +253,7 @@ class ThreadHandle:
         """Wait until the thread has ended."""
         if self._thread is Threads.current:
             raise RuntimeError("Cannot join current thread")
-        wait_for(None if timeout is None or timeout < 0 else Clock.now + timeout, self.is_done)
+        wait_for(None if timeout is None or timeout < 0 else Clock.now + timeout, lambda: self._is_done)
 
 
 def start_joinable_thread(
@@ -347,8 +261,6 @@ def start_joinable_thread(
 ) -> ThreadHandle:
     """See _thread.start_joinable_thread."""
     handle = handle or ThreadHandle()
-    if not daemon:
-        ThreadHandle.running[handle] = None
 
     def run() -> None:
         handle.ident = _ident()
@@ -359,6 +271,8 @@ def start_joinable_thread(
             handle._set_done()
 
     start_new_thread(run, ())
+    if not daemon:
+        ThreadHandle.running[handle] = None
     return handle
 
 
@@ -372,10 +286,8 @@ def install() -> None:
     """Replace the functions of _thread. Nothing that uses them may be imported before."""
     if "threading" in sys.modules:
         raise RuntimeError("threading was imported before the shim: its threads would run on real time")
-    _thread.allocate_lock = _thread.allocate = _thread.LockType = Lock  # type: ignore[assignment,misc]
-    _thread.RLock = RLock  # type: ignore[misc,assignment]
     _thread.start_new_thread = _thread.start_new = start_new_thread
-    replaced: dict[str, object] = {"_set_sentinel": _set_sentinel}
+    replaced: dict[str, object] = {}
     sys.setswitchinterval(NEVER_S)
     Threads.main.ident = _thread.get_ident()
     _thread.get_ident = _thread.get_native_id = _ident
@@ -386,7 +298,6 @@ def install() -> None:
             "_ThreadHandle": ThreadHandle,
             "_make_thread_handle": ThreadHandle,
             "_shutdown": join_all,
-            "lock": Lock,
         }
     for name, value in replaced.items():
         setattr(_thread, name, value)

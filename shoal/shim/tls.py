@@ -1,13 +1,17 @@
 """Lets blocking sockets have TLS. OpenSSL works on memory, and its bytes go through the program's sockets.
 
-asyncio does so by itself. OpenSSL draws its own random numbers: so encrypted bytes differ from run to run.
+asyncio does so by itself. OpenSSL gets its random numbers from the seed: they decide how long
+a signature is.
 """
 
 from __future__ import annotations
 
+import _ssl
+import ctypes
 import ssl
 from typing import Any
 
+from . import chance
 from .simulation import DATA_BYTES_MAX
 from .sockets import Socket
 
@@ -83,6 +87,30 @@ def _wrap_socket(
     return TlsSocket(sock, received, to_send, inner)
 
 
+def _fill(target: int, size: int) -> int:
+    ctypes.memmove(target, chance.for_libraries(size), size)
+    return 1
+
+
+_Bytes = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_int)
+_callbacks = _Bytes(_fill), ctypes.CFUNCTYPE(ctypes.c_int)(lambda: 1)
+_bytes, _status = (ctypes.cast(callback, ctypes.c_void_p) for callback in _callbacks)
+_method = (ctypes.c_void_p * 6)(None, _bytes, None, None, _bytes, _status)
+"""RAND_METHOD of openssl/rand.h: seed, bytes, cleanup, add, pseudorand, status."""
+
+
+def _random_bytes(n: int, /) -> bytes:
+    """See ssl.RAND_bytes."""
+    if n < 0:
+        raise ValueError("num must be positive")
+    return chance.for_libraries(n)
+
+
 def install() -> None:
-    """Replace what makes the inner part of ssl.SSLSocket."""
+    """Replace what makes the inner part of ssl.SSLSocket, and OpenSSL's random numbers."""
     ssl.SSLContext._wrap_socket = _wrap_socket  # type: ignore[attr-defined]
+    set_method = getattr(ctypes.CDLL(getattr(_ssl, "__file__", None)), "RAND_set_rand_method", None)
+    if set_method is not None:
+        set_method(_method)
+    else:  # OpenSSL is linked statically
+        ssl.RAND_bytes = _ssl.RAND_bytes = _random_bytes

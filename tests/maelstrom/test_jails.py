@@ -107,10 +107,10 @@ def test_a_program_sees_no_hidden_file_no_socket_and_no_home(
 
 
 LISTENER = """
-import ctypes, fcntl, os, sys
+import ctypes, fcntl, posix, sys
 file, heard = open("/usr/bin/env"), []
 fcntl.lockf(file, fcntl.LOCK_SH)
-if str(os.stat(file.name).st_ino) in open("/proc/locks").read():
+if str(posix.stat(file.name).st_ino) in open("/proc/locks").read():
     heard.append("fcntl")
 try:
     fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -128,3 +128,21 @@ def test_shared_files_carry_no_signals(tmp_path: Path, jail: Limits | None, hear
     with open("/usr/bin/env") as shared:
         fcntl.flock(shared, fcntl.LOCK_SH)
         assert last_words(tmp_path, "listener.py", LISTENER, jail).endswith(f"heard {heard}")
+
+
+TWO_THREADS = """
+import fcntl, sqlite3, sys, threading, time
+first, holder = open("/lock", "w"), sqlite3.connect("/db", check_same_thread=False)
+fcntl.flock(first, fcntl.LOCK_EX)
+holder.execute("begin exclusive")
+threading.Timer(0.2, first.close).start()
+threading.Timer(0.4, holder.commit).start()
+fcntl.flock(open("/lock"), fcntl.LOCK_EX)
+locked = time.monotonic()
+sqlite3.connect("/db").execute("begin exclusive")
+sys.exit(f"waited until {locked:.1f} and {time.monotonic():.1f}")
+"""
+
+
+def test_locks_on_files_hold_between_the_threads_of_a_jail(tmp_path: Path) -> None:
+    assert last_words(tmp_path, "locks.py", TWO_THREADS, SMALL).endswith("waited until 0.2 and 0.4")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+from collections import defaultdict
 
 from shoal.maelstrom.programs.jails import Jails
 from shoal.maelstrom.programs.launcher import Lines, Output, Program, Start, ending
@@ -18,6 +19,7 @@ from shoal.node.seams import Clock
 from shoal.node.stack.sandbox import Sandbox
 from shoal.sim.kernel.fork_server import Description, ProgramProcess
 from shoal.sim.kernel.guest import Guest
+from shoal.sim.kernel.inodes import Inodes
 
 
 class PythonLauncher:
@@ -26,6 +28,8 @@ class PythonLauncher:
     def __init__(self, clock: Clock, jails: Jails) -> None:
         self._clock = clock
         self._jails = jails
+        self._inodes: defaultdict[str, Inodes] = defaultdict(Inodes)
+        """By node: one counter for all would let them signal to each other."""
 
     async def start(self, start: Start, output: Output) -> Program:
         """See Launcher. The first word of the command is the program's file."""
@@ -41,7 +45,7 @@ class PythonLauncher:
             wall=self._clock.wall(),
         )
         running = jails.server.start(description, jails.limits.patience_s)
-        return VirtualPython(self._clock, start, output, running)
+        return VirtualPython(self._clock, start, output, running, self._inodes[start.name])
 
     def close(self) -> None:
         """See Launcher. The warm Python stays for the next run."""
@@ -50,7 +54,9 @@ class PythonLauncher:
 class VirtualPython:
     """See Program. It looks like the program of a container to the kernel."""
 
-    def __init__(self, clock: Clock, start: Start, output: Output, running: ProgramProcess) -> None:
+    def __init__(
+        self, clock: Clock, start: Start, output: Output, running: ProgramProcess, inodes: Inodes
+    ) -> None:
         self._output = output
         chance = random.Random(start.seed)
         self._userland = Userland(
@@ -70,7 +76,7 @@ class VirtualPython:
             pid=1,
             signals=Handlers(),
         )
-        guest = Guest(process, running)
+        guest = Guest(process, running, inodes)
         self._is_over = False
         self._task = process.start(guest.run)
         self._task.add_done_callback(self._ended)

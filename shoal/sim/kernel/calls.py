@@ -22,8 +22,8 @@ READABLE, WRITABLE, FINISHED, ENDED = 1, 2, 4, 8
 
 Data = Annotated[bytes, Meta(max_length=DATA_BYTES_MAX + 32_768)]
 Port = Annotated[int, Meta(ge=0, le=65_535)]
-Path = Annotated[str, Meta(max_length=4096, pattern=r"\A(?!(?:.*/)?\.\.(?:/|\Z))[^\x00]*\Z")]
-"""It does not lead out of the container's folder."""
+Path = Annotated[str, Meta(max_length=4096, pattern=r"\A(?!(?:.*/)?\.\.(?:/|\Z))[\x01-\xff]*\Z")]
+"""It has a character for each byte, and does not lead out of the container's folder."""
 Name = Annotated[str, Meta(max_length=255, pattern=r"\A[^\x00]*\Z")]
 Host = Annotated[str, Meta(pattern=r"\A(?:(?:25[0-5]|2[0-4]\d|1?\d?\d)(?:\.(?!\Z)|\Z)){4}\Z")]
 """An IPv4 address."""
@@ -81,6 +81,12 @@ class Emptied(Call, frozen=True, tag="emptied"):
     path: Path
 
 
+class Unlinked(Call, frozen=True, tag="unlinked"):
+    """The program has removed a file that it had synced under this name, and that is on the disk at once."""
+
+    path: Path
+
+
 class WritesRefused(Call, frozen=True, tag="writes_refused"):
     """So many more writes have failed because the disk is full."""
 
@@ -91,6 +97,12 @@ class SyncsItself(Call, frozen=True, tag="syncs_itself"):
     """From now on, the program syncs this file after each write, and files with a longer name."""
 
     path: Path
+
+
+class Inode(Call, frozen=True, tag="inode"):
+    """The program has met a file with this inode of the kernel. The result is the number that it sees."""
+
+    number: Annotated[int, Meta(ge=0)]
 
 
 class Resolve(ChannelCall, frozen=True, tag="resolve"):
@@ -184,9 +196,9 @@ class Close(ChannelCall, frozen=True, tag="close"):
 
 
 EarlierCall = (
-    Nothing | Output | Handles | Synced | Emptied | SyncsItself | Resolve | NameOf | OpenSocket
-    | Bind | Listen | Accept | Connect | Send | SendTo | Receive | ReceiveFrom | Taken | SocketError
-    | Shutdown | LocalAddress | Close | WritesRefused
+    Nothing | Output | Handles | Synced | Emptied | Unlinked | SyncsItself | Inode | Resolve | NameOf
+    | OpenSocket | Bind | Listen | Accept | Connect | Send | SendTo | Receive | ReceiveFrom | Taken
+    | SocketError | Shutdown | LocalAddress | Close | WritesRefused
 )  # fmt: skip
 AnyCall = EarlierCall | Wait | Exit
 

@@ -15,7 +15,7 @@ import os
 import random
 import shutil
 import stat
-from collections.abc import Collection, Iterator, Mapping, MutableMapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -43,6 +43,8 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
         self._unchanged: dict[str, bytes | Special] = {}
         self.record: DurableFolder | None = None
         """What of it is on the simulated disk; None for a folder of the user."""
+        self.wall: Callable[[], float] | None = None
+        """Gives what is written its time; None: the machine does."""
         self._syncing: set[str] = set()
 
     def fill(self, unchanged: Mapping[str, bytes | Special]) -> None:
@@ -54,6 +56,8 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
                     self._make_directory(path.lstrip("/"), folder)
                 else:
                     self._put(path, content)
+            for path in [path for path, content in unchanged.items() if content is Special.DIRECTORY]:
+                self._stamp(path.lstrip("/") or ".", folder)
 
     def lay(self, unchanged: Mapping[str, bytes | Special]) -> None:
         """Write the files of an image and of the engine, except where a program has changed them."""
@@ -144,10 +148,13 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
         with self._opened(above, syscalls.O_PATH | os.O_DIRECTORY) as directory:
             if content is Special.NOTHING:
                 _remove(name, directory)
+                self._stamp(".", directory)
                 return
             if content is Special.DIRECTORY:
                 with suppress(FileExistsError):
                     self._make_directory(name, directory)
+                    self._stamp(name, directory)
+                    self._stamp(".", directory)
                 return
         assert isinstance(content, bytes)
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NONBLOCK
@@ -155,6 +162,13 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
             file.write(content)
             if os.geteuid() == 0:
                 os.fchown(opened, *self._owner)
+            if self.wall is not None:
+                file.flush()
+                os.utime(opened, (self.wall(), self.wall()))
+
+    def _stamp(self, name: str, directory: int) -> None:
+        if self.wall is not None:
+            os.utime(name, (self.wall(), self.wall()), dir_fd=directory, follow_symlinks=False)
 
     def _make_directory(self, name: str, above: int) -> None:
         os.mkdir(name, 0o755, dir_fd=above)
@@ -191,17 +205,26 @@ class HostFolders:
         """``hidden`` are the paths at which programs see this machine's files."""
         self._folder = folder
         self._hidden = hidden
+        self._wall: Callable[[], float] | None = None
         self._known: dict[str, FolderChanges] = {}
 
     def has(self, identity: str) -> bool:
         """Whether a real program has ever run in the container of this id."""
         return f"containers/{identity}" in self._known
 
-    def lay_out(self, identity: str, mounts: Sequence[MountPoint], files: Files) -> tuple[Path, list[Shown]]:
+    def lay_out(
+        self,
+        identity: str,
+        mounts: Sequence[MountPoint],
+        files: Files,
+        wall: Callable[[], float] | None = None,
+    ) -> tuple[Path, list[Shown]]:
         """Keep a container's files in folders from now on; return its root folder, and what else it mounts.
 
         Call it before each start of a program, too: it writes the engine's files, such as /etc/hosts, anew.
+        ``wall`` gives them their times.
         """
+        self._wall = wall
         shown = []
         for number, (mount, mounted) in enumerate(zip(mounts, files.mounted, strict=True)):
             if mount.type == "bind":
@@ -222,10 +245,12 @@ class HostFolders:
             folder.mkdir(parents=True)
             give_to_programs(folder)
             changes = self._known[name] = FolderChanges(folder, self._hidden)
+            changes.wall = self._wall
             changes.fill(files.unchanged)
             changes.update(sorted(files.storage.items()))
             changes.record = DurableFolder(folder)
         else:
+            changes.wall = self._wall
             changes.lay(files.unchanged)
         if files.storage is not changes:
             files.keep_in(changes, FOLDER_BYTES_MAX)
@@ -275,6 +300,13 @@ def emptied(files: Files, path: str) -> None:
     changes, place = _folder_of(files, path)
     if changes is not None and changes.record is not None:
         changes.record.emptied(place)
+
+
+def unlinked(files: Files, path: str) -> None:
+    """A program has removed a file, and that is on the disk."""
+    changes, place = _folder_of(files, path)
+    if changes is not None and changes.record is not None:
+        changes.record.unlinked(place)
 
 
 def syncs_itself(files: Files, path: str) -> None:

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Sequence
+import tempfile
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from shoal.node.errors import InvalidParameter
 from shoal.node.model.container import ContainerRecord
 from shoal.node.programs.files import Files
 from shoal.sim.kernel.container_files import HostFolders, Shown
 from shoal.sim.kernel.folders import remove
 from shoal.sim.kernel.fork_server import ForkServer
+from shoal.sim.kernel.inodes import Inodes
+from shoal.sim.kernel.private_files import PrivateFiles
 
 
 @dataclass(slots=True, eq=False)
@@ -45,6 +49,8 @@ class Disk:
         self._folders: HostFolders | None = None
         self.faults: dict[DiskFault, None] = {}
         """Those in force."""
+        self.inodes = Inodes()
+        self._private = PrivateFiles()
 
     def fault_of(self, container: str) -> DiskFault:
         """Return the sum of the faults that the container with this name notices."""
@@ -55,17 +61,35 @@ class Disk:
         return DiskFault(container, delay_s, is_full, parts=faults)
 
     def lay_out(
-        self, container: ContainerRecord, files: Files, server: ForkServer
+        self, container: ContainerRecord, files: Files, server: ForkServer, wall: Callable[[], float]
     ) -> tuple[str, Sequence[Shown]]:
         """Keep a container's files on this disk; return its root folder, and what else it mounts.
 
-        The paths are those that the program's process finds.
+        The paths are those that the program's process finds. ``wall`` gives files their times.
         """
         if self._folders is None:
-            self._folder = server.new_folder()
-            self._folders = HostFolders(self._folder, server.hidden)
-        root, shown = self._folders.lay_out(container.id, container.mounts, files)
+            self._folders = HostFolders(self._own_folder(server), server.hidden)
+        root, mounted = self._folders.lay_out(container.id, container.mounts, files, wall)
+        shown = [each for one in mounted for each in self._private.mounts(one)]
         return server.inside(root), [replace(one, source=server.inside(one.source)) for one in shown]
+
+    def share(self, source: str, server: ForkServer) -> None:
+        """Let programs read all of their folder on this machine. Raises InvalidParameter."""
+        try:
+            self._private.copy(source, lambda: Path(tempfile.mkdtemp(dir=self._own_folder(server))))
+        except OSError as error:
+            raise InvalidParameter(
+                f"cannot copy the private files of {source} for programs: {error}"
+            ) from None
+
+    def has_copies(self, source: str) -> bool:
+        """Whether programs see copies of private files of a folder."""
+        return self._private.has(source)
+
+    def _own_folder(self, server: ForkServer) -> Path:
+        if self._folder is None:
+            self._folder = server.new_folder()
+        return self._folder
 
     def has(self, container: ContainerRecord) -> bool:
         """Whether a real program has run in a container."""
@@ -81,3 +105,4 @@ class Disk:
         if self._folder is not None:
             remove(self._folder)
         self._folder = self._folders = None
+        self._private = PrivateFiles()

@@ -47,8 +47,11 @@ class FileTree:
 
 def after_power_failure(
     durable: FileTree, now: FileTree, emptied: Collection[int], chance: random.Random
-) -> dict[str, Content]:
-    """Return what is left, by path. ``emptied`` files were truncated to nothing since their last sync."""
+) -> list[tuple[str, int, Content]]:
+    """Return the path, number and content of all that is left.
+
+    ``emptied`` files were truncated to nothing since their last sync.
+    """
     names = names_with(durable.names, now.names, lambda change: chance.random() < 0.5)
     contents: dict[int, Content] = {}
     for number in sorted({*names.values()}):
@@ -59,7 +62,7 @@ def after_power_failure(
         else:
             before, after = durable.contents[number], now.contents[number]
             contents[number] = _changed_content(before, after, chance, is_emptied=number in emptied)
-    return dict(_paths(names, contents))
+    return list(_paths(names, contents))
 
 
 def names_with(
@@ -91,9 +94,7 @@ def names_with(
 def _changes(before: Mapping[Entry, int], now: Mapping[Entry, int]) -> list[Change]:
     """Return the entries that differ. Those that name the same file are one change, such as a rename."""
     changes: dict[int, Change] = {}
-    for entry in sorted({*before, *now}):
-        if before.get(entry) == now.get(entry):
-            continue
+    for entry in sorted({entry for entry, _ in before.items() ^ now.items()}):
         files = {names[entry] for names in (before, now) if entry in names}
         merged = [entry]
         for change in {id(changes[file]): changes[file] for file in sorted(files & {*changes})}.values():
@@ -134,7 +135,7 @@ def _block(start: int, end: int, first: bytes, second: bytes) -> bytes:
     return piece + second[start + len(piece) : end]
 
 
-def _paths(names: Mapping[Entry, int], contents: Mapping[int, Content]) -> Iterator[tuple[str, Content]]:
+def _paths(names: Mapping[Entry, int], contents: Mapping[int, Content]) -> Iterator[tuple[str, int, Content]]:
     """Yield all that can be reached from the root, directories before what they contain."""
     inside: dict[int, list[tuple[str, int]]] = {}
     for (directory, name), number in sorted(names.items()):
@@ -144,6 +145,6 @@ def _paths(names: Mapping[Entry, int], contents: Mapping[int, Content]) -> Itera
         above, directory = found.pop()
         for name, number in inside.pop(directory, ()):
             path, content = f"{above}/{name}", contents[number]
-            yield path, content
+            yield path, number, content
             if content is None:
                 found.append((path, number))

@@ -10,11 +10,13 @@ from __future__ import annotations
 import asyncio
 import errno
 import marshal
+import os
 from collections.abc import Callable, Coroutine
 from typing import Any
 
 import msgspec
 
+from shoal.node.programs.files import Files
 from shoal.node.programs.process import Process
 from shoal.node.programs.resolve import NoAddress, addresses_of, name_of
 from shoal.sim.kernel import calls, container_files, hang
@@ -23,6 +25,7 @@ from shoal.sim.kernel.channel_table import ChannelTable
 from shoal.sim.kernel.channels import Answered, Data, Input
 from shoal.sim.kernel.disk import HEALTHY, DiskFault
 from shoal.sim.kernel.fork_server import ProgramProcess
+from shoal.sim.kernel.inodes import Inodes
 from shoal.sim.kernel.socket_calls import CarryOut, SocketCalls
 
 STILL_MESSAGES_MAX = 100_000
@@ -38,7 +41,11 @@ class Guest:
     """One run of a program. ``process`` is what it can use of its container."""
 
     def __init__(
-        self, process: Process, running: ProgramProcess, disk_fault: Callable[[], DiskFault] = lambda: HEALTHY
+        self,
+        process: Process,
+        running: ProgramProcess,
+        inodes: Inodes,
+        disk_fault: Callable[[], DiskFault] = lambda: HEALTHY,
     ) -> None:
         """``disk_fault`` says whether its disk is slow or full now."""
         self._disk_fault = disk_fault
@@ -55,9 +62,11 @@ class Guest:
             calls.Output: self._output,
             calls.Handles: self._handles,
             calls.Taken: self._taken,
-            calls.Synced: lambda call: container_files.synced(process.userland.files, call.path),
-            calls.Emptied: lambda call: container_files.emptied(process.userland.files, call.path),
-            calls.SyncsItself: lambda call: container_files.syncs_itself(process.userland.files, call.path),
+            calls.Synced: self._on_file(container_files.synced),
+            calls.Emptied: self._on_file(container_files.emptied),
+            calls.Unlinked: self._on_file(container_files.unlinked),
+            calls.SyncsItself: self._on_file(container_files.syncs_itself),
+            calls.Inode: lambda call: inodes.number(call.number),
             calls.WritesRefused: lambda call: self._disk_fault().count(call.count),
             calls.Resolve: lambda call: self._look_up(call, addresses_of, call.name),
             calls.NameOf: lambda call: self._look_up(call, name_of, call.address),
@@ -183,6 +192,9 @@ class Guest:
 
     # -- calls ------------------------------------------------------------------------------------
 
+    def _on_file(self, act: Callable[[Files, str], None]) -> CarryOut:
+        return lambda call: act(self._process.userland.files, os.fsdecode(call.path.encode("latin-1")))
+
     def _output(self, call: calls.Output) -> None:
         self._still_bytes += len(call.data)
         if call.stream == 2:
@@ -217,6 +229,8 @@ class Guest:
                 channel.put(await look(self._process, about))
             except NoAddress as error:
                 channel.put(NO_ANSWER if error.is_temporary else NO_NAME)
+            except OSError:  # the container has no socket left
+                channel.put(NO_ANSWER)
 
         self._start(ask)
 

@@ -12,6 +12,8 @@ ANSWER_S_MAX = 1.0
 """How long the process has to say where it is."""
 _FRAME = re.compile(r'File "(?P<file>[^"]+)", line (?P<line>\d+) in (?P<function>.+)\n')
 _OWN = "/shim/"
+_WAITS = " in _take_turn\n"
+"""Is in the stack of each thread but the one that runs."""
 
 
 def describe(running: ProgramProcess) -> str:
@@ -20,7 +22,8 @@ def describe(running: ProgramProcess) -> str:
     text, end = "", time.monotonic() + ANSWER_S_MAX
     while (left := end - time.monotonic()) > 0:
         text += running.errors(left)
-        for frame in _FRAME.finditer(text):
+        running_threads = [stack for stack in text.split("\n\n") if _WAITS not in stack]
+        for frame in _FRAME.finditer("\n\n".join(running_threads)):
             if _OWN not in frame["file"]:
                 return (
                     "the program has computed for too long without waiting for anything: it is in "

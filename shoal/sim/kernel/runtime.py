@@ -26,10 +26,12 @@ from shoal.sim.kernel.container_files import of_machine
 from shoal.sim.kernel.disk import Disk
 from shoal.sim.kernel.fork_server import Description, fork_server
 from shoal.sim.kernel.guest import Guest
+from shoal.sim.kernel.private_files import is_program_folder
 
 PATIENCE_S = 20.0
 """How long a program may compute without waiting, in real seconds."""
 IMAGE = "python"
+NOT_STARTED_CODE = 126
 
 
 class VirtualTimeRuntime(SimulatedRuntime):
@@ -59,6 +61,9 @@ class VirtualTimeRuntime(SimulatedRuntime):
             return await super().obstacle(image, mounts)
         require_jails(self._interpreter)
         _check_sources(mounts)
+        for mount in mounts:
+            if mount.type == "bind" and is_program_folder(mount.destination, mount.read_only):
+                self._disk.share(mount.source, fork_server(self._interpreter))
         return ""
 
     def files(self, container: ContainerRecord, image: Image) -> SimulatedFiles:
@@ -66,7 +71,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         files = super().files(container, image)
         self._containers[files] = container
         if self._disk.has(container):
-            self._disk.lay_out(container, files, fork_server(self._interpreter))
+            self._disk.lay_out(container, files, fork_server(self._interpreter), self._clock.wall)
         return files
 
     def mounted(self, mount: MountPoint) -> Files:
@@ -87,7 +92,14 @@ class VirtualTimeRuntime(SimulatedRuntime):
     async def _python(self, process: Process) -> int:
         """python [OPTION ...] FILE | -m MODULE | -c CODE [ARGUMENT ...]"""
         server, files = fork_server(self._interpreter), process.userland.files
-        root, shown = self._disk.lay_out(self._containers[files], files, server)
+        try:
+            for mount in self._containers[files].mounts:
+                if self._disk.has_copies(mount.source):  # the originals may have changed
+                    self._disk.share(mount.source, server)
+        except InvalidParameter as refusal:
+            process.stderr.write(f"shoal: {refusal}\n")
+            return NOT_STARTED_CODE
+        root, shown = self._disk.lay_out(self._containers[files], files, server, self._clock.wall)
         disk_fault = partial(self._disk.fault_of, self._containers[files].name)
         description = Description(
             arguments=process.arguments[1:],
@@ -101,7 +113,9 @@ class VirtualTimeRuntime(SimulatedRuntime):
             is_terminal=process.tty,
             is_disk_full=disk_fault().is_full,
         )
-        return await Guest(process, server.start(description, PATIENCE_S), disk_fault).run()
+        return await Guest(
+            process, server.start(description, PATIENCE_S), self._disk.inodes, disk_fault
+        ).run()
 
 
 def require_jails(python: str) -> None:
@@ -117,12 +131,13 @@ def require_jails(python: str) -> None:
 
 def _check_sources(mounts: Sequence[MountPoint]) -> None:
     """Raise InvalidParameter for a file or folder of this machine that does not exist or cannot be read."""
-    for source in [Path(mount.source) for mount in mounts if mount.type == "bind"]:
+    for mount in [mount for mount in mounts if mount.type == "bind"]:
+        source, is_copied = Path(mount.source), is_program_folder(mount.destination, mount.read_only)
         if not source.exists():
             raise InvalidParameter(
                 f'invalid mount config for type "bind": bind source path does not exist: {source}'
             )
-        if os.geteuid() == 0 and not source.stat().st_mode & stat.S_IROTH:
+        if os.geteuid() == 0 and not is_copied and not source.stat().st_mode & stat.S_IROTH:
             raise InvalidParameter(
                 f"you are root, but programs in a simulation are not, and cannot read {source}: "
                 f"chmod o+rX {source}"

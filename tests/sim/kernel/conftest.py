@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 
 import pytest
 
+import shoal
 from shoal.node.model.container import ContainerSpec, RestartPolicy
 from shoal.sim import loop
 from shoal.sim.world import World
@@ -58,3 +59,17 @@ def play_programs(jails: None) -> Play:
         return loop.run(main())
 
     return run
+
+
+def printed(box: shoal.Container, program: str, *arguments: str) -> str:
+    """Run a program in a container, and return what it prints. It must succeed."""
+    outcome = box.execute("python", "-c", textwrap.dedent(program), *arguments)
+    assert outcome.code == 0, outcome.text
+    return outcome.text.strip()
+
+
+@pytest.fixture
+def box(jails: None) -> Iterator[shoal.Container]:
+    """A container of the image python, in a world of its own."""
+    with shoal.simulated(nodes=1) as swarm:
+        yield swarm.run("box", image="python")

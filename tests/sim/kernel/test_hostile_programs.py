@@ -23,7 +23,8 @@ SPEAKS_BY_ITSELF = """
         "accept": [numbers, numbers], "connect": [numbers, hosts, ports], "send": [numbers, data],
         "send_to": [numbers, data, hosts, ports], "receive": [numbers], "receive_from": [numbers],
         "taken": [numbers], "error": [numbers], "shutdown": [numbers, [0, 1, 2]], "local_address": [numbers],
-        "close": [numbers, flags], "wait": [[0, 0.1, -5, 5e-324]],
+        "close": [numbers, flags], "inode": [[0, 5, 2**63 - 1]], "unlinked": [texts],
+        "wait": [[0, 0.1, -5, 5e-324]],
     }
 
     def call(names):

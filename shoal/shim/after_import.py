@@ -1,0 +1,49 @@
+"""Changes a module when a program imports it. A program that does not import it pays nothing."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Sequence
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any
+
+_changes: dict[str, Callable[[Any], None]] = {}
+
+
+class _Loader:
+    """Stands in for the loader of a module until it is loaded. See importlib.abc.Loader."""
+
+    def __init__(self, spec: ModuleSpec) -> None:
+        self._spec = spec
+        self._real: Any = spec.loader
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._real, name)
+
+    def exec_module(self, module: ModuleType) -> None:
+        self._spec.loader = module.__loader__ = self._real
+        self._real.exec_module(module)
+        _changes[self._spec.name](module)
+
+
+class _Finder:
+    """See importlib.abc.MetaPathFinder."""
+
+    @staticmethod
+    def find_spec(fullname: str, path: Sequence[str] | None, target: Any = None) -> ModuleSpec | None:
+        if fullname in _changes:
+            for finder in sys.meta_path:
+                if finder is not _Finder and (spec := finder.find_spec(fullname, path, target)) is not None:
+                    spec.loader = _Loader(spec)  # type: ignore[assignment]
+                    return spec
+        return None
+
+
+def after_import(name: str, change: Callable[[Any], None]) -> None:
+    """Call ``change`` with a module, as soon as it is imported."""
+    if not _changes:
+        sys.meta_path.insert(0, _Finder)
+    _changes[name] = change
+    if name in sys.modules:
+        change(sys.modules[name])

@@ -1,0 +1,229 @@
+"""Gives the files that a program changes the virtual time of the change.
+
+    a write, also in C --> the kernel stamps the file with the real time
+    before virtual time goes on, and in stat --> a real time is replaced with the virtual one (utime)
+
+So the time lies in the file: it follows a rename, and other programs see it. Audit events tell which files
+to look at. One that is changed unseen gets its time when a program first asks for it.
+"""
+
+from __future__ import annotations
+
+import os
+import posix
+import stat
+import sys
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from . import simulation
+from .clock import NANOSECONDS, in_nanoseconds
+from .simulation import Clock
+from .threads import look
+
+WRITING = os.O_WRONLY | os.O_RDWR
+WATCHED_MAX = 4096
+CHANGE_TIMES_MAX = 65_536
+
+_real_ns = time.time_ns
+_FIRST_REAL_NS = _real_ns() - NANOSECONDS
+"""The kernel has stamped no file of a program earlier. The second is for its coarse clock."""
+
+
+class Watched:
+    """What the next `settle` looks at."""
+
+    disk = -1
+    """The device of the container's own files."""
+    has_proc = False
+    written: dict[str, None] = {}  # noqa: RUF012 - one program, one table
+    """Files that are open for writing, or were since the last `settle`."""
+    touched: dict[str, None] = {}  # noqa: RUF012
+    """Directories and links that have changed."""
+    relabelled: dict[str, None] = {}  # noqa: RUF012
+    """Files with a new name, mode or owner: only their ctime changes."""
+    is_stale = False
+    """Whether `written` may differ from what is open."""
+    on_write: Callable[[str, os.stat_result], None] = staticmethod(lambda path, found: None)
+    """Is told of each file whose content has changed."""
+
+
+_change_times: dict[tuple[int, int], tuple[int, int]] = {}
+"""(mtime, ctime) by (device, inode). Nobody can set a ctime, so the file cannot keep it."""
+
+
+def is_real(nanoseconds: int) -> bool:
+    """Whether a time of a file comes from the machine's clock."""
+    return _FIRST_REAL_NS <= nanoseconds <= _real_ns() + NANOSECONDS
+
+
+def change_time(found: os.stat_result) -> int:
+    """Return the virtual ctime of a file that has its virtual mtime."""
+    modified, changed = _change_times.get((found.st_dev, found.st_ino), (None, 0))
+    return changed if modified == found.st_mtime_ns else found.st_mtime_ns
+
+
+def path_of(number: int) -> str:
+    """Return the path of an open file; "" if it has lost it, or if there is no /proc."""
+    try:
+        path = posix.readlink(f"/proc/self/fd/{number}")
+    except OSError:
+        return ""
+    return path if path.startswith("/") and not path.endswith(" (deleted)") else ""
+
+
+def _working_directory() -> str:
+    """Return its path; "" if it is too long for the kernel. getcwd would then search each directory above."""
+    try:
+        return posix.readlink("/proc/self/cwd") if Watched.has_proc else posix.getcwd()
+    except OSError:
+        return ""
+
+
+def absolute(path: Any, dir_fd: int | None = None) -> str:
+    """Return the absolute path of a path or file descriptor; "" if it has none."""
+    if isinstance(path, int):
+        return path_of(path)
+    name = os.fsdecode(bytes(path) if isinstance(path, (bytearray, memoryview)) else path)
+    if not name.startswith("/"):
+        directory = _working_directory() if dir_fd is None or dir_fd < 0 else path_of(dir_fd)
+        if not directory:
+            return ""
+        name = f"{directory.rstrip('/')}/{name}"
+    return "" if "\0" in name else name.rstrip("/") or "/"
+
+
+def stamp(path: Any, found: os.stat_result, **how: Any) -> None:
+    """Give a file the present virtual time. ``how`` is for utime. Raises OSError."""
+    now = in_nanoseconds(Clock.wall)
+    posix.utime(path, ns=(now if is_real(found.st_atime_ns) else found.st_atime_ns, now), **how)
+    if stat.S_ISREG(found.st_mode):
+        Watched.on_write(absolute(path, how.get("dir_fd")), found)
+
+
+def settle() -> None:
+    """Stamp all that the program has changed. Call it before virtual time can go on."""
+    for path in Watched.written:
+        try:
+            found = posix.stat(path)
+            if is_real(found.st_mtime_ns) and stat.S_ISREG(found.st_mode):
+                stamp(path, found)
+        except OSError:
+            continue  # it is gone, or could not be opened
+    if Watched.is_stale:
+        Watched.is_stale = False
+        _settle_names()
+        Watched.written = _open_for_writing()
+
+
+def _settle_names() -> None:
+    for path in Watched.touched:
+        with suppress(OSError):
+            found = posix.lstat(path)
+            if is_real(found.st_mtime_ns) and found.st_dev == Watched.disk:
+                stamp(path, found, follow_symlinks=False)
+    for path in Watched.relabelled:
+        with suppress(OSError):
+            found = posix.stat(path)
+            _change_times[found.st_dev, found.st_ino] = found.st_mtime_ns, in_nanoseconds(Clock.wall)
+        if len(_change_times) > CHANGE_TIMES_MAX:
+            del _change_times[next(iter(_change_times))]
+    Watched.touched.clear()
+    Watched.relabelled.clear()
+
+
+def _open_for_writing() -> dict[str, None]:
+    """Return the present paths of the files that are open for writing."""
+    try:
+        numbers = posix.listdir("/proc/self/fd")
+    except OSError:  # there is no /proc, or no free descriptor
+        return dict.fromkeys(list(Watched.written)[-WATCHED_MAX // 16 :])
+    return {
+        path: None
+        for number in numbers
+        if (path := path_of(int(number))) and posix.lstat(f"/proc/self/fd/{number}").st_mode & stat.S_IWUSR
+    }
+
+
+def _watch(table: dict[str, None], path: str) -> None:
+    if path:
+        table[path] = None
+        Watched.is_stale = True
+
+
+def name_changes(path: str) -> None:
+    """The program makes or removes the name at an absolute path."""
+    _watch(Watched.touched, path and f"{path.rpartition('/')[0]}/.")
+
+
+def writes(path: str) -> None:
+    """The program opens the file at an absolute path for writing, and perhaps makes it."""
+    _watch(Watched.written, path)
+    name_changes(path)
+
+
+def _made(path: Any, dir_fd: int | None) -> None:
+    name_changes(made := absolute(path, dir_fd))
+    _watch(Watched.touched, made)
+
+
+def _relabelled(path: Any, dir_fd: int | None) -> None:
+    _watch(Watched.relabelled, absolute(path, dir_fd))
+
+
+def _renamed(source: Any, target: Any, source_dir: int, target_dir: int) -> None:
+    simulation.settle()  # while the paths are still right
+    name_changes(absolute(source, source_dir))
+    writes(absolute(target, target_dir))
+    _relabelled(target, target_dir)
+
+
+def _opened(path: Any, mode: str | None, flags: int) -> None:
+    if flags & WRITING and mode is not None:  # the event of os.open lacks dir_fd: see durability.py
+        writes(absolute(path))
+
+
+_EVENTS: dict[str, Callable[..., None]] = {
+    "open": _opened,
+    "os.truncate": lambda path, length: writes(absolute(path)),
+    "os.rename": _renamed,
+    "os.link": _renamed,
+    "os.mkdir": lambda path, mode, dir_fd: _made(path, dir_fd),
+    "os.symlink": lambda target, path, dir_fd: _made(path, dir_fd),
+    "os.remove": lambda path, dir_fd: name_changes(absolute(path, dir_fd)),
+    "os.rmdir": lambda path, dir_fd: name_changes(absolute(path, dir_fd)),
+    "os.chmod": lambda path, mode, dir_fd: _relabelled(path, dir_fd),
+    "os.chown": lambda path, user, group, dir_fd: _relabelled(path, dir_fd),
+}
+
+
+def _audit(event: str, arguments: tuple[Any, ...]) -> None:
+    if event in _EVENTS:
+        if event != "open":  # special_files.py has counted that
+            look()  # the program may try to make a lock file in a loop
+        if len(Watched.written) + len(Watched.touched) + len(Watched.relabelled) > WATCHED_MAX:
+            settle()
+        _EVENTS[event](*arguments)
+
+
+def _utime(path: Any, times: Any = None, **named: Any) -> None:
+    """See os.utime."""
+    if times is None and "ns" not in named:
+        named["ns"] = (in_nanoseconds(Clock.wall),) * 2
+    settle()  # the new time would hide a write
+    posix.utime(path, times, **named)
+    _relabelled(path, named.get("dir_fd"))
+
+
+def install() -> None:
+    """Replace os.utime."""
+    os.utime = _utime
+
+
+def begin() -> None:
+    """Watch the program's files. The working directory is the container's root."""
+    Watched.disk = posix.stat(".").st_dev
+    Watched.has_proc = posix.access("/proc/self", os.F_OK)
+    sys.addaudithook(_audit)

@@ -1,0 +1,173 @@
+"""Replaces the locks of _thread. Where a thread takes one, the seed lets another one run now and then.
+
+This finds code that relies on an order of threads.
+"""
+
+from __future__ import annotations
+
+import _thread
+from typing import Any
+
+from .simulation import Clock
+from .threads import Thread, Threads, look_at_threads, wait_for
+
+INTERRUPTIONS = 0.05
+"""How often a thread that takes a free lock lets others run first."""
+
+
+class Lock:
+    """Replaces _thread.lock. trio makes sure that it is one, by the name of its module."""
+
+    __module__ = "_thread"
+    __slots__ = ("__weakref__", "_is_held")
+
+    def __init__(self) -> None:
+        self._is_held = False
+
+    def __repr__(self) -> str:
+        state = "locked" if self._is_held else "unlocked"
+        return f"<{state} _thread.lock object at {id(self):#x}>"
+
+    def _is_free(self) -> bool:
+        return not self._is_held
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        """See threading.Lock."""
+        if timeout != -1:
+            if not blocking:
+                raise ValueError("can't specify a timeout for a non-blocking call")
+            if timeout < 0:
+                raise ValueError("timeout value must be a non-negative number")
+            if timeout > _thread.TIMEOUT_MAX:
+                raise OverflowError("timeout value is too large")
+        look_at_threads()
+        if self._is_held:
+            if not blocking:
+                return False
+            if not wait_for(None if timeout < 0 else Clock.now + timeout, self._is_free):
+                return False
+        elif Threads.waiting and blocking and Threads.chance.random() < INTERRUPTIONS:
+            wait_for(None, self._is_free)
+        self._is_held = True
+        return True
+
+    def release(self) -> None:
+        """See threading.Lock."""
+        if not self._is_held:
+            raise RuntimeError("release unlocked lock")
+        self._is_held = False
+
+    def locked(self) -> bool:
+        """See threading.Lock."""
+        look_at_threads()
+        return self._is_held
+
+    def __enter__(self) -> bool:
+        return self.acquire()
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+    def _at_fork_reinit(self) -> None:
+        self._is_held = False
+
+    acquire_lock, release_lock, locked_lock = acquire, release, locked
+
+
+class RLock:
+    """Replaces _thread.RLock."""
+
+    __module__ = "_thread"
+    __slots__ = ("__weakref__", "_count", "_lock", "_owner")
+
+    def __init__(self) -> None:
+        self._lock = Lock()
+        self._owner: Thread | None = None
+        self._count = 0
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        """See threading.RLock."""
+        if self._owner is Threads.current:
+            self._count += 1
+            return True
+        if not self._lock.acquire(blocking, timeout):
+            return False
+        self._owner, self._count = Threads.current, 1
+        return True
+
+    def release(self) -> None:
+        """See threading.RLock."""
+        if self._owner is not Threads.current:
+            raise RuntimeError("cannot release un-acquired lock")
+        self._count -= 1
+        if not self._count:
+            self._owner = None
+            self._lock.release()
+
+    def locked(self) -> bool:
+        """See threading.RLock."""
+        return self._lock.locked()
+
+    def __enter__(self) -> bool:
+        return self.acquire()
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+    def _is_owned(self) -> bool:
+        return self._owner is Threads.current
+
+    def _recursion_count(self) -> int:
+        return self._count if self._is_owned() else 0
+
+    def _release_save(self) -> tuple[int, Thread | None]:
+        if not self._count:
+            raise RuntimeError("cannot release un-acquired lock")
+        state = self._count, self._owner
+        self._count, self._owner = 0, None
+        self._lock.release()
+        return state
+
+    def _acquire_restore(self, state: tuple[int, Thread | None]) -> None:
+        self._lock.acquire()
+        self._count, self._owner = state
+
+    def _at_fork_reinit(self) -> None:
+        self.__init__()  # type: ignore[misc]  # as after a fork: nobody holds it
+
+
+def _set_sentinel() -> Lock:
+    """Return a lock that is released when this thread ends (until Python 3.12)."""
+    Threads.current.sentinel = lock = Lock()
+    return lock
+
+
+def _polled(method: Any) -> Any:
+    def ask(self: Any) -> Any:
+        look_at_threads()
+        return method(self)
+
+    return ask
+
+
+def install() -> None:
+    """Replace the locks. Nothing that uses them may be imported before."""
+    _thread.allocate_lock = _thread.allocate = _thread.LockType = Lock  # type: ignore[assignment,misc]
+    _thread.RLock = RLock  # type: ignore[misc,assignment]
+    if hasattr(_thread, "start_joinable_thread"):
+        vars(_thread).update(lock=Lock, Lock=Lock)  # pickle looks for a class by its name
+    else:
+        vars(_thread)["_set_sentinel"] = _set_sentinel
+
+
+def install_polls() -> None:
+    """Let a loop end that asks an event or queue again and again. These methods take no lock."""
+    import queue
+    import threading
+
+    for kind, name in (
+        (threading.Event, "is_set"),
+        (queue.SimpleQueue, "empty"),
+        (queue.SimpleQueue, "qsize"),
+    ):
+        setattr(kind, name, _polled(getattr(kind, name)))
