@@ -13,12 +13,12 @@ from shoal.scenario.crashes import Crashes
 
 
 class CrashLogs:
-    """Follows the logs of all nodes. Crashes before it began do not count."""
+    """Follows the logs of all nodes. Earlier crashes count only if the cluster was started for this run."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, *, is_new: bool) -> None:
         self._logs = {entry.config.name: LogFile(entry.config) for entry in cluster.nodes}
         self._crashes = Crashes()
-        for log in self._logs.values():
+        for log in () if is_new else self._logs.values():
             log.lines()
 
     def follow(self) -> None:

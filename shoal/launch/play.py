@@ -54,7 +54,7 @@ def play(
 @contextmanager
 def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[str]:
     """Run a cluster with the settings of the scenario until the context ends; yield its name."""
-    name = f"play-{os.getpid()}"
+    name = _own_name()
     loses = any(isinstance(step, StoreMemberLostStep) for step in scenario.timeline)
     options = ClusterOptions(
         name=name,
@@ -69,6 +69,10 @@ def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[st
         yield name
     finally:
         lifecycle.stop(name)
+
+
+def _own_name() -> str:
+    return f"play-{os.getpid()}"
 
 
 def _run(scenario: Scenario, seed: int, name: str, emit: Emit, tell: Tell | None, beside: Beside) -> Result:
@@ -88,7 +92,10 @@ async def _play(
             # As asyncio does for Ctrl-C: an exception from a signal handler could end another task.
             asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
-    async with LiveStage(name, observes=not measures) as stage, beside(name, stage):
+    async with (
+        LiveStage(name, observes=not measures, is_new=name == _own_name()) as stage,
+        beside(name, stage),
+    ):
         start = None
         if scenario.compose:
             output = ComposeOutput(tell)

@@ -15,10 +15,12 @@ from types import TracebackType
 from urllib.parse import quote
 
 from shoal.checkers.snapshot import SwarmSnapshot
+from shoal.judge.verdict import Verdict
 from shoal.launch import node_processes
 from shoal.launch.cluster import NODES_MAX, Cluster, ClusterError, existing, live
 from shoal.launch.cluster_state import ClusterStateReader
 from shoal.launch.connections import connect_store
+from shoal.launch.crash_logs import CrashLogs
 from shoal.launch.engine import Engine, EngineError
 from shoal.launch.live_nodes import DISK, POLL_S, LiveNodes
 from shoal.launch.output_follower import OutputFollower
@@ -91,11 +93,18 @@ class LiveStage(_FollowedNodes):
     world = "live"
 
     def __init__(
-        self, name: str, *, observes: bool = True, keeps: bool = False, follows: bool = True
+        self,
+        name: str,
+        *,
+        observes: bool = True,
+        keeps: bool = False,
+        follows: bool = True,
+        is_new: bool = False,
     ) -> None:
         """With ``observes``, packets are recorded to explain failures. This makes nodes slower.
 
         With ``keeps``, nothing is undone at the end. Without ``follows``, the stage has no ``output``.
+        ``is_new``: the cluster was started for this run, so crashes at its start count, too.
         """
         cluster = live(name, "real time")
         super().__init__(cluster)
@@ -106,6 +115,7 @@ class LiveStage(_FollowedNodes):
             node: Engine(config.socket_path, ANSWER_TIMEOUT_S, node) for node, config in self.configs.items()
         }
         self._threads = ThreadPoolExecutor(REQUESTS_MAX)
+        self._crashes = CrashLogs(cluster, is_new=is_new)
         self._keeps = keeps
         self._follows = follows
         self._observes = observes
@@ -197,7 +207,12 @@ class LiveStage(_FollowedNodes):
 
     async def snapshot(self) -> SwarmSnapshot:
         """See Stage."""
+        self._crashes.follow()
         return await self._state.read(self.now(), dict(self.reachable()))
+
+    def take_crashes(self) -> Verdict:
+        """See Stage."""
+        return self._crashes.take(self._start)
 
     def watch(self, observer: StageObserver, *, closely: bool, each_change: bool = True) -> None:
         """See Stage. A live cluster reports packets only. For its state, take snapshots."""
@@ -213,9 +228,10 @@ class LiveStage(_FollowedNodes):
             await self._observers.close()
             steps = () if self._keeps else (self.put_right, *self.undo_first, self._changes.undo)
             problems = [problem for step in steps for problem in await step()]
-            await self._spread()
+            await _spread(self)
             return problems
         finally:
+            self._crashes.close()
             await self.close_clients()
             for engine in self._engines.values():
                 engine.close()
@@ -223,13 +239,14 @@ class LiveStage(_FollowedNodes):
             if self._store is not None:
                 await self._store.close()
 
-    async def _spread(self) -> None:
-        """Wait until all nodes know what was removed."""
-        for _ in range(SPREAD_TRIES):
-            snapshot = await self.snapshot()
-            if all(node.revision >= snapshot.revision for node in snapshot.nodes.values()):
-                return
-            await asyncio.sleep(POLL_S)
+
+async def _spread(stage: LiveStage) -> None:
+    """Wait until all nodes know what was removed."""
+    for _ in range(SPREAD_TRIES):
+        snapshot = await stage.snapshot()
+        if all(node.revision >= snapshot.revision for node in snapshot.nodes.values()):
+            return
+        await asyncio.sleep(POLL_S)
 
 
 def impossible(scenario: model.Scenario) -> str:

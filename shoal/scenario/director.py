@@ -105,6 +105,7 @@ class Director:
         faults = await self._actions.faults.effects_of(self._scenario)
         self._add(fault_verdict(self._scenario, faults, is_whole=self._has_played_all))
         output = await self._stage.output()
+        self._add(self._stage.take_crashes())
         if not self._over.is_set():  # else later steps have started nothing
             self._add(never_started(self._scenario, output))
         self._add(judged(self._scenario.judge, output, lasted_s, simulated=self._stage.world == "simulated"))
@@ -239,6 +240,8 @@ class Director:
         elif not missing:
             self._say("Shoal's swarm has recovered")
         self._checkers.snapshot(await self._stage.snapshot())
+        checked = self._checkers.verdict(self._scenario.invariants, is_live=self._stage.world == "live")
+        self._add(Verdict(undecided=checked.undecided))  # violations were added when they showed
 
     def _say(self, what: str) -> None:
         at = self._stage.now()

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from typing import Literal
 
 from shoal.judge import (
-    BadLine,
     CasRegister,
     Counter,
     Finding,
@@ -97,7 +96,7 @@ def _judged(rule: ScenarioRule, printed: Printed, end: float, late_s: float) -> 
     elif not gaps:  # a missing write makes a right read look wrong
         try:
             verdict = _modelled(rule, read_history(_lines(rule, printed, late_s)))
-        except BadLine as error:
+        except ValueError as error:  # a BadLine, or a function that the model does not know
             verdict = Verdict((Finding("judge", str(error), end),))
         except HistoryFull as error:
             verdict = Verdict(undecided=(str(error),))

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from shoal.checkers.snapshot import SwarmSnapshot
+from shoal.judge.verdict import Verdict
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
 from shoal.node.datapath.hop import Hop
@@ -144,6 +145,9 @@ class Stage(Hosts, Protocol):
 
     async def snapshot(self) -> SwarmSnapshot:
         """Return the state of the whole swarm at this moment."""
+
+    def take_crashes(self) -> Verdict:
+        """Return the crashes in tasks and callbacks of nodes since the last call."""
 
     def watch(self, observer: StageObserver, *, closely: bool, each_change: bool = True) -> None:
         """Show the observer what happens.

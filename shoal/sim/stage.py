@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 
 from shoal.checkers.snapshot import SwarmSnapshot
+from shoal.judge.verdict import Verdict
 from shoal.node.agent import Agent
 from shoal.node.chaos.container_ports import unreached
 from shoal.node.chaos.faults import Injection
@@ -51,6 +52,10 @@ class _WatchedWorld(WorldListener):
     async def snapshot(self) -> SwarmSnapshot:
         """See Stage."""
         return self._state.read(self._world.clock.now() - self._start)
+
+    def take_crashes(self) -> Verdict:
+        """See Stage."""
+        return self._world.log.crashes.take(self._start)
 
     def watch(self, observer: StageObserver, *, closely: bool, each_change: bool = True) -> None:
         """See Stage."""

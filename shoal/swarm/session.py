@@ -72,7 +72,7 @@ class Session:
         self.unchecked: set[str] = set()
         """The user's own programs, until the script has looked how they have ended."""
         self._crashed: BaseException | None = None
-        self._crashes: list[Finding] = []
+        self._crashes = Verdict()
         self._refusals: list[Finding] = []
         """What could not come back by itself. The next call raises Refused."""
         self._is_closed = False
@@ -147,12 +147,13 @@ class Session:
         if snapshot.members:  # hosts that have formed swarms of their own use other stores
             CheckerRunner(checkers(), broken.append, self.stage.now).snapshot(snapshot)
         programs = look(self.stage.output()).programs if self.unchecked else ()
-        findings = (*self._crashes, *self._refusals, *broken)
+        self._crashes += self.stage.take_crashes()
         faults = look(self.faults())
         # Only a warning: a script can draw its faults at random, and then some are idle.
         for idle in [fault for fault in faults if fault.idle and not fault.unreached][:1]:
             warnings.warn(f"the fault {idle_text(idle)}", stacklevel=1)
-        return Verdict(findings, (*failed_starts(programs, self.unchecked), *unreached(faults)))
+        undecided = (*failed_starts(programs, self.unchecked), *unreached(faults))
+        return self._crashes + Verdict((*self._refusals, *broken), undecided)
 
     # -- steps and requests -----------------------------------------------------------------------
 
@@ -222,7 +223,8 @@ class Session:
 
     def _remember(self, name: str, error: BaseException) -> None:
         self._crashed = error
-        self._crashes.append(Finding("crash", f"{name} ended with {error!r}", self.stage.now(), subject=name))
+        finding = Finding("crash", f"{name} ended with {error!r}", self.stage.now(), subject=name)
+        self._crashes += Verdict((finding,))
 
     def _not_returned(self, step: model.LifeStep, text: str) -> None:
         self._refusals.append(Finding("step", text, self.stage.now(), subject=describe(step)))

@@ -55,7 +55,8 @@ def test_what_is_missing_is_sure_only_at_the_end() -> None:
 
 def test_the_answers_of_clients_must_fit_to_a_model() -> None:
     assert len(judged("model: register")) == 1
-    assert judged("model: register, containers: [one]") == []
+    assert not verdict_of("model: register, containers: [one]").findings
+    assert "does not know the function" in judged("model: queue")[0][1]
 
 
 @pytest.mark.parametrize(

@@ -29,6 +29,7 @@ from shoal.node.runtime import users
 from shoal.node.runtime.console import Console
 from shoal.node.runtime.runtime import NotExecutable, cannot_enter
 from shoal.node.runtime.users import User
+from shoal.node.tasks import start_task
 
 OUTPUT_S = 2.0
 """How long a program's output may come after its end: a program that it left behind may hold the streams."""
@@ -101,8 +102,7 @@ class KernelTask:
             self._copy((ours[0], STDOUT, console), (ours[1], STDERR, console))
 
     def _copy(self, *outputs: tuple[int, Any, Console]) -> None:
-        loop = asyncio.get_running_loop()
-        self._copying = [loop.create_task(copy_output(*output)) for output in outputs]
+        self._copying = [start_task(copy_output(*output), "output of a container") for output in outputs]
 
     async def wait(self) -> int:
         """See Task."""
