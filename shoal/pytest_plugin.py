@@ -10,20 +10,28 @@ from __future__ import annotations
 
 import os
 import shlex
+import sys
 from collections.abc import Generator, Iterator
+from contextlib import ExitStack, suppress
 from itertools import pairwise
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
 if TYPE_CHECKING:
     from shoal import Swarm
+    from shoal.judge.verdict import Line
 
 SEEDS_MAX = 100_000
 """In one run of pytest, which makes a test of each before it begins."""
 FIXTURE, SEED_FIXTURE = "swarm", "swarm_seed"
 SWARM = pytest.StashKey["Swarm"]()
 """The swarm of a test that runs."""
+HAS_PASSED = pytest.StashKey[bool]()
+PRINTED = pytest.StashKey["list[Line]"]()
+"""What the containers of a failed test had printed, if it can be played again."""
+UNDECIDED = "verdict"
+"""The phase of an undecided test. In any phase but "call", pytest and its JUnit report count an error."""
 
 
 # -- options --------------------------------------------------------------------------------------
@@ -99,29 +107,108 @@ def swarm(request: pytest.FixtureRequest, swarm_seed: int) -> Iterator[Swarm]:
     marker = request.node.get_closest_marker(FIXTURE)
     options = dict(marker.kwargs) if marker is not None else {}
     begin = shoal.live if request.config.getoption("shoal_live", False) else shoal.simulated
-    with begin(seed=swarm_seed, **options) as swarm:
+    with ExitStack() as opened, begin(seed=swarm_seed, **options) as swarm:
         request.node.stash[SWARM] = swarm
         yield swarm
         del request.node.stash[SWARM]
+        if not request.node.stash.get(HAS_PASSED, False):  # the end of the swarm would repeat its verdict
+            opened.enter_context(suppress(AssertionError, shoal.Undecided))
 
 
 # -- failures -------------------------------------------------------------------------------------
 
 
+def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
+    """Run a test that has a swarm. If it fails in a simulation, run it again, and compare the two runs."""
+    if SEED_FIXTURE not in getattr(item, "fixturenames", ()):
+        return None
+    from _pytest.runner import runtestprotocol  # pytest has no public way to run a test twice
+
+    item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+    reports = runtestprotocol(item, log=False, nextitem=nextitem)
+    failed = next((report for report in reports if report.when == "call" and report.failed), None)
+    if failed is not None and PRINTED in item.stash and not item.config.getoption("usepdb", False):
+        first = item.stash[PRINTED]
+        del item.stash[PRINTED]
+        runtestprotocol(item, log=False, nextitem=nextitem)
+        _compare(failed, first, item.stash.get(PRINTED, None))
+    if PRINTED in item.stash:
+        del item.stash[PRINTED]
+    for report in reports:
+        item.ihook.pytest_runtest_logreport(report=report)
+    item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
+    return True
+
+
+def _compare(report: pytest.TestReport, first: list[Line], second: list[Line] | None) -> None:
+    from shoal.report.difference import first_difference
+
+    if second is None:
+        _add_section(report, "played again", "The second run ended early, so the two were not compared.")
+    elif differs := first_difference(first, second):
+        _add_section(report, "this run does not repeat", differs)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    """Turn the failure of an undecided test into an error."""
+    if getattr(report, "is_undecided", False):
+        report.when = cast("Any", UNDECIDED)
+
+
+def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] | None:
+    """Show an undecided test as such."""
+    return ("error", "U", "UNDECIDED") if getattr(report, "when", "") == UNDECIDED else None
+
+
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """Let a test pass only if the verdict of its swarm does."""
+    __tracebackhide__ = True
+    yield
+    if (swarm := item.stash.get(SWARM, None)) is not None:
+        swarm.verdict().require()
+        item.stash[HAS_PASSED] = True
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Add to a failure what happened before it, and how to play it again."""
     report = yield
+    error = call.excinfo.value if call.excinfo else None
+    verdicts = sys.modules.get("shoal.judge.verdict")
+    is_undecided = verdicts is not None and isinstance(error, verdicts.Undecided)
+    if is_undecided and call.when == "call" and report.failed:
+        report.is_undecided = True  # type: ignore[attr-defined]
     swarm = item.stash.get(SWARM, None)
-    if swarm is None or not report.failed:
+    if swarm is None:
         return report
-    title = f"what happened with seed {swarm.seed}"
-    text = f"{swarm.story()}\n\nPlay it again: {_command(item, swarm)}"
+    # pytest-timeout ends a test with a BaseException, and would not end a second run.
+    if call.when == "call" and swarm.is_simulated and isinstance(error, Exception | None):
+        item.stash[PRINTED] = _printed(swarm, report.outcome)
+    if report.failed:
+        text = f"{swarm.story()}\n\nPlay it again: {_command(item, swarm)}"
+        _add_section(report, f"what happened with seed {swarm.seed}", text)
+    return report
+
+
+def _printed(swarm: Swarm, outcome: str) -> list[Line]:
+    from shoal.judge.verdict import Line
+
+    try:
+        lines = [Line(at=line.at, who=line.container, what=line.text) for line in swarm.logs]
+    except Exception as error:  # noqa: BLE001 - a cut log or a crash, which the second run should meet, too
+        lines = [Line(at=swarm.now, who="test", what=repr(error))]
+    return [*lines, Line(at=swarm.now, who="test", what=outcome)]
+
+
+def _add_section(report: pytest.TestReport, title: str, text: str) -> None:
     if (add_section := getattr(report.longrepr, "addsection", None)) is not None:
         add_section(title, text)  # which --pdb shows, too
     else:
         report.sections.append((title, text))
-    return report
 
 
 def _command(item: pytest.Item, swarm: Swarm) -> str:

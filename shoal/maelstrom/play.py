@@ -14,6 +14,7 @@ from contextlib import AsyncExitStack, closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -215,7 +216,8 @@ class Run:
         cluster = Cluster(self._nodes, self._clients.new, self._place.command, root, self._seed)
         work = self._scope.start(self._work(cluster), "run")
         try:
-            await asyncio.wait([work, self._failure], return_when=asyncio.FIRST_COMPLETED)
+            ends: list[asyncio.Future[Any]] = [work, self._failure]
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
             if self._failure.done():
                 judgement, silent = Judgement((self._failure.result(),)), []
             else:

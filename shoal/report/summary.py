@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterator
 
@@ -123,7 +124,8 @@ def failure(result: Result, replay: str) -> Iterator[str]:
     if result.messages:
         yield "What containers said before:"
         yield from messages.text(result)
-    before = [line for line in result.story if line.at <= first.at + 1e-6 and not result.messages]
+    since = -math.inf if first.kind in ("invariant", "crash") else -1e-6  # before 0, the swarm is formed
+    before = [line for line in result.story if since <= line.at <= first.at + 1e-6 and not result.messages]
     if before:
         yield "What happened before:"
     for line in before[-STORY_LINES:]:

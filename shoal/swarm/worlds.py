@@ -35,7 +35,8 @@ def simulated(
     With seed 0, latencies are typical. Every other seed has its own.
     ``settings`` are settings of every node (`python -m shoal.node --help`), such as ``{"lease_s": "2"}``.
     With ``formed=False`` the hosts belong to no swarm, until the script sends the requests of
-    `docker swarm init` and `join`.
+    `docker swarm init` and `join`. At the end of the block, raises AssertionError or Undecided unless
+    ``Swarm.verdict`` passes.
 
     >>> with simulated(nodes=3, seed=7) as swarm:
     ...     swarm.create_network("app")
@@ -70,6 +71,7 @@ def simulated(
         world, session = runner.run(begin())
         try:
             yield Swarm(session, seed)
+            session.verdict().require()
         finally:
             runner.run(end())
 
@@ -80,7 +82,8 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
 
     With a ``name``, this is a cluster that is already up: at the end, everything that the script created is
     removed, and everything else stays. Without a name, a new cluster starts, and stops at the end.
-    ``seed`` decides only the numbers of ``Swarm.random``.
+    ``seed`` decides only the numbers of ``Swarm.random``. The end of the block raises as that of
+    ``simulated`` does.
     """
     check_no_loop()
     started = name or f"script-{os.getpid()}"
@@ -101,6 +104,7 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
             stage, session = runner.run(begin())
             try:
                 yield Swarm(session, seed)
+                session.verdict().require()
             finally:
                 runner.run(end())
     finally:

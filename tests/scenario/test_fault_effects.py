@@ -158,3 +158,8 @@ def test_a_script_can_ask_what_its_faults_have_touched() -> None:
         swarm.partition(["node-2"], seconds=5)
         assert not probe.ping("web")
         assert [fault.hits for fault in swarm.faults] == [0, 1]
+
+
+def test_a_script_is_warned_of_a_fault_that_touched_nothing() -> None:
+    with pytest.warns(UserWarning, match="no container asked for a name"), shoal.simulated(nodes=1) as swarm:
+        swarm.do("name-server-silent", seconds=1)
