@@ -15,7 +15,6 @@ from typing import TypeAlias
 import msgspec
 
 from shoal.checkers.catalogue import checkers
-from shoal.judge.verdict import Finding, Verdict
 from shoal.node.seams import Channel
 from shoal.report.difference import first_difference
 from shoal.scenario.chaos import drawn
@@ -205,16 +204,14 @@ def _with_messages(result: Result, messages: tuple[Message, ...], printed: Seque
 
 
 def _with_story(result: Result, world: World, start: float) -> Result:
-    """Add the events of the nodes to the story, and bugs in nodes to the failures."""
-    lines, crashes = [], []
+    """Add the events of the nodes to the story, and the crashes at their end to the verdict."""
+    lines = []
     for event in world.log.events:
         fields = dict(event.fields)
         at = round(event.at - start, 9) + 0.0
         what = str(fields.get("what", "")) if event.node == "scenario" else event.words()
         if not event.is_detail:
             lines.append(Line(at=at, who=event.node, what=what))
-        if event.event == "node.bug":
-            crashes.append(Finding("crash", what, at, subject=str(fields["task"])))
     return msgspec.structs.replace(
-        result, story=tuple(lines), verdict=result.verdict + Verdict(tuple(crashes))
+        result, story=tuple(lines), verdict=result.verdict + world.log.crashes.take(start)
     )

@@ -93,7 +93,7 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
         with asyncio.Runner() as runner:
 
             async def begin() -> tuple[LiveStage, Session]:
-                stage = await LiveStage(started, observes=False).__aenter__()
+                stage = await LiveStage(started, observes=False, is_new=not name).__aenter__()
                 stage.begin()
                 return stage, Session(stage, runner)
 
