@@ -51,18 +51,42 @@ class _Writes:
         for one in writes:
             if one.function == function:
                 self.by_element.setdefault(one.argument, []).append(one)
-        self._last_ends: dict[Hashable, list[float]] = {}
+        self._indexes: dict[Hashable, tuple[list[float], list[float]]] = {}
+        self._used: dict[Hashable, tuple[int, float]] = {}
+        """How many unanswered ones were needed, and until when the last of them."""
 
-    def overlap(self, element: Hashable, since: float, until: float) -> bool:
-        """Return whether one can have taken effect between these times."""
-        if (found := self.by_element.get(element)) is None:
-            return False
+    def have_begun(self, element: Hashable, at: float) -> bool:
+        """Return whether one had begun by this time."""
+        return element in self.by_element and self.by_element[element][0].begin <= at
+
+    def between(self, element: Hashable, since: float, until: float) -> tuple[bool, int]:
+        """Return whether a confirmed one overlaps these times, and how many unanswered ones do."""
+        if not self.have_begun(element, until):
+            return False, 0
+        found = self.by_element[element]
         if len(found) == 1:
-            return found[0].begin <= until and found[0].end >= since
-        if element not in self._last_ends:
-            self._last_ends[element] = [*accumulate((one.end for one in found), max)]
-        begun = bisect_right(found, until, key=_begin)
-        return begun > 0 and self._last_ends[element][begun - 1] >= since
+            return (found[0].end >= since, 0) if found[0].outcome is Outcome.OK else (False, 1)
+        if element not in self._indexes:
+            ends = (one.end if one.outcome is Outcome.OK else -math.inf for one in found)
+            begins = [one.begin for one in found if one.outcome is Outcome.UNKNOWN]
+            self._indexes[element] = [*accumulate(ends, max)], begins
+        last_ends, unanswered = self._indexes[element]
+        return last_ends[bisect_right(found, until, key=_begin) - 1] >= since, bisect_right(unanswered, until)
+
+    def can_explain(self, element: Hashable, since: float, until: float) -> bool:
+        """Return whether one can have taken effect between these times.
+
+        An unanswered one takes effect only once, so spans that do not overlap need one each.
+        """
+        is_confirmed, begun = self.between(element, since, until)
+        if is_confirmed:
+            return True
+        used, used_until = self._used.get(element, (0, -math.inf))
+        if since <= used_until:
+            return begun > 0
+        if begun > used:
+            self._used[element] = used + 1, until
+        return begun > used
 
 
 class _SetHistory:
@@ -87,7 +111,7 @@ class _SetHistory:
         early = {
             element: read
             for element, read in self._showing(last=False).items()
-            if not self.adds.overlap(element, -math.inf, read.end)
+            if not self.adds.have_begun(element, read.end)
         }
         if not early:
             return
@@ -195,9 +219,9 @@ def _compare(
     """Note the elements for which a read contradicts a proof. Forget proofs that are out of date."""
     for element in elements:
         proof = proofs[element]
-        if not undoing.overlap(element, proof.begin, read.end):
+        if not undoing.can_explain(element, proof.begin, read.end):
             conflicts[element] = proofs.pop(element), read
-        elif undoing.overlap(element, proof.begin, read.begin):
+        elif any(undoing.between(element, proof.begin, read.begin)):
             del proofs[element]
 
 

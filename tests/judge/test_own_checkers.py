@@ -113,6 +113,13 @@ def test_lost_writes_in_a_long_history_are_one_short_sentence(workload, sentence
     assert len(text) < 200
 
 
+def test_an_unanswered_remove_excuses_only_one_loss():
+    operations = [asked("a remove n1 0 1", 7, None, UNKNOWN), ADD_7, asked("b read n1 3 4", None, ())]
+    assert linearizable(operations, Set(), steps_max=0)
+    operations += [asked("a add n1 5 6", 7), asked("b read n1 7 8", None, ())]
+    assert linearizable(operations, Set(), steps_max=0).findings
+
+
 def test_lost_adds_are_counted_in_what_clients_print():
     lines = []
     for number in range(200):
