@@ -22,6 +22,8 @@ HEAD = """# Invariants
 
 An invariant is a rule that must always be true in a swarm. Shoal checks all invariants in every run of a
 scenario, in simulated time after every change. If one is violated, the run fails.
+If one gives up, or no snapshot was consistent, the run is undecided. `linear`, `led`, `apart` and `cuts`
+need a simulation: a live run that names one of them under `invariants` is undecided, too.
 
 How do we know that an invariant finds mistakes? We plant bugs on purpose. `make explore` plants one bug after
 the other, and plays a scenario with different seeds until an invariant finds the bug.
