@@ -17,7 +17,7 @@ from shoal.judge.contradiction import find_contradiction
 from shoal.judge.counters import check_counter
 from shoal.judge.explanations import explain, finding_of
 from shoal.judge.history import History, Operation, Outcome
-from shoal.judge.models import Counter, Model, Queue, Set
+from shoal.judge.models import CasRegister, Counter, Model, Queue, Register, Set
 from shoal.judge.queues import check_queue
 from shoal.judge.search import BYTES_MAX, STEPS_MAX, Search, TooManySteps, TooMuchMemory
 from shoal.judge.sets import check_set
@@ -30,6 +30,14 @@ CHECKS: dict[type[Model], tuple[Check, tuple[str, ...]]] = {
     Queue: (check_queue, ("enqueue", "dequeue")),
 }
 """The models that have a checker of their own, and their functions."""
+BLIND: dict[type[Model], tuple[str, ...]] = {
+    Register: ("write",),
+    CasRegister: ("write",),
+    Set: ("add", "remove"),
+    Counter: ("add",),
+    Queue: ("enqueue",),
+}
+"""Functions whose answers cannot be wrong."""
 _CONTAINERS = (list, tuple, dict, set)
 
 
@@ -47,6 +55,8 @@ def linearizable(operations: Iterable[Operation], model: Model, *, steps_max: in
     findings, undecided = [], list(operations.gaps if isinstance(operations, History) else ())
     if not answered:
         undecided.append("no operation was answered, so there is nothing to judge")
+    elif any(_steps_like(model, kind) and answered <= {*blind} for kind, blind in BLIND.items()):
+        undecided.append("only writes were answered, so there is nothing to judge: let a client read")
     check = _check_of(model)
     for key, found in by_key.items():
         try:

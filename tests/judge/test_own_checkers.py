@@ -18,6 +18,7 @@ from shoal.judge import (
     Operation,
     Outcome,
     Queue,
+    Register,
     Set,
     linearizable,
     read_history,
@@ -191,6 +192,17 @@ SENTENCES = {
 def test_a_mistake_is_one_sentence(sentence):
     model, operations = SENTENCES[sentence]
     assert str(linearizable(operations, model)) == sentence
+
+
+@pytest.mark.parametrize(
+    ("model", "write"), [(Set(), "add"), (Counter(), "add"), (Queue(), "enqueue"), (Register(), "write")]
+)
+def test_writes_that_nobody_has_read_are_no_pass(model, write):
+    read = asked(f"b {'dequeue' if write == 'enqueue' else 'read'} n1 3 4", None, None, UNKNOWN)
+    verdict = linearizable([asked(f"a {write} n1 1 2", 7), read], model)
+    assert verdict.undecided == (
+        "only writes were answered, so there is nothing to judge: let a client read",
+    )
 
 
 class Saturating(Counter):
