@@ -264,6 +264,8 @@ runs:
         every: 0.1s
         within: 3s
         why: A leader does not learn of a higher term from the answers to append_entries. Each answer has the term of its sender.
+      # A leader without a quorum may have stepped down by itself, before any heartbeat.
+      - *second-passes
       - {do: kill, nodes: [next, rest]}
       - *heal
       - {do: partition, nodes: [leader], to: [third]}

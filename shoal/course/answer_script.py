@@ -26,6 +26,7 @@ from shoal.sim.kernel.fork_server import Execution, fork_server
 from shoal.sim.kernel.processes import JailedProcess
 from shoal.simulated_cluster.driver import Driver
 from shoal.simulated_cluster.engines import SimulatedEngine
+from shoal.simulated_cluster.simulation import NO_BROWSER
 
 SCRIPT = "answer.sh"
 PRELUDE = Path(__file__).with_name("prelude.sh")
@@ -33,7 +34,7 @@ VIRTUAL_S_MAX = 600.0
 OUTPUT_BYTES_MAX = 1 << 20
 ERROR_LINES, ERROR_LINE_CHARACTERS = 5, 300
 LIMITS = {"memory_bytes": 512 << 20, "processes": 128, "file_bytes": 64 << 20, "counts_addresses": False}
-NO_ERRORS = ("WARNING: ", "Run 'docker", "this cluster is simulated, so your browser")
+NO_ERRORS = ("WARNING: ", "Run 'docker", NO_BROWSER)
 """Lines that begin so are no notes for the student. `docker service` prints warnings without the word."""
 _TIME = re.compile(rb"(\d{0,9}\.?\d{1,9})(ms|s|m|h|)\n")
 _UNITS = {b"ms": 0.001, b"s": 1.0, b"": 1.0, b"m": 60.0, b"h": 3600.0}

@@ -11,6 +11,7 @@ from urllib.parse import quote
 from msgspec.structs import replace
 
 from shoal.checkers.catalogue import checkers
+from shoal.checkers.checker import Checker
 from shoal.course.grade import Outcome, fits, shown, unmet
 from shoal.course.lab import Condition, Inspection, Lab
 from shoal.judge.verdict import Verdict
@@ -43,10 +44,10 @@ async def examine(condition: Condition, stage: Stage) -> Outcome:
         replace(step, id=step.id or f"check-{number}") if isinstance(step, FaultStep) else step
         for number, step in enumerate(condition.steps)
     ]
-    problem = await do_steps(steps, stage, condition.traffic)
+    verdict = await do_steps(steps, stage, condition.traffic)
     if faults := tuple(step.id for step in steps if isinstance(step, FaultStep)):
         await stage.heal(faults)
-    return Outcome(unmet(problem) if problem else Verdict())
+    return Outcome(verdict)
 
 
 async def _inspect(condition: Condition, what: Inspection, stage: Stage) -> Verdict:
@@ -102,4 +103,10 @@ async def _invariants(names: Sequence[str], stage: Stage) -> Verdict:
         for checker in chosen:
             if findings := tuple(checker.check(snapshot)):
                 return Verdict(findings)
-    return Verdict()
+    undecided = [
+        f'the invariant "{one.name}" needs frames or transactions, and a lab shows it only the state'
+        for one in chosen
+        if type(one).hop is not Checker.hop or type(one).operation is not Checker.operation
+    ]
+    undecided += [f'the invariant "{one.name}" gave up: {why}' for one in chosen for why in one.undecided()]
+    return Verdict(undecided=tuple(undecided))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 
+from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.actions import Actions, Problem
@@ -20,7 +21,10 @@ from shoal.scenario.user import User
 
 async def prepare(scenario: model.Scenario, stage: Stage) -> str:
     """Create all that a scenario has, and do its steps. Return what went wrong, or ""."""
-    return await set_up(scenario, stage, User(stage)) or await do_steps(scenario.timeline, stage)
+    if problem := await set_up(scenario, stage, User(stage)):
+        return problem
+    verdict = await do_steps(scenario.timeline, stage)
+    return next(iter([*(one.sentence for one in verdict.findings), *verdict.undecided]), "")
 
 
 async def find_containers(stage: Stage) -> tuple[User, dict[str, None]]:
@@ -43,8 +47,8 @@ async def find_containers(stage: Stage) -> tuple[User, dict[str, None]]:
 
 async def do_steps(
     steps: Sequence[model.AnyStep], stage: Stage, traffic: Sequence[ScenarioTraffic] = ()
-) -> str:
-    """Do steps until one fails, while ``traffic`` flows. Return what went wrong, or "".
+) -> Verdict:
+    """Do steps until one fails, while ``traffic`` flows.
 
     A step begins when the one before it is over, and not before its time, which counts from now. Faults go
     on after the last step. What was frozen or killed for a while returns then.
@@ -64,14 +68,14 @@ async def do_steps(
         for number, step in enumerate(steps):
             await stage.sleep_until(begun + step.at)
             if problem := await _do(number, step, actions, expectations):
-                return problem
-        problems += (await requests.finish()).undecided
+                return Verdict((Finding("step", problem, stage.now()),))
+        verdict = await requests.finish()
     finally:
         await tasks.close()
         await actions.return_all()
         if bugs:
             raise bugs[0]
-    return problems[0] if problems else ""
+    return Verdict(tuple(Finding("step", problem, stage.now()) for problem in problems[:1])) + verdict
 
 
 async def _do(number: int, step: model.AnyStep, actions: Actions, expectations: Expectations) -> str:

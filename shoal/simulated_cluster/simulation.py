@@ -33,6 +33,8 @@ FORM_S = 1.0
 HURRY_S_MAX = 120.0
 """A request that has no answer after so many virtual seconds may never get one."""
 Result = TypeVar("Result")
+NO_BROWSER = "this cluster is simulated, so your browser does not reach"
+"""How the warning about a published port begins. A grade leaves it out."""
 
 
 class Unpublished(NoOutside):
@@ -46,7 +48,7 @@ class Unpublished(NoOutside):
         address = self._address if port.address in ("0.0.0.0", "::") else port.address  # noqa: S104
         ask = f"wget -qO- {address}:" if port.protocol == "tcp" else f"nc -u {address} "
         return (
-            f"this cluster is simulated, so your browser does not reach port {port.number}. "
+            f"{NO_BROWSER} port {port.number}. "
             f"Ask from a host: docker run --rm --network host alpine {ask}{port.number}"
         )
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from shoal.checkers.cuts import Cuts
 from shoal.course.grade import Grade
 from shoal.course.grading import Job, grade
 from shoal.course.lab import LabError
@@ -162,3 +163,9 @@ def test_an_undecided_check_is_undecided_in_each_output(tmp_path: Path) -> None:
     for text in (checked.stdout, graded["remarks"][0], *((out / file).read_text() for file in files)):
         assert reason in text
         assert "Wrong." not in text
+
+
+def test_an_invariant_that_sees_no_frames_gives_no_points() -> None:
+    checks = f"[{{name: It, points: 1, conditions: [{{why: Wrong., invariants: [{Cuts.name}]}}]}}]"
+    lab = LabFile("own", f"title: Own\ncluster: {{nodes: 1}}\nchecks: {checks}")
+    assert grade(Job(lab, "ada", (0,), {})).verdict.word == "undecided"
