@@ -53,14 +53,14 @@ containers:
   aa: {on: node-1, network: app, image: python, files: app, command: [python, member.py, bb, '%(timeout)s']}
   bb: {on: node-2, network: app, image: python, files: app, command: [python, member.py, aa, '%(timeout)s']}
 judge: [{printed: I lead, at_most: 1}, {printed: met, at_least: 2}]
-timeline:
-  - {at: 0s, do: exec, container: aa, command: [python, -c, pass]}
 %(faults)s
 """
-WRITTEN = "  - {at: 5s, do: partition, containers: [aa], to: [bb], for: 3s%s}"
+WRITTEN = "timeline: [{at: 5s, do: partition, containers: [aa], to: [bb], for: 3s%s}]"
 DRAWN = (
     "chaos: [{containers: [aa, bb], do: [partition], from: 5s, every: [1s, 1s], for: [3s, 3s], until: 9s}]"
 )
+# How fast a swarm recovers differs between the worlds.
+LIVE = [name for name, way in WAYS.items() if not way.patch and name != "recovery"]
 PROGRAMS = {
     "right, written fault": ("passed", 1000, WRITTEN % ""),
     "wrong, written fault": ("failed", 1, WRITTEN % ""),
@@ -71,9 +71,7 @@ PROGRAMS = {
 }
 
 
-@pytest.mark.parametrize(
-    "name", sampled([name for name, way in WAYS.items() if not way.patch], "rule on a dead host")
-)
+@pytest.mark.parametrize("name", sampled(LIVE, "rule on a dead host"))
 def test_each_way(name, own, tmp_path):
     way, xml, page = WAYS[name], tmp_path / "run.xml", tmp_path / "run.html"
     words = ["play", way.file(tmp_path), "--name", own, "--json", "--junit", xml, "--report", page]
