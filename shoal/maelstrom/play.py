@@ -229,6 +229,8 @@ class Run:
         unanswered = [Finding("no answer", f"{node} does not answer the last reads", 0.0) for node in silent]
         count = len(settings.options.nodes)
         verdict = judgement + Verdict((*unanswered, *self._judge_availability()))
+        if verdict and not self._history and not settings.script:
+            verdict = Verdict(undecided=("no request was made: raise --rate or --time-limit",))
         is_compared = self._is_replay or (
             verdict.findings and self._place.clock_kind in (VIRTUAL, NEARLY_VIRTUAL)
         )

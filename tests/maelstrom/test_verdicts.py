@@ -11,6 +11,7 @@ from shoal.judge import Operation, Outcome
 from shoal.maelstrom.workloads import transactions
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.workload import Options
+from tests.maelstrom.runs import run
 
 
 def workload(name, *models):
@@ -85,3 +86,8 @@ def test_a_log_must_show_what_was_sent(shown, word):
     send = Operation("c1", "send", "0", 7, 0, 1, 2, Outcome.OK, "n1")
     poll = Operation("c1", "poll", "", {"0": 0}, {"0": shown}, 3, 4, Outcome.OK, "n1")
     assert workload("kafka").judge([send, poll]).word == word
+
+
+@pytest.mark.slow
+def test_a_run_without_a_request_is_no_pass():
+    assert run("echo", "echo.py", time_limit_s=0).verdict.word == "undecided"
