@@ -22,6 +22,8 @@ MACHINE_NS = 1_735_689_600 * NANOSECONDS
 """The time of the files that belong to this machine: 2025-01-01, a year before a simulation begins."""
 INODES_MAX = 1 << 18
 OWN_DEVICE = 1
+PADDING = 10**12
+"""Gives the kernel's numbers one size. Otherwise they would move the addresses of the program's objects."""
 
 _devices: dict[int, int] = {}
 _inodes: dict[tuple[int, int], int] = {}
@@ -31,12 +33,12 @@ _last_inode = 1
 def inode_number(device: int, inode: int) -> int:
     """Return the number that the program sees for an inode of the kernel."""
     global _last_inode
-    key = device, inode
+    key = device + PADDING, inode + PADDING
     if key not in _inodes:
         if len(_inodes) >= INODES_MAX:
             del _inodes[next(iter(_inodes))]
         _last_inode += 1
-        _inodes[key] = simulation.ask("inode", inode) if device == Watched.disk else _last_inode
+        _inodes[key] = simulation.ask("inode", key[1]) if device == Watched.disk else _last_inode
     return _inodes[key]
 
 

@@ -16,6 +16,8 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from fcntl import F_GETFL
+from fcntl import fcntl as _control
 from typing import Any
 
 from . import simulation
@@ -140,11 +142,9 @@ def _open_for_writing() -> dict[str, None]:
         numbers = posix.listdir("/proc/self/fd")
     except OSError:  # there is no /proc, or no free descriptor
         return dict.fromkeys(list(Watched.written)[-WATCHED_MAX // 16 :])
-    return {
-        path: None
-        for number in numbers
-        if (path := path_of(int(number))) and posix.lstat(f"/proc/self/fd/{number}").st_mode & stat.S_IWUSR
-    }
+    # The names of the shim's own pipe and socket differ from run to run, and would move objects in memory.
+    own = [number for number in map(int, numbers) if number > 2 and number != simulation.connection]
+    return {path: None for number in own if (path := path_of(number)) and _control(number, F_GETFL) & WRITING}
 
 
 def _watch(table: dict[str, None], path: str) -> None:

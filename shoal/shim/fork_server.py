@@ -28,6 +28,7 @@ FILES_MAX = 8
 """Open files that come with a request."""
 DISK_BYTES_MAX, DISK_FILES_MAX = 1 << 30, 200_000
 """For the files of all programs of one simulation."""
+SMALL_INT_MAX = 256
 
 
 def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) -> None:
@@ -60,6 +61,7 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
         with _refusal_sent(link):
             template = jail.prepare(template.place, jail.interpreter_paths())
             jail.make_disk(f"{folder}/disk", DISK_BYTES_MAX, DISK_FILES_MAX, os.geteuid())
+            _skip_small_inodes(f"{folder}/disk")
     _greet(link, missing=dict(template.missing), hidden=[*template.paths, *template.links])
     # Each program begins with the same memory, whatever has run before: so this process only forks.
     while _ends_well(helper := os.fork()):
@@ -68,6 +70,16 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
     if os.getpid() != 1:  # with process 1 all others end, also one that hangs
         _reap()
     os._exit(0)
+
+
+def _skip_small_inodes(disk: str) -> None:
+    """Use up the inode numbers for which Python allocates no int.
+
+    The objects of the first programs would otherwise get other addresses than those of later ones.
+    """
+    for _ in range(SMALL_INT_MAX):
+        os.mkdir(f"{disk}/unused")
+        os.rmdir(f"{disk}/unused")
 
 
 @contextmanager

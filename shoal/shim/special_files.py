@@ -38,8 +38,6 @@ TICKS = 100
 class Process:
     """What /proc says of this program."""
 
-    device = -1
-    """Of /proc."""
     started_s = 0.0
     boot_id = b""
 
@@ -116,7 +114,8 @@ def _open(path: Any, flags: int, dir_fd: int | None = None) -> int | None:
         return add(RandomDevice())
     if stat.S_ISFIFO(found.st_mode):
         return kernel_pipes.open_named(path, flags, dir_fd)
-    if found.st_dev == Process.device and (text := _TEXTS.get(os.path.realpath(absolute(path, dir_fd)))):
+    may_be_of_proc = stat.S_ISREG(found.st_mode) and not found.st_size and found.st_dev != Watched.disk
+    if may_be_of_proc and (text := _TEXTS.get(os.path.realpath(absolute(path, dir_fd)))):
         return _open_text(text())
     return None
 
@@ -190,6 +189,4 @@ def begin(seed: str) -> None:
     """Begin with the seed of this run of the program. Its first part is that of the host."""
     Process.started_s = Clock.now
     Process.boot_id = seed.partition("/")[0].encode()[-16:].rjust(16)
-    if Watched.has_proc:
-        Process.device = posix.stat("/proc/uptime").st_dev
     sys.addaudithook(_refuse_other_ways)

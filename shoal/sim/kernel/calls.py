@@ -100,7 +100,7 @@ class SyncsItself(Call, frozen=True, tag="syncs_itself"):
 
 
 class Inode(Call, frozen=True, tag="inode"):
-    """The program has met a file with this inode of the kernel. The result is the number that it sees."""
+    """The program has met the file that it knows by this key. The result is the number that it sees."""
 
     number: Annotated[int, Meta(ge=0)]
 

@@ -14,7 +14,7 @@ class Inodes:
         self._last = 1
 
     def number(self, real: int) -> int:
-        """Return the number of the file that has this inode of the kernel."""
+        """Return the number of the file that programs know by this key, which follows from its real inode."""
         if real not in self._numbers:
             if len(self._numbers) >= INODES_MAX:
                 del self._numbers[next(iter(self._numbers))]

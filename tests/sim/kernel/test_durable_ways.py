@@ -53,7 +53,7 @@ def sync_directory():
 def is_there(way):
     try:
         if way.startswith("shelf"):
-            return shelve.Shelf(importlib.import_module(way.split("'")[1]).open("shelf"))["key"] == DATA
+            return shelve.Shelf(importlib.import_module(way.split("'")[1]).open("shelf", "w"))["key"] == DATA
         if os.path.exists("db"):
             return sqlite3.connect("db").execute("select n from t").fetchall() == [(DATA,)]
         return open("f", "rb").read() == DATA

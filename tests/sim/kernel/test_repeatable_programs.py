@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import shoal
+from shoal.sim.kernel.fork_server import end_fork_servers
 
 PROGRAM = """
 import os, random, secrets, socket, tempfile, threading, time, uuid
@@ -98,3 +99,22 @@ def test_a_generator_that_is_seeded_anew_follows_the_seed() -> None:
     first = printed(1)
     assert printed(1) == first
     assert {*printed(2)} & {*first} == {"0.13436424411240122"}
+
+
+ADDRESSES = """
+import os
+things = []
+for number in range(150):
+    open(f"/{number}", "w").close()
+    things += [(os.stat(f"/{number}").st_ino, object(), [number], lambda: 0) for _ in range(40)]
+print(hash(tuple(id(part) for thing in things for part in thing[1:])))
+"""
+
+
+def test_the_files_of_earlier_worlds_move_no_addresses() -> None:
+    end_fork_servers()  # a new one has a new disk
+    printed = set()
+    for _ in range(3):
+        with shoal.simulated(nodes=1) as swarm:
+            printed.add(int(swarm.run("box", image="python").execute("python", "-c", ADDRESSES).text))
+    assert len(printed) == 1
