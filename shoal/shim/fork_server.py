@@ -19,7 +19,7 @@ from . import replacing  # first: it replaces threads, and ctypes imports thread
 
 # isort: split
 from ..linux import syscalls
-from . import executable, futures, jail, threads
+from . import executable, futures, jail, threads, unsent_output
 
 CONTROL = 200
 """The descriptor of the socket to the simulation."""
@@ -125,6 +125,7 @@ def _start_program(link: real.socket, template: jail.Template, become: Callable[
         jail.enter(template, jail.read(description["jail"]), keep=[connection, *files])
         if "command" in description:
             executable.run(description, connection, files)
+        unsent_output.begin(files[0])
         become(description, connection)
     process = syscalls.pidfd_open(child)
     link.sendmsg([b"started"], [(real.SOL_SOCKET, real.SCM_RIGHTS, array.array("i", [process]))])

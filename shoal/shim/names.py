@@ -11,6 +11,7 @@ from .simulation import READABLE, Channel
 from .threads import wait_for
 
 INET = int(real.AF_INET)
+NAME_MAX = 255
 _KINDS = ((int(real.SOCK_STREAM), 6), (int(real.SOCK_DGRAM), 17))
 _SENTENCES = {
     int(real.EAI_NONAME): "Name or service not known",
@@ -42,7 +43,8 @@ def _ask(what: str, about: str) -> Any:
 
 def resolve(host: str) -> list[str]:
     """Return the addresses of a name. Raises gaierror."""
-    found: list[str] | int = _ask("resolve", host)
+    is_name = len(host) <= NAME_MAX and host.isprintable()
+    found: list[str] | int = _ask("resolve", host) if is_name else int(real.EAI_NONAME)
     if isinstance(found, int):
         raise real.gaierror(found, _SENTENCES.get(found, "Non-recoverable failure in name resolution"))
     return found

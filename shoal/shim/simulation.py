@@ -17,7 +17,7 @@ import os
 from collections.abc import Callable
 from typing import Any
 
-from . import full_disk
+from . import full_disk, unsent_output
 
 READABLE, WRITABLE, FINISHED, ENDED = 1, 2, 4, 8
 """What an open file is ready for. FINISHED: no more data come. ENDED: it takes no more, or has failed."""
@@ -120,6 +120,7 @@ def _exchange(call: str) -> Any:
         _pending.append(f'["writes_refused",{refused}]')
     _write(connection, f"[[{','.join(_pending)}],{call}]".encode())
     _pending.clear()
+    unsent_output.clear()
     _pending_bytes = 0
     size = _read_into(connection, [_answer])
     if not size:

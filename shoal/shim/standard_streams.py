@@ -7,7 +7,7 @@ import os
 import sys
 from typing import Any
 
-from . import simulation
+from . import simulation, unsent_output
 from .open_files import OpenFile, open_files, stream
 from .simulation import READABLE, WRITABLE, encoded, later
 
@@ -55,7 +55,9 @@ class Output(OpenFile):
     def write(self, data: bytes) -> int:
         """See OpenFile."""
         piece = data[: simulation.DATA_BYTES_MAX]
-        later(f'["output",{self._number},"{encoded(piece)}"]', len(piece))
+        call = f'["output",{self._number},"{encoded(piece)}"]'
+        unsent_output.add(call)
+        later(call, len(piece))
         return len(piece)
 
 

@@ -212,3 +212,5 @@ class Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_field
 
 decode = msgspec.json.Decoder(Message).decode
 """Raises msgspec.DecodeError."""
+decode_output = msgspec.json.Decoder(Output).decode
+"""Raises msgspec.DecodeError."""

@@ -9,9 +9,11 @@ from typing import TypeVar
 
 from shoal.node.stack.errors import os_error
 from shoal.sim.kernel.calls import ANSWER_DATA_BYTES_MAX
-from shoal.sim.kernel.channels import Channel, Data
+from shoal.sim.kernel.channels import Answered, Channel, Data
 
 CHANNELS_MAX = 4_096
+LOOKUPS_MAX = 1_024
+"""Beyond those: a lookup cannot be told EMFILE. Each needs a thread, and a jail permits fewer."""
 
 AnyChannel = TypeVar("AnyChannel", bound=Channel)
 News = tuple[int, int, int, Data]
@@ -28,7 +30,8 @@ class ChannelTable:
 
     def add(self, number: int, channel: AnyChannel) -> AnyChannel:
         """Add a channel. Raises OSError EMFILE."""
-        if len(self._channels) >= CHANNELS_MAX or number in self._channels:
+        most = CHANNELS_MAX + (LOOKUPS_MAX if isinstance(channel, Answered) else 0)
+        if len(self._channels) >= most or number in self._channels:
             channel.close()
             raise os_error(errno.EMFILE)
         self._channels[number] = channel

@@ -25,6 +25,8 @@ END_S_MAX = 10
 """How long a killed process may take to end."""
 BUFFER_BYTES = 1 << 20
 ERRORS_BYTES_MAX = 65_536
+UNSENT_BYTES_MAX = 1 << 18
+"""See shoal/shim/unsent_output.py."""
 PRELOADED = (
     "ssl",
     "socketserver",
@@ -74,10 +76,11 @@ class Execution(msgspec.Struct, frozen=True, kw_only=True):
 class ProgramProcess:
     """One process. It stands still until it gets the answer to its last message."""
 
-    def __init__(self, connection: socket.socket, errors: int, pidfd: int) -> None:
+    def __init__(self, connection: socket.socket, errors: int, pidfd: int, unsent: int) -> None:
         self.connection = connection
         self._errors = errors
         self._pidfd = pidfd
+        self._unsent = unsent
 
     def signal(self, number: int) -> None:
         """Send a real signal. Harmless if the process has ended."""
@@ -101,6 +104,10 @@ class ProgramProcess:
             return os.read(self._errors, ERRORS_BYTES_MAX).decode(errors="replace")
         return ""
 
+    def unsent_output(self) -> list[bytes]:
+        """Return the calls with output that a Python program has not sent yet, as JSON."""
+        return os.pread(self._unsent, UNSENT_BYTES_MAX, 0).partition(b"\0")[0].split(b"\n")[:-1]
+
     def end(self) -> None:
         """Kill the process, if it has not ended. Afterwards, nothing changes its files any more."""
         self.signal(signal.SIGKILL)
@@ -108,6 +115,7 @@ class ProgramProcess:
         self.connection.close()
         os.close(self._errors)
         os.close(self._pidfd)
+        os.close(self._unsent)
 
 
 def _wait(opened: int, timeout_s: float) -> None:
@@ -157,7 +165,11 @@ class ForkServer:
             print(f"{WITHOUT_JAIL}: {self.missing['files']}", file=sys.stderr)
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         errors, its_errors = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
+        unsent = syscalls.memfd_create("unsent-output")
         try:
+            if isinstance(description, Description):
+                os.ftruncate(unsent, UNSENT_BYTES_MAX)
+                files = [unsent]
             for end in (ours, theirs):
                 end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
             # Not by settimeout, which would make each receive a poll and a read.
@@ -171,10 +183,11 @@ class ForkServer:
             _, passed, _, _ = socket.recv_fds(self._link, 64, 1)
             if not passed:
                 raise Failed("the process that starts programs has ended")
-            return ProgramProcess(ours, errors, passed[0])
+            return ProgramProcess(ours, errors, passed[0], unsent)
         except BaseException:
             ours.close()
             os.close(errors)
+            os.close(unsent)
             raise
         finally:
             theirs.close()

@@ -99,10 +99,12 @@ class Guest:
             try:
                 size = connection.recv_into(buffer)
             except BlockingIOError:
+                self._rescue_output()
                 return self._fail(hang.describe(self._running))
             except ConnectionResetError:
                 size = 0
             if not size:
+                self._rescue_output()
                 self._process.stderr.write(self._running.errors())
                 return KILLED_CODE
             try:
@@ -113,6 +115,8 @@ class Guest:
                 self._answer(earlier)  # nobody waits for the outcome
             call, number, result = message.call, 0, None
             if type(call) is calls.Exit:
+                if written_in_c := self._running.errors():
+                    self._process.stderr.write(written_in_c)
                 return call.code & 255
             if type(call) is calls.Wait:
                 await self._process.stdout.drain()
@@ -145,6 +149,15 @@ class Guest:
                 return self._fail("the program speaks to the simulation by itself, and does not listen")
             except ConnectionError:
                 continue  # it has ended, as the next look shows
+
+    def _rescue_output(self) -> None:
+        """Pass on what the program has printed since its last message: it sends no other."""
+        for call in self._running.unsent_output():
+            try:
+                self._output(calls.decode_output(call))
+            except msgspec.DecodeError:
+                self._process.stderr.write("shoal: the program has overwritten its last output\n")
+                return
 
     def _answer(self, call: AnyCall) -> tuple[int, object]:
         """Carry out a call; return the number of its error, or 0 and its result."""

@@ -40,3 +40,7 @@ def test_addresses_that_do_not_fit_into_an_answer_come_with_the_next() -> None:
     first = table.news()
     assert table.has_news
     assert [data for _, _, _, data in first + table.news()] == [addresses] * 100
+
+
+def test_a_name_that_is_too_long_has_no_address(box: shoal.Container) -> None:
+    assert "gaierror" in box.execute("python", "-c", "import socket; socket.gethostbyname('a.' * 200)").text

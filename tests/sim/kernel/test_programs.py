@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+import shoal
 from tests.sim.kernel.conftest import Computers, Play
 
 SERVER = """
@@ -88,3 +91,17 @@ def test_a_program_that_never_waits_is_ended_with_its_line(play_programs: Play, 
     outcome = play_programs(story)
     assert outcome.code == 137  # type: ignore[attr-defined]
     assert "without waiting for anything: it is in forget, <string> line" in outcome.text  # type: ignore[attr-defined]
+
+
+@pytest.mark.parametrize("end", ["import ctypes; ctypes.string_at(0)", "while True: pass"])
+def test_the_last_lines_of_a_program_that_crashes_or_hangs_are_kept(
+    box: shoal.Container, monkeypatch: pytest.MonkeyPatch, end: str
+) -> None:
+    monkeypatch.setattr("shoal.sim.kernel.runtime.PATIENCE_S", 1.0)
+    program = f"import time\nprint('x' * 200_000); time.sleep(1); print('PANIC')\n{end}"
+    outcome = box.execute("python", "-c", program)
+    assert (outcome.code, outcome.text.count("x" * 200_000), outcome.text.count("PANIC\n")) == (137, 1, 1)
+
+
+def test_what_c_code_prints_is_in_the_log_at_the_end(box: shoal.Container) -> None:
+    assert box.execute("python", "-c", "import ctypes; ctypes.CDLL(None).write(2, b'in C', 4)").text == "in C"
