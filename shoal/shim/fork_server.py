@@ -48,6 +48,7 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
     site.main()
     _import(["asyncio", "concurrent.futures", "http.client", "logging", "queue", *preloaded])
     futures.install()
+    unsent_output.install()
     import gc
 
     from .interpreter import become

@@ -6,29 +6,42 @@ The copy is the calls as JSON, each followed by a line break, and then a zero by
 
 from __future__ import annotations
 
-import ctypes
 import os
 import posix
+from typing import Any
 
-READ_AND_WRITE, SHARED, FAILED = 3, 1, ctypes.c_void_p(-1).value
+BYTES_MAX = 1 << 18
+"""As UNSENT_BYTES_MAX in shoal/sim/kernel/fork_server.py. A message is sent long before it is full."""
+READ_AND_WRITE, SHARED = 3, 1
 
-_mmap = ctypes.CDLL(None, use_errno=True).mmap  # the module mmap would keep a descriptor
-_mmap.restype = ctypes.c_void_p
-_mmap.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long)
-_Memory = ctypes.c_char * (1 << 18)
-"""See UNSENT_BYTES_MAX in shoal/sim/kernel/fork_server.py. A message is sent long before it is full."""
+_map: Any = None
 _memory = memoryview(bytearray(1))
 _size = 0
+
+
+def install() -> None:
+    """Find mmap of the C library. The module mmap would keep a descriptor."""
+    global _map
+    import ctypes  # not before threads are replaced: it imports threading in newer Pythons
+
+    memory, mmap = ctypes.c_char * BYTES_MAX, ctypes.CDLL(None, use_errno=True).mmap
+    mmap.restype = ctypes.c_void_p
+    mmap.argtypes = (ctypes.c_void_p, ctypes.c_size_t, *[ctypes.c_int] * 3, ctypes.c_long)
+
+    def map_file(file: int) -> memoryview:
+        address = mmap(None, BYTES_MAX, READ_AND_WRITE, SHARED, file, 0)
+        if address == ctypes.c_void_p(-1).value:
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+        return memoryview(memory.from_address(address)).cast("B")
+
+    _map = map_file
 
 
 def begin(file: int) -> None:
     """Map the file that the simulation has sent, and close it. Raises OSError."""
     global _memory
-    address = _mmap(None, ctypes.sizeof(_Memory), READ_AND_WRITE, SHARED, file, 0)
-    if address == FAILED:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    _memory = _map(file)
     posix.close(file)
-    _memory = memoryview(_Memory.from_address(address)).cast("B")
 
 
 def add(call: str) -> None:
