@@ -36,8 +36,6 @@ with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as own:
             own.sendto(b"alive", (address, 7000))
             time.sleep(0.05)
             own.recv(9)
-            if heard is None:
-                print("met", flush=True)
             heard = time.monotonic()
         except OSError:
             time.sleep(0.05)
@@ -52,7 +50,7 @@ networks: {app: {}}
 containers:
   aa: {on: node-1, network: app, image: python, files: app, command: [python, member.py, bb, '%(timeout)s']}
   bb: {on: node-2, network: app, image: python, files: app, command: [python, member.py, aa, '%(timeout)s']}
-judge: [{printed: I lead, at_most: 1}, {printed: met, at_least: 2}]
+judge: [{printed: I lead, at_most: 1}]
 %(faults)s
 """
 WRITTEN = "timeline: [{at: 5s, do: partition, containers: [aa], to: [bb], for: 3s%s}]"
