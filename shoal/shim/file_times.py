@@ -107,6 +107,15 @@ def stamp(path: Any, found: os.stat_result, **how: Any) -> None:
 
 def settle() -> None:
     """Stamp all that the program has changed. Call it before virtual time can go on."""
+    _settle_contents()
+    if Watched.is_stale:
+        Watched.is_stale = False
+        _settle_names()
+        Watched.written = _open_for_writing()
+        _settle_contents()  # of the files that have no name
+
+
+def _settle_contents() -> None:
     for path in Watched.written:
         try:
             found = posix.stat(path)
@@ -114,10 +123,6 @@ def settle() -> None:
                 stamp(path, found)
         except OSError:
             continue  # it is gone, or could not be opened
-    if Watched.is_stale:
-        Watched.is_stale = False
-        _settle_names()
-        Watched.written = _open_for_writing()
 
 
 def _settle_names() -> None:
@@ -144,7 +149,14 @@ def _open_for_writing() -> dict[str, None]:
         return dict.fromkeys(list(Watched.written)[-WATCHED_MAX // 16 :])
     # The names of the shim's own pipe and socket differ from run to run, and would move objects in memory.
     own = [number for number in map(int, numbers) if number > 2 and number != simulation.connection]
-    return {path: None for number in own if (path := path_of(number)) and _control(number, F_GETFL) & WRITING}
+    return {path_of(number) or f"/proc/self/fd/{number}": None for number in own if _is_writable(number)}
+
+
+def _is_writable(number: int) -> bool:
+    try:
+        return bool(_control(number, F_GETFL) & WRITING)
+    except OSError:  # it was the descriptor of the listing
+        return False
 
 
 def _watch(table: dict[str, None], path: str) -> None:

@@ -95,6 +95,7 @@ else:
 
 
 @pytest.mark.usefixtures("jails")
+@pytest.mark.exhaustive
 def test_a_power_failure_leaves_the_time_and_mode_of_what_it_leaves() -> None:
     with shoal.simulated(nodes=1, seed=1) as swarm:
         boxes = [swarm.run(f"box-{number}", "python", "-c", REWRITES, image="python") for number in range(8)]
@@ -105,3 +106,14 @@ def test_a_power_failure_leaves_the_time_and_mode_of_what_it_leaves() -> None:
             box.start()
             box.wait()
         assert {box.logs[-1].text for box in boxes} == {"old 0.0 0o100600", "new 10.0 0o100644"}
+
+
+def test_a_file_without_a_name_has_the_time_of_its_last_change(box: shoal.Container) -> None:
+    program = """
+        import os, tempfile, time
+        file = tempfile.TemporaryFile(buffering=0)
+        file.write(b"x")
+        time.sleep(3)
+        print(round(time.time() - os.fstat(file.fileno()).st_mtime))
+    """
+    assert printed(box, program) == "3"

@@ -93,6 +93,7 @@ def test_a_program_that_never_waits_is_ended_with_its_line(play_programs: Play, 
     assert "without waiting for anything: it is in forget, <string> line" in outcome.text  # type: ignore[attr-defined]
 
 
+@pytest.mark.alone
 @pytest.mark.parametrize("end", ["import ctypes; ctypes.string_at(0)", "while True: pass"])
 def test_the_last_lines_of_a_program_that_crashes_or_hangs_are_kept(
     box: shoal.Container, monkeypatch: pytest.MonkeyPatch, end: str

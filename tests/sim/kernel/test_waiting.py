@@ -175,6 +175,8 @@ def test_a_program_has_250_threads_and_is_told_its_limit(box: shoal.Container) -
     assert "shoal: the program has 256 threads, and its jail permits no more" in printed(box, program)
 
 
+@pytest.mark.alone
+@pytest.mark.exhaustive
 def test_the_thread_that_never_waits_is_named(box: shoal.Container, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shoal.sim.kernel.runtime.PATIENCE_S", 0.5)
     program = "import threading\nthreading.Timer(1, print).start()\nwhile True: pass"
