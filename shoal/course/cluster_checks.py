@@ -11,10 +11,10 @@ from urllib.parse import quote
 from msgspec.structs import replace
 
 from shoal.checkers.catalogue import checkers
-from shoal.checkers.checker import Checker
 from shoal.course.grade import Outcome, fits, shown, unmet
 from shoal.course.lab import Condition, Inspection, Lab
 from shoal.judge.verdict import Verdict
+from shoal.scenario.checker_runner import needs_events
 from shoal.scenario.load import written
 from shoal.scenario.model import FaultStep
 from shoal.scenario.sequence import do_steps, find_containers
@@ -106,7 +106,7 @@ async def _invariants(names: Sequence[str], stage: Stage) -> Verdict:
     undecided = [
         f'the invariant "{one.name}" needs frames or transactions, and a lab shows it only the state'
         for one in chosen
-        if type(one).hop is not Checker.hop or type(one).operation is not Checker.operation
+        if needs_events(one)
     ]
     undecided += [f'the invariant "{one.name}" gave up: {why}' for one in chosen for why in one.undecided()]
     return Verdict(undecided=tuple(undecided))

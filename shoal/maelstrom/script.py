@@ -153,7 +153,7 @@ class Script:
                 await self._wires.duplicate(step.rate)
                 self._tell(f"{step.rate:.0%} of the messages arrive twice")
             case steps.Heal():
-                self._cuts = self._network.typed_cuts = frozenset()
+                self._cuts, self._network.typed_cuts = frozenset(), frozenset()
                 await self._wires.cut(self._cuts)
                 await self._wires.lose(0.0)
                 await self._wires.duplicate(0.0)

@@ -99,7 +99,7 @@ class CheckerRunner:
         undecided += [
             f'the invariant "{checker.name}" can be checked only in a simulation'
             for checker in self.checkers
-            if is_live and checker.name in required and _needs_events(checker)
+            if is_live and checker.name in required and needs_events(checker)
         ]
         return Verdict(tuple(self.broken), tuple(undecided))
 
@@ -110,5 +110,6 @@ class CheckerRunner:
                 self._report(violation)
 
 
-def _needs_events(checker: Checker) -> bool:
+def needs_events(checker: Checker) -> bool:
+    """Return whether snapshots are not enough for a checker."""
     return type(checker).hop is not Checker.hop or type(checker).operation is not Checker.operation
