@@ -10,7 +10,7 @@ import pytest
 import shoal
 from tests.sim.kernel.conftest import printed
 
-pytestmark = pytest.mark.usefixtures("jails")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 
 EVALUATES = """
     import datetime, email.utils, io, json, logging, os, pathlib, posix, random

@@ -11,7 +11,7 @@ import pytest
 
 import shoal
 
-pytestmark = pytest.mark.usefixtures("jails")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 
 COPIES = 4
 PROGRAM = """

@@ -9,6 +9,8 @@ import pytest
 import shoal
 from tests.sim.kernel.conftest import printed
 
+pytestmark = pytest.mark.slow
+
 CHANGES = """
     import io, json, os, pathlib, shutil, sqlite3, sys, tarfile, tempfile, time
 

@@ -10,6 +10,8 @@ import pytest
 import shoal
 from tests.sim.kernel.conftest import printed
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.usefixtures("jails")
 @pytest.mark.parametrize("folder_mode", [0o755, 0o700])

@@ -9,6 +9,8 @@ import pytest
 import shoal
 from tests.sim.kernel.conftest import printed
 
+pytestmark = pytest.mark.slow
+
 WAITS = """
     import fcntl, io, multiprocessing, os, queue, select, socket, sqlite3, struct, sys, tempfile
     import threading, time
