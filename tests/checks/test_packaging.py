@@ -24,7 +24,9 @@ pytestmark = pytest.mark.slow
 PIP = (sys.executable, "-m", "pip", "--disable-pip-version-check")
 OFFLINE = ("--no-index", "--no-deps", "--no-build-isolation", "--no-cache-dir")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-NOT_INSTALLED = re.compile(r"__pycache__|shoal/labs/\d[^/]*/(solution/|wrong\.yaml)|scenario\.schema\.json")
+NOT_INSTALLED = re.compile(
+    r"__pycache__|shoal/labs/\d[^/]*/(solution/|wrong\.yaml|notes\.md)|scenario\.schema\.json"
+)
 
 
 def run(*command: str | Path, folder: Path | None = None) -> str:
