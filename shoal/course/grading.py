@@ -112,4 +112,4 @@ def _program(job: Job, lab: Lab) -> Grade:
         labs = {job.seeds[0]: lab} | {seed: job.file.lab(seed) for seed in job.seeds[1:]}
         checks = ProgramChecks(labs, choice, limits_here())
         found = tuple(marks(lab, pairs_of(job.files.get(ANSWERS, b"")), checks.examine))
-    return job.graded(lab, found, *([] if choice.language else [REAL_TIME]))
+    return job.graded(lab, found, *([] if choice.language else [REAL_TIME]), remark=checks.differs or "")

@@ -25,6 +25,7 @@ from shoal.maelstrom.script import step_name
 from shoal.maelstrom.services import key_of
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
+from shoal.report.difference import first_difference
 from shoal.sim.kernel.fork_server import fork_server
 
 PROGRAMS = ("main.py", "main.js", "main")
@@ -129,6 +130,8 @@ class ProgramChecks:
         self._choice = choice
         self._jail = jail
         self._results: dict[tuple[str, int], Result] = {}
+        self.differs: str | None = None
+        """The first difference between two runs of a failed seed; None until one was played again."""
 
     def examine(self, condition: Condition) -> Outcome:
         """Return the outcome of the first seed that fails, or else is undecided. Raises NoStart."""
@@ -144,10 +147,18 @@ class ProgramChecks:
             verdict = _verdict(varied, run, self._results[key])
             replay = f"lab replay {varied.run} --seed {seed}"
             if verdict.findings:
+                self._play_again(run, self._results[key])
                 return Outcome(verdict, _why(lab, varied, verdict.findings[0]), replay)
             if verdict.undecided and worst.verdict:
                 worst = Outcome(verdict, replay=replay)
         return worst
+
+    def _play_again(self, run: Run, result: Result) -> None:
+        """Play the first run that fails once more. If the two differ, the grade depends on luck."""
+        is_cheap = all(one.kind not in (BROKEN, FLOOD) for one in result.mistakes)  # no limit is waited for
+        if self.differs is None and result.run_log and is_cheap:
+            again = play_run(run, self._choice, result.seed, self._jail, Watch(run_log=True))
+            self.differs = first_difference(result.run_log, again.run_log)
 
 
 def _by_place(lab: Lab) -> dict[tuple[str, int], Condition]:

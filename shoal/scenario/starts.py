@@ -39,7 +39,10 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
 
 
 def failed_starts(programs: Sequence[Program], names: Collection[str]) -> Iterator[str]:
-    """Yield a sentence for each of these containers and services whose program never got beyond its start."""
+    """Yield a sentence for each container or service of these whose program never started, or was aborted."""
+    for one in programs:
+        if one.aborted and (one.service or one.container) in names:
+            yield f"the simulation could not run the program of {one.container} to its end: {one.aborted}"
     working = {one.service or one.container for one in programs if not one.failed_start}
     failed = {one.service or one.container: one.failed_start for one in programs}
     for name, reason in failed.items():

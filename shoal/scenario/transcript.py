@@ -39,6 +39,8 @@ class Program(NamedTuple):
     service: str
     failed_start: str
     """How it ended, if it never got beyond its start; else ""."""
+    aborted: str = ""
+    """Why a simulation could not run it to its end."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +89,7 @@ class _Log:
     has_worked: bool = False
     """It has written to stdout, or has ended without an error."""
     failure: str = ""
+    aborted: str = ""
     longest_s: float = 0.0
     """Of the runs that have ended with an error."""
     last_line: str = ""
@@ -135,6 +138,11 @@ class Transcript:
             if (log := self._logs.get(identity)) is not None:
                 log.gap, log.has_run = log.gap or reason, True
 
+    def abort(self, container: str, reason: str) -> None:
+        """Record that the program of the container with this id was not run to its end."""
+        if (log := self._logs.get(container)) is not None:
+            log.aborted = log.aborted or reason.partition("\n")[0]
+
     def node_ended(self, node: str, at: float) -> None:
         """End all programs of a node."""
         for identity in self.running(node):
@@ -166,7 +174,7 @@ class Transcript:
             unfinished=lines(parts),
             gaps=tuple(gaps),
             programs=tuple(
-                Program(log.named.name, log.named.service, self._failed_start(log, now))
+                Program(log.named.name, log.named.service, self._failed_start(log, now), log.aborted)
                 for log in logs
                 if log.has_run
             ),

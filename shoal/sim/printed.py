@@ -29,3 +29,7 @@ class OutputRecorder(WorldListener):
         self.transcript.node_ended(node, self._now())
         report = partial(self.transcript.add, node)
         tap_output(agent.instances, agent.container_records, agent.events, self._now, report)
+
+    def program_aborted(self, container: str, reason: str) -> None:
+        """See WorldListener."""
+        self.transcript.abort(container, reason)

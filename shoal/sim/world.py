@@ -61,6 +61,9 @@ class WorldListener:
     def agent_created(self, node: str, agent: Agent) -> None:
         """An agent is about to start."""
 
+    def program_aborted(self, container: str, reason: str) -> None:
+        """The program of the container with this id has ended at a limit of the simulation, or crashed."""
+
     def exchange_ended(self, exchange: Exchange) -> None:
         """A node got an answer from a store or another node, or gave up."""
 
@@ -219,7 +222,12 @@ class World:
         stores: SimulatedStores,
     ) -> Seams:
         name = host.config.name
-        with_python = partial(VirtualTimeRuntime, disk=host.disk, python=host.config.python)
+
+        def aborted(container: str, reason: str) -> None:
+            for listener in self.listeners:
+                listener.program_aborted(container, reason)
+
+        with_python = partial(VirtualTimeRuntime, disk=host.disk, python=host.config.python, aborted=aborted)
         return Seams(
             outside=host.outside,
             clock=NodeClock(self.loop, owner),

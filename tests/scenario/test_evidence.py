@@ -1,11 +1,14 @@
 """A simulated run passes only with complete evidence: all output, programs that ran, and steps done."""
 
+import json
+
 import pytest
 
 import shoal
 from shoal.node.containers import execs
 from shoal.scenario import traffic, transcript
 from shoal.scenario.load import parse
+from shoal.sim.kernel import guest
 from shoal.sim.play import play
 
 
@@ -239,3 +242,24 @@ def test_the_output_of_a_command_is_whole_or_has_no_exit_code(monkeypatch):
         assert app.execute(*command) == shoal.Outcome(0, f"{'x' * 2_000_000}\nend\n")
         monkeypatch.setattr(execs, "LOG_BYTES_MAX", 1000)
         assert app.execute(*command).code == -1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("code", "reason"),
+    [
+        ("import socket\nwhile True: socket.socket().close()", "the program calls and calls without waiting"),
+        ("import ctypes; ctypes.string_at(0)", "its process has died"),
+    ],
+    ids=["limit", "crash in C"],
+)
+@pytest.mark.parametrize(
+    "command", ["[python, -c, %s]", "[sh, -c, 'python -c \"$0\"; sleep 9', %s]"], ids=["", "sh"]
+)
+def test_a_program_that_the_simulation_has_lost_is_no_pass(code, reason, command, jails, monkeypatch):
+    monkeypatch.setattr(guest, "STILL_MESSAGES_MAX", 20)
+    source = json.dumps(f"import os, time; print('ready'); time.sleep(2)\n{code}\nprint('PANIC')")
+    text = f"containers: {{app: {{on: node-1, image: python, command: {command % source}}}}}\nlasts: 3s\n"
+    verdict = played(text + NO_PANIC).verdict
+    assert verdict.word == "undecided"
+    assert f"the simulation could not run the program of app to its end: {reason}" in str(verdict)

@@ -5,11 +5,13 @@ import json
 import pytest
 
 import shoal
+from shoal.course.grading import Job, grade
+from shoal.course.load import LabFile
 from shoal.judge.verdict import Line
 from shoal.report.difference import first_difference
 from shoal.scenario.load import parse
 from shoal.sim.play import play
-from tests.verdicts.test_front_ends import ECHO
+from tests.verdicts.test_front_ends import ECHO, LAB
 from tests.verdicts.ways import CUT, PAIR, run_pytest, typed
 
 pytestmark = pytest.mark.slow
@@ -43,6 +45,13 @@ def test_a_maelstrom_node(luck, differs, tmp_path):
     (program := tmp_path / "main.py").write_text(luck + ECHO.replace('asked["body"]["echo"]', "luck"))
     word, text = typed("maelstrom", "test", "-w", "echo", "--bin", program, "--time-limit", 1, "--json")
     assert (word, DIFFERS in json.loads(text)["replay_differs"]) == ("failed", differs)
+
+
+@both
+def test_a_grade(luck, differs):
+    program = luck + ECHO.replace('asked["body"]["echo"]', "luck")
+    found = grade(Job(LabFile("own", LAB), "ada", (0,), {"main.py": program.encode()}))
+    assert (found.verdict.word, DIFFERS in "".join(found.remarks)) == ("failed", differs)
 
 
 @both

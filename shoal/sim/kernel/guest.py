@@ -48,6 +48,8 @@ class Guest:
         disk_fault: Callable[[], DiskFault] = lambda: HEALTHY,
     ) -> None:
         """``disk_fault`` says whether its disk is slow or full now."""
+        self.aborted = ""
+        """Why the program has ended, if it has neither exited nor been stopped."""
         self._disk_fault = disk_fault
         self._process = process
         self._running = running
@@ -106,6 +108,7 @@ class Guest:
             if not size:
                 self._rescue_output()
                 self._process.stderr.write(self._running.errors())
+                self.aborted = "its process has died, by a crash in C code or at its limit of memory"
                 return KILLED_CODE
             try:
                 message = calls.decode(view[:size])
@@ -179,6 +182,7 @@ class Guest:
 
     def _fail(self, reason: str) -> int:
         """End the program, and tell why and when."""
+        self.aborted = reason
         if self._is_in_error_line:
             self._process.stderr.write("\n")
         self._process.stderr.write(f"shoal: {reason}, at {self._process.clock.now():.6f} s\n")

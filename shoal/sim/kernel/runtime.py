@@ -46,8 +46,13 @@ class VirtualTimeRuntime(SimulatedRuntime):
         *,
         disk: Disk,
         python: Path | None = None,
+        aborted: Callable[[str, str], None] = lambda _container, _reason: None,
     ) -> None:
-        """``python`` is the interpreter; None for the one that runs the simulation."""
+        """``python`` is the interpreter; None for the one that runs the simulation.
+
+        ``aborted`` gets the id of a container whose own program has ended at a limit or crashed, and why.
+        """
+        self._aborted = aborted
         super().__init__(clock, rng, counters, bug, {"python": self._python, "python3": self._python})
         self._interpreter = str(python or sys.executable)
         self._disk = disk
@@ -113,9 +118,19 @@ class VirtualTimeRuntime(SimulatedRuntime):
             is_terminal=process.tty,
             is_disk_full=disk_fault().is_full,
         )
-        return await Guest(
-            process, server.start(description, PATIENCE_S), self._disk.inodes, disk_fault
-        ).run()
+        guest = Guest(process, server.start(description, PATIENCE_S), self._disk.inodes, disk_fault)
+        code = await guest.run()
+        if guest.aborted and not _is_exec(process):  # whoever runs a command sees its exit code
+            self._aborted(self._containers[files].id, guest.aborted)
+        return code
+
+
+def _is_exec(process: Process) -> bool:
+    """Return whether `docker exec` or a health check has started it, and not the container's process 1."""
+    entry = process.userland.processes.get(process.pid)
+    while entry is not None and entry.parent:
+        entry = process.userland.processes.get(entry.parent)
+    return entry is not None and entry.pid != 1
 
 
 def require_jails(python: str) -> None:
