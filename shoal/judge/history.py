@@ -94,6 +94,9 @@ class History:
         self._numbers = itertools.count()
         self._operations: dict[int, Operation] = {}
         self._open: set[int] = set()
+        self._instant = self._latest = math.nan
+        """What the clock said last, and the time that was recorded for it."""
+        self._has_ended = False
         self.gaps: list[str] = []
         """Sentences about answers that could not be recorded. With one, the history cannot pass."""
 
@@ -115,7 +118,7 @@ class History:
             )
         number = next(self._numbers)
         self._operations[number] = Operation(
-            client, function, key, argument, begin=self._clock(), server=server
+            client, function, key, argument, begin=self._now(is_end=False), server=server
         )
         self._open.add(number)
         return Call(self, number)
@@ -137,6 +140,18 @@ class History:
             raise
         call.succeed(call.result)
 
+    def _now(self, *, is_end: bool) -> float:
+        """Return the time. If the clock stands still, a begin still comes after the ends before it.
+
+        Virtual time does while a program computes, and equal times would count as concurrent.
+        """
+        if (instant := self._clock()) != self._instant:
+            self._instant = self._latest = instant
+        elif self._has_ended and not is_end:
+            self._latest = math.nextafter(self._latest, math.inf)
+        self._has_ended = is_end
+        return self._latest
+
     def finish(self, number: int, outcome: Outcome, result: Any = None, server: str = "") -> None:
         """Record how an operation ended. Only the first end counts: a client does not wait any longer."""
         if number not in self._open:
@@ -146,7 +161,7 @@ class History:
         self._operations[number] = replace(
             begun,
             result=result,
-            end=math.inf if outcome is Outcome.UNKNOWN else self._clock(),
+            end=math.inf if outcome is Outcome.UNKNOWN else max(self._now(is_end=True), begun.begin),
             outcome=outcome,
             server=server or begun.server,
         )

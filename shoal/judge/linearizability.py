@@ -9,7 +9,8 @@ Objects are independent, so each key is judged alone (Herlihy and Wing, 1990: li
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Sequence
+import math
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -64,7 +65,22 @@ def linearizable(operations: Iterable[Operation], model: Model, *, steps_max: in
             findings += _search(model, found, steps_max) if wrong is None else wrong
         except TooManySteps as limit:
             undecided.append(_given_up(key, len(found), limit, steps_max))
+    blind = next((functions for kind, functions in BLIND.items() if _steps_like(model, kind)), ())
+    if not findings and not undecided and _is_never_read(by_key, blind):
+        undecided.append("no read was answered after a write, so there is nothing to judge: read at the end")
     return Verdict(tuple(sorted(findings, key=lambda finding: finding.at)), tuple(undecided))
+
+
+def _is_never_read(by_key: Mapping[Hashable, Sequence[Operation]], blind: Sequence[str]) -> bool:
+    """Return whether writes were confirmed, and no answer can have shown any of them."""
+    is_written = False
+    for found in by_key.values():
+        writes = [one for one in found if one.function in blind and one.outcome is not Outcome.FAILED]
+        first = min((one.begin for one in writes), default=math.inf)
+        if any(one.function not in blind and one.outcome is Outcome.OK and one.end >= first for one in found):
+            return False
+        is_written |= any(one.outcome is Outcome.OK for one in writes)
+    return is_written
 
 
 def _steps_like(model: Model, kind: type[Model]) -> bool:

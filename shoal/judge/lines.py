@@ -24,7 +24,7 @@ from shoal.judge.history import OPERATIONS_MAX, Call, History, Outcome
 Line = tuple[float, str, str]
 """When a container printed a line, in seconds; the name of the container; the text."""
 CUT_END = re.compile(r'{\s*"end"\s*:\s*(?:(-?\d{1,100})|"([^"]*)")')
-"""The start of an end. A line can be cut by a limit or a crash."""
+"""The start of an end. A line can be cut by a limit or a crash, or follow text without a line end."""
 GAPS_MAX = 5
 
 
@@ -67,14 +67,16 @@ def read_history(
     now = 0.0
     history = History(lambda: now, operations_max=operations_max)
     calls: dict[tuple[str, int | str], Call] = {}
+    gaps: dict[tuple[str, int | str], str] = {}
     for at, container, text in lines:
         match _operation(at, container, text):
             case _Unreadable(number=number) if (container, number) in calls:
-                if len(history.gaps) < GAPS_MAX:
-                    history.gaps.append(
-                        f"{container} at {at:.2f} s: this answer cannot be read: {text[:100]}"
-                    )
+                gaps[container, number] = (
+                    f"{container} at {at:.2f} s: this answer cannot be read: {text[:100]}"
+                )
             case _Begin() as begin:
+                if (container, begin.begin) in gaps:  # the number is used again: its next end is another one
+                    history.gaps += [gaps.pop((container, begin.begin))][: GAPS_MAX - len(history.gaps)]
                 now = at - late_s
                 calls[container, begin.begin] = history.begin(
                     begin.client or container,
@@ -86,11 +88,13 @@ def read_history(
             case _End() as end:
                 now = at
                 call = calls.pop((container, end.end), None)
+                gaps.pop((container, end.end), None)
                 if call is None:
                     raise BadLine(
                         f"{container} at {at:.2f} s: operation {end.end} ends, but it has not begun"
                     )
                 _finish(call, end)
+    history.gaps += list(gaps.values())[:GAPS_MAX]
     return history
 
 
@@ -98,7 +102,7 @@ def _operation(at: float, container: str, text: str) -> _Begin | _End | _Unreada
     """Return what a line says of an operation; None if it is another line. Raises BadLine."""
     line = text.strip()
     if not (line.startswith("{") and line.endswith("}")):
-        cut = CUT_END.match(line)
+        cut = CUT_END.search(line)
         return _Unreadable(int(cut[1]) if cut[1] else cut[2]) if cut else None
     try:
         value = msgspec.json.decode(line)

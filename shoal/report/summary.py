@@ -41,6 +41,7 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
         yield f"{what}: {traffic_text(samples)}"
     yield from map(service_text, result.services)
     yield from _answers(result)
+    yield from result.errors
     yield from fault_lines(result.faults)
     if result.passed:
         yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)

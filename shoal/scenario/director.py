@@ -32,7 +32,7 @@ from shoal.scenario.result import SET_UP, Line, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.stage import Stage
-from shoal.scenario.starts import never_started
+from shoal.scenario.starts import ended_with_errors, never_started
 from shoal.scenario.traffic import Traffic, Watching
 from shoal.scenario.user import User
 
@@ -123,6 +123,7 @@ class Director:
             answers=(*self._watching.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=faults,
+            errors=ended_with_errors(self._scenario, output),
             recoveries=tuple(self._meter.recoveries),
             broken=tuple(self._checkers.broken),
             verdict=Verdict(findings, self._verdict.undecided),

@@ -38,6 +38,8 @@ MODELS: dict[str, type[Model]] = {
 SELDOM = "printed too seldom"
 """Such a finding is sure only at the end."""
 GAPS_MAX = 5
+CLIENTS_MAX, STEPS_FOR_EACH = 8, 20
+"""The limits of the second look: containers, and steps of the search for each operation."""
 """How many reasons an undecided rule gives."""
 LATE_S = 0.05
 """How late the time of a line can always be in a live cluster. A busy node reports more."""
@@ -96,6 +98,8 @@ def _judged(rule: ScenarioRule, printed: Printed, end: float, late_s: float) -> 
     elif not gaps:  # a missing write makes a right read look wrong
         try:
             verdict = _modelled(rule, read_history(_lines(rule, printed, late_s)))
+            if late_s and not verdict.findings:
+                verdict += _in_own_order(rule, printed, late_s)
         except ValueError as error:  # a BadLine, or a function that the model does not know
             verdict = Verdict((Finding("judge", str(error), end),))
         except HistoryFull as error:
@@ -114,6 +118,32 @@ def _lines(rule: ScenarioRule, printed: Printed, late_s: float = 0.0) -> list[tu
         for line, own_s in zip(printed.lines, printed.late_s, strict=True)
         if not rule.containers or line.who in rule.containers
     ]
+
+
+def _in_own_order(rule: ScenarioRule, printed: Printed, late_s: float) -> Verdict:
+    """Look for answers that contradict the order of one container's lines, which lateness cannot change.
+
+    That container's operations keep their times, and those of the others are widened at both ends. This is a
+    second look with a short search: what it cannot decide, the first look has decided within ``late_s``.
+    """
+    lines = [
+        (line, max(late_s, own_s))
+        for line, own_s in zip(printed.lines, printed.late_s, strict=True)
+        if (not rule.containers or line.who in rule.containers) and line.what.lstrip().startswith("{")
+    ]
+    for client in [*dict.fromkeys(line.who for line, _ in lines if '"begin"' in line.what)][:CLIENTS_MAX]:
+        latest_s = max(own_s for line, own_s in lines if line.who == client)
+        own = [(line.at, client, line.what) for line, _ in lines if line.who == client]
+        others = [
+            (line.at + (-own_s if '"begin"' in line.what else latest_s), line.who, line.what)
+            for line, own_s in lines
+            if line.who != client
+        ]
+        history = read_history([*own, *others])
+        steps_max = STEPS_FOR_EACH * len(history)
+        if findings := linearizable(history, MODELS[rule.model](), steps_max=steps_max).findings:
+            return Verdict(findings)
+    return Verdict()
 
 
 def _modelled(rule: ScenarioRule, history: History) -> Verdict:

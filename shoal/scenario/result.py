@@ -131,6 +131,8 @@ class Result(Frozen, frozen=True, kw_only=True):
     """Of a Compose project."""
     faults: tuple[FaultEffect, ...] = ()
     """What each fault has touched."""
+    errors: tuple[str, ...] = ()
+    """The first programs under test that have ended with an error, and have not run since."""
     recoveries: tuple[Recovered, ...] = ()
     broken: tuple[Finding, ...] = ()
     """The violations of invariants. The verdict has them, too."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator, Sequence
 
 from shoal.judge.verdict import Verdict
@@ -10,6 +11,10 @@ from shoal.scenario.containers import Program as Spec
 from shoal.scenario.services import ScenarioService
 from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.transcript import Printed, Program
+
+SIMPLE_NAME = re.compile(r"(?!node-\d+$)[A-Za-z][\w-]*")
+"""Not an address, a URL, a host, or a name with a domain."""
+ERRORS_MAX = 20
 
 
 def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
@@ -20,11 +25,7 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
     ran = {program.container for program in printed.programs}
     missing = [f"{part} names {name}, which never ran" for part, name in _named(scenario) if name not in ran]
     specs = dict(_specs(scenario))
-    tested = {name for name, spec in specs.items() if spec.files}
-    for rule in scenario.judge:
-        tested.update(
-            rule.containers or (*specs, *(one.service or one.container for one in printed.programs))
-        )
+    tested = _tested(scenario, printed)
     services = {program.service for program in printed.programs}
     missing += [
         f"no task of the service {name} ever ran"
@@ -33,9 +34,47 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
     ]
     if scenario.judge and not printed.programs:
         missing.append("the rules of judge have nothing to judge: no container ever ran")
+    missing += _unknown_targets(scenario, printed)
+    has_no_time = not (scenario.timeline or scenario.lasts)
+    if scenario.judge and has_no_time and any(one.is_running for one in printed.programs):
+        missing.append("the scenario ends at once, while its programs still run: give it steps, or `lasts`")
     if any(not gap.container for gap in printed.gaps):  # then nobody knows what ran
         missing = [str(gap) for gap in printed.gaps if missing and not gap.container]
     return Verdict(undecided=(*dict.fromkeys(missing), *failed_starts(printed.programs, tested)))
+
+
+def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, ...]:
+    """Return a sentence for each program under test that has worked, and then ended with an error."""
+    tested = _tested(scenario, printed)
+    return tuple(
+        f"{one.container} ended with {one.error}"
+        for one in printed.programs
+        if one.error and not one.failed_start and (one.service or one.container) in tested
+    )[:ERRORS_MAX]
+
+
+def _tested(scenario: model.Scenario, printed: Printed) -> set[str]:
+    specs = dict(_specs(scenario))
+    tested = {name for name, spec in specs.items() if spec.files}
+    for rule in scenario.judge:
+        tested.update(
+            rule.containers or (*specs, *(one.service or one.container for one in printed.programs))
+        )
+    return tested
+
+
+def _unknown_targets(scenario: model.Scenario, printed: Printed) -> Iterator[str]:
+    """Yield a sentence for each name that nothing has, where no answer is needed: a typo would pass."""
+    if scenario.compose:  # its file has further names
+        return
+    steps = scenario.timeline
+    known = {"localhost", *(name for one in printed.programs for name in (one.container, one.service))}
+    for name, spec in _specs(scenario, with_refused=True):
+        known.update((name, *getattr(spec, "aliases", ())))
+    targets = [one.to for one in steps if isinstance(one, model.ExpectStep) and one.reachable is False]
+    for name in (*targets, *(one.to for one in scenario.traffic if one.may_lose is None)):
+        if SIMPLE_NAME.fullmatch(name) and name.lower() not in map(str.lower, known):
+            yield f'no container, service or alias has the name "{name}": correct it, or write an address'
 
 
 def failed_starts(programs: Sequence[Program], names: Collection[str]) -> Iterator[str]:
@@ -57,12 +96,12 @@ def _named(scenario: model.Scenario) -> Iterator[tuple[str, str]]:
     yield from (("traffic", traffic.source) for traffic in scenario.traffic)
 
 
-def _specs(scenario: model.Scenario) -> Iterator[tuple[str, Spec]]:
+def _specs(scenario: model.Scenario, *, with_refused: bool = False) -> Iterator[tuple[str, Spec]]:
     """Yield all containers and services that are meant to start, by name."""
     yield from scenario.containers.items()
     yield from scenario.services.items()
     for step in scenario.timeline:
-        if isinstance(step, model.RunStep) and not step.fails:
+        if isinstance(step, model.RunStep) and (with_refused or not step.fails):
             yield step.name, step.container
-        if isinstance(step, CreateServiceStep) and not step.fails:
+        if isinstance(step, CreateServiceStep) and (with_refused or not step.fails):
             yield step.name, step.service

@@ -41,6 +41,9 @@ class Program(NamedTuple):
     """How it ended, if it never got beyond its start; else ""."""
     aborted: str = ""
     """Why a simulation could not run it to its end."""
+    is_running: bool = False
+    error: str = ""
+    """How it ended, if that was with an error and it has not run since."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +90,9 @@ class _Log:
     has_run: bool = False
     running_since: float | None = None
     has_worked: bool = False
-    """It has written to stdout, or has ended without an error."""
+    """It has ended without an error, or with stdout as its last output."""
+    wrote_stdout_last: bool = False
+    error: str = ""
     failure: str = ""
     aborted: str = ""
     longest_s: float = 0.0
@@ -98,7 +103,8 @@ class _Log:
 class Transcript:
     """Keeps the lines of all containers of all nodes.
 
-    A program has not started if it writes only to stderr, and always ends with an error within ``start_s``.
+    A program has not started if it always ends with an error within ``start_s``, and its last output is not
+    on stdout.
     """
 
     def __init__(self, start_s: float) -> None:
@@ -173,12 +179,13 @@ class Transcript:
             late_s=tuple(row[1] for row in rows),
             unfinished=lines(parts),
             gaps=tuple(gaps),
-            programs=tuple(
-                Program(log.named.name, log.named.service, self._failed_start(log, now), log.aborted)
-                for log in logs
-                if log.has_run
-            ),
+            programs=tuple(self._program(log, now) for log in logs if log.has_run),
         )
+
+    def _program(self, log: _Log, now: float) -> Program:
+        is_running = log.running_since is not None
+        failed_start, error = self._failed_start(log, now), "" if is_running else log.error
+        return Program(log.named.name, log.named.service, failed_start, log.aborted, is_running, error)
 
     def _failed_start(self, log: _Log, now: float) -> str:
         # A restart policy starts it again and again, so it can be running at any moment.
@@ -186,7 +193,8 @@ class Transcript:
         return "" if log.has_worked or lives or log.longest_s > self._start_s else log.failure
 
     def _write(self, log: _Log, event: Wrote) -> None:
-        log.has_worked |= event.stream == STDOUT and bool(event.data)
+        if event.data:
+            log.wrote_stdout_last = event.stream == STDOUT
         if log.is_full or not event.data:
             return
         log.size += len(event.data)
@@ -227,10 +235,12 @@ class Transcript:
             part = log.parts.pop(stream)
             self._keep(log, part.at, part.at - part.since, part.data)
         ran_s = 0.0 if log.running_since is None else at - log.running_since
-        log.running_since = None
+        log.running_since, log.error = None, ""
+        log.has_worked |= log.wrote_stdout_last and exit_code not in STOPPED[1:]
         if exit_code not in STOPPED:
             last = f": {log.last_line[:ERROR_LENGTH_MAX]}" if log.last_line else ""
             log.failure = f"it ended at once with exit code {exit_code}{last}"
+            log.error = f"exit code {exit_code}{last}"
             log.longest_s = max(log.longest_s, ran_s)
         elif exit_code == 0 or ran_s > 2 * log.longest_s:
             log.has_worked = True

@@ -6,6 +6,7 @@ import pytest
 
 import shoal
 from shoal.node.containers import execs
+from shoal.report.summary import summary
 from shoal.scenario import traffic, transcript
 from shoal.scenario.load import parse
 from shoal.sim.kernel import guest
@@ -263,3 +264,42 @@ def test_a_program_that_the_simulation_has_lost_is_no_pass(code, reason, command
     verdict = played(text + NO_PANIC).verdict
     assert verdict.word == "undecided"
     assert f"the simulation could not run the program of app to its end: {reason}" in str(verdict)
+
+
+def python(source):
+    return (
+        f"containers: {{app: {{on: node-1, image: python, command: [python, -c, {json.dumps(source)}]}}}}\n"
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "word", "said"),
+    [
+        ("import nothing_here", "undecided", "never started"),
+        ("time.sleep(2); import subprocess; subprocess.run(['true'])", "undecided", "cannot start other"),
+        ("time.sleep(2); raise KeyError('late')", "passed", "app ended with exit code 1: KeyError: 'late'"),
+        ("import ctypes; ctypes.CDLL(None).write(2, b'PANIC\\n', 6); time.sleep(9)", "failed", "PANIC"),
+    ],
+    ids=["dies at its start", "refused", "dies later", "prints in C"],
+)
+def test_a_banner_does_not_hide_the_end_of_a_program(source, word, said, jails):
+    text = python(f"import time; print('starting'); {source}") + "lasts: 3s\n" + NO_PANIC
+    result = played(text)
+    assert result.verdict.word == word
+    assert said in "\n".join(summary(parse(f"title: x\nnodes: 2\n{text}"), result))
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (app("sleep 20; echo PANIC") + NO_PANIC, "ends at once"),
+        (app("sleep 9") + "timeline: [{at: 0s, do: expect, from: app, to: wbe, reachable: false}]", '"wbe"'),
+        (app("sleep 9") + SHORT + "traffic: [{from: app, to: wbe}]", '"wbe"'),
+    ],
+    ids=["no time", "typo in an expectation", "typo in traffic"],
+)
+def test_a_check_that_cannot_fail_is_undecided(text, reason):
+    verdict = played(text).verdict
+    assert verdict.word == "undecided"
+    assert reason in str(verdict)

@@ -11,6 +11,7 @@ import asyncio
 import errno
 import marshal
 import os
+import re
 from collections.abc import Callable, Coroutine
 from typing import Any
 
@@ -33,6 +34,9 @@ STILL_MESSAGES_MAX = 100_000
 STILL_OUTPUT_BYTES_MAX = 64 << 20
 """Output without virtual time passing."""
 KILLED_CODE = 137
+REFUSAL = re.compile(rb"^[\w.]+: (?:\[Errno \d+\] )?shoal: (.*)")
+"""The last line of a traceback, if the shim has refused something."""
+LINE_BYTES_MAX = 1000
 NO_NAME, NO_ANSWER = -2, -3
 """EAI_NONAME and EAI_AGAIN of getaddrinfo(3)."""
 
@@ -59,6 +63,7 @@ class Guest:
         self._tasks: set[asyncio.Task[None]] = set()
         self._still_since, self._still_messages, self._still_bytes = -1.0, 0, 0
         self._is_in_error_line = False
+        self._last_errors = b""
         self._carry_out: dict[type[Any], CarryOut] = {
             calls.Nothing: lambda call: None,
             calls.Output: self._output,
@@ -107,7 +112,6 @@ class Guest:
                 size = 0
             if not size:
                 self._rescue_output()
-                self._process.stderr.write(self._running.errors())
                 self.aborted = "its process has died, by a crash in C code or at its limit of memory"
                 return KILLED_CODE
             try:
@@ -118,10 +122,9 @@ class Guest:
                 self._answer(earlier)  # nobody waits for the outcome
             call, number, result = message.call, 0, None
             if type(call) is calls.Exit:
-                if written_in_c := self._running.errors():
-                    self._process.stderr.write(written_in_c)
-                return call.code & 255
+                return self._exit(call.code & 255)
             if type(call) is calls.Wait:
+                self._take_output_of_c()
                 await self._process.stdout.drain()
                 await self._wait(call.until)
             elif type(call) is calls.Synced and self._disk_fault().is_full:
@@ -153,6 +156,18 @@ class Guest:
             except ConnectionError:
                 continue  # it has ended, as the next look shows
 
+    def _exit(self, code: int) -> int:
+        self._take_output_of_c()
+        last_line = self._last_errors.rstrip().rpartition(b"\n")[2]
+        if code and (found := REFUSAL.search(last_line)):
+            self.aborted = found[1].decode(errors="replace")
+        return code
+
+    def _take_output_of_c(self) -> None:
+        """Pass on what C code has written to the file descriptors 1 and 2. Both are one pipe."""
+        if written := self._running.errors():
+            self._process.stderr.write(written)
+
     def _rescue_output(self) -> None:
         """Pass on what the program has printed since its last message: it sends no other."""
         for call in self._running.unsent_output():
@@ -160,7 +175,8 @@ class Guest:
                 self._output(calls.decode_output(call))
             except msgspec.DecodeError:
                 self._process.stderr.write("shoal: the program has overwritten its last output\n")
-                return
+                break
+        self._take_output_of_c()
 
     def _answer(self, call: AnyCall) -> tuple[int, object]:
         """Carry out a call; return the number of its error, or 0 and its result."""
@@ -215,6 +231,7 @@ class Guest:
     def _output(self, call: calls.Output) -> None:
         self._still_bytes += len(call.data)
         if call.stream == 2:
+            self._last_errors = (self._last_errors + call.data[-LINE_BYTES_MAX:])[-LINE_BYTES_MAX:]
             self._is_in_error_line = not call.data.endswith(b"\n")
         (self._process.stdout if call.stream == 1 else self._process.stderr).write(call.data)
 
