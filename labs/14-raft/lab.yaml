@@ -597,6 +597,27 @@ runs:
       - {do: ask, nodes: [next], body: *get, answer: *is-old, within: 5s, final: true, or_end: true}
       - *heal
       - *second-passes
+  request-after-crash:
+    script:
+      - *elect
+      - {do: ask, nodes: [c], body: *put, within: 5s, why: *no-forward, silent: *no-forward}
+      # That follower misses the second write. So only the old leader can win after its crash.
+      - {do: partition, nodes: [c]}
+      - *overwrite
+      - {do: kill, nodes: [leader, b]}
+      - *heal
+      - {do: start, nodes: [leader]}
+      - do: ask
+        nodes: [leader]
+        body: *get
+        answer: *is-new
+        within: 30s
+        final: true
+        why: A node that leads again after a crash does not show the last confirmed value. It must apply its whole log first.
+        silent: *stuck
+      - {do: repeat, nodes: [c]}
+      - {do: wait, for: 0.5s}
+      - *read-new
   figure-8:
     # The comments tell what happens if a new leader appends nothing by itself. If it does, other nodes win,
     # and no step minds.
@@ -755,6 +776,7 @@ checks:
       - {why: &late-entries-why "A late append_entries makes a follower lose a confirmed write. It may delete only entries that differ, and append only those that it lacks.", run: late-entries}
       - {why: *late-entries-why, run: late-entries-of-five}
       - {why: "A request that a follower passes on must happen exactly once, also if it arrives again later.", run: late-request}
+      - {why: "A request that a follower has passed on happens again when a copy reaches the leader after its crash, in a later term. What finds copies must outlive both, as the log does.", run: request-after-crash}
       - {why: A leader commits entries of an earlier term because a majority has them. See figure 8 of the paper., run: figure-8}
       - {why: A follower applies entries before the leader says that they are committed., run: early-apply}
       - {why: A node that leads again counts what its followers had in its earlier term. Set matchIndex to 0 after each election., run: old-matches}

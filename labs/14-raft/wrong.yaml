@@ -357,6 +357,17 @@ a request happens twice:
   replace: [["if all(request != message for _, request in log):", "if True:"]]
   loses: [Linearizable]
   says: exactly once
+copies are found with a set in memory:
+  replace:
+    - ["node = Node()\nterm", "node, seen = Node(), set()\nterm"]
+    - - "if all(request != message for _, request in log):"
+      - "if repr(message) not in seen and not seen.add(repr(message)):"
+  loses: [Linearizable]
+  says: reaches the leader after its crash
+copies are found only in the current term:
+  replace: [["for _, request in log)", "for its_term, request in log if its_term == term)"]]
+  loses: [Linearizable]
+  says: in a later term. What finds copies
 error 11 for a request in the log:
   replace: [["clients.clear()", "[node.refuse(clients.pop(index), 11) for index in list(clients)]"]]
   loses: [Linearizable]
