@@ -158,8 +158,9 @@ def test_a_folder_that_programs_cannot_read_is_refused(
 ) -> None:
     tmp_path.chmod(0o700)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
+    body = {"Image": "python", "HostConfig": {"Binds": [f"{tmp_path}:/data"]}}
     with pytest.raises(shoal.Refused, match=f"cannot read {tmp_path}: chmod"):
-        swarm.run("hello", "python", "hello.py", files=tmp_path)
+        swarm.request("node-1", "POST", "/containers/create", body)
 
 
 def test_files_can_be_a_path(swarm: shoal.Swarm, tmp_path: Path) -> None:

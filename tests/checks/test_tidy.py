@@ -33,6 +33,7 @@ ALLOWED: dict[str, str] = {
     "node/edge/client.py: NodeClient has methods": "one for each call in proto/",
     "node/stack/sandbox.py: Sandbox has methods": "one for each way to open a socket",
     "shoal/launch/play.py: play has parameters": "four of them are optional callbacks",
+    "shoal/sim/kernel/runtime.py: VirtualTimeRuntime.__init__ has parameters": "four as for every runtime",
     "shoal/shim/sockets.py: Socket has methods": "those of socket.socket",
     "shoal/shim/open_files.py: stream has parameters": "those of io.open",
     "tests/api/memory_containers.py: MemoryContainers has methods": "the twin of one protocol with 13 verbs",

@@ -53,9 +53,10 @@ def test_tasks_have_short_names_here(docker: Docker) -> None:
     docker("node-1", "service", "create", "-q", "--name", "many", "--replicas", "2", "alpine", "sleep", "99")
     try:
         assert {"many.1", "many.2"} <= {line.split()[1] for line in run("ps").stdout.splitlines()}
-        for name, count in (("many.2", 1), ("many", 2)):
-            fault = run("chaos", "loss", "1%", "--container", name, "--json").stdout
-            assert len(json.loads(fault)["nodes"]) == count
+        for name in ("many.2", "many"):
+            fault = json.loads(run("chaos", "loss", "1%", "--container", name, "--json").stdout)
+            assert f"at {name}" in fault["what"]
+            assert (len(fault["nodes"]), fault["warnings"]) == (3, [])  # the next task can start on any node
     finally:
         run("chaos", "heal")
         docker("node-1", "service", "rm", "many")

@@ -19,7 +19,7 @@ const real = { setImmediate, readSync: fs.readSync, writeSync: fs.writeSync }
 // How far each look at the clock moves it, in seconds. So a loop that waits for a time comes to its end.
 const LOOK_S = 1e-6
 // These keep a program busy although no timer is due. They end soon, in real time.
-const BUSY = /^(Immediate|TickObject|FS|FileHandle|GetAddrInfo|.*Request|RandomBytes|Zlib|ScryptJob|PBKDF2Job)/
+const BUSY = /^(Immediate|TickObject|FS|FileHandle|CloseReq|GetAddrInfo|.*Request|RandomBytes|Zlib|ScryptJob|PBKDF2Job)/
 
 let now = START.now
 let written = []

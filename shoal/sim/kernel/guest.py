@@ -11,7 +11,6 @@ import asyncio
 import errno
 import marshal
 import os
-import re
 from collections.abc import Callable, Coroutine
 from typing import Any
 
@@ -26,6 +25,7 @@ from shoal.sim.kernel.channel_table import ChannelTable
 from shoal.sim.kernel.channels import Answered, Data, Input
 from shoal.sim.kernel.disk import HEALTHY, DiskFault
 from shoal.sim.kernel.fork_server import ProgramProcess
+from shoal.sim.kernel.guest_output import GuestOutput
 from shoal.sim.kernel.inodes import Inodes
 from shoal.sim.kernel.socket_calls import CarryOut, SocketCalls
 
@@ -34,9 +34,6 @@ STILL_MESSAGES_MAX = 100_000
 STILL_OUTPUT_BYTES_MAX = 64 << 20
 """Output without virtual time passing."""
 KILLED_CODE = 137
-REFUSAL = re.compile(rb"^[\w.]+: (?:\[Errno \d+\] )?shoal: (.*)")
-"""The last line of a traceback, if the shim has refused something."""
-LINE_BYTES_MAX = 1000
 NO_NAME, NO_ANSWER = -2, -3
 """EAI_NONAME and EAI_AGAIN of getaddrinfo(3)."""
 
@@ -62,8 +59,7 @@ class Guest:
         self._waiting: asyncio.Future[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._still_since, self._still_messages, self._still_bytes = -1.0, 0, 0
-        self._is_in_error_line = False
-        self._last_errors = b""
+        self._streams = GuestOutput(process, running)
         self._carry_out: dict[type[Any], CarryOut] = {
             calls.Nothing: lambda call: None,
             calls.Output: self._output,
@@ -106,12 +102,12 @@ class Guest:
             try:
                 size = connection.recv_into(buffer)
             except BlockingIOError:
-                self._rescue_output()
+                self._streams.rescue()
                 return self._fail(hang.describe(self._running))
             except ConnectionResetError:
                 size = 0
             if not size:
-                self._rescue_output()
+                self._streams.rescue()
                 self.aborted = "its process has died, by a crash in C code or at its limit of memory"
                 return KILLED_CODE
             try:
@@ -122,9 +118,11 @@ class Guest:
                 self._answer(earlier)  # nobody waits for the outcome
             call, number, result = message.call, 0, None
             if type(call) is calls.Exit:
-                return self._exit(call.code & 255)
+                self._streams.take_from_c()
+                self.aborted = self._streams.refusal() if call.code else ""
+                return call.code & 255
             if type(call) is calls.Wait:
-                self._take_output_of_c()
+                self._streams.take_from_c()
                 await self._process.stdout.drain()
                 await self._wait(call.until)
             elif type(call) is calls.Synced and self._disk_fault().is_full:
@@ -156,28 +154,6 @@ class Guest:
             except ConnectionError:
                 continue  # it has ended, as the next look shows
 
-    def _exit(self, code: int) -> int:
-        self._take_output_of_c()
-        last_line = self._last_errors.rstrip().rpartition(b"\n")[2]
-        if code and (found := REFUSAL.search(last_line)):
-            self.aborted = found[1].decode(errors="replace")
-        return code
-
-    def _take_output_of_c(self) -> None:
-        """Pass on what C code has written to the file descriptors 1 and 2. Both are one pipe."""
-        if written := self._running.errors():
-            self._process.stderr.write(written)
-
-    def _rescue_output(self) -> None:
-        """Pass on what the program has printed since its last message: it sends no other."""
-        for call in self._running.unsent_output():
-            try:
-                self._output(calls.decode_output(call))
-            except msgspec.DecodeError:
-                self._process.stderr.write("shoal: the program has overwritten its last output\n")
-                break
-        self._take_output_of_c()
-
     def _answer(self, call: AnyCall) -> tuple[int, object]:
         """Carry out a call; return the number of its error, or 0 and its result."""
         try:
@@ -199,9 +175,7 @@ class Guest:
     def _fail(self, reason: str) -> int:
         """End the program, and tell why and when."""
         self.aborted = reason
-        if self._is_in_error_line:
-            self._process.stderr.write("\n")
-        self._process.stderr.write(f"shoal: {reason}, at {self._process.clock.now():.6f} s\n")
+        self._streams.say(f"{reason}, at {self._process.clock.now():.6f} s")
         return KILLED_CODE
 
     # -- waiting ----------------------------------------------------------------------------------
@@ -230,10 +204,7 @@ class Guest:
 
     def _output(self, call: calls.Output) -> None:
         self._still_bytes += len(call.data)
-        if call.stream == 2:
-            self._last_errors = (self._last_errors + call.data[-LINE_BYTES_MAX:])[-LINE_BYTES_MAX:]
-            self._is_in_error_line = not call.data.endswith(b"\n")
-        (self._process.stdout if call.stream == 1 else self._process.stderr).write(call.data)
+        self._streams.write(call)
 
     def _handles(self, call: calls.Handles) -> None:
         def arrive() -> None:
