@@ -92,6 +92,7 @@ def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     [(os.killpg, signal.SIGINT), (os.kill, signal.SIGINT), (os.killpg, signal.SIGHUP)],
     ids=["all", "only the grader", "a closed terminal"],
 )
+@pytest.mark.exhaustive
 def test_ctrl_c_ends_the_grader_and_gives_no_grade(
     tmp_path: Path, docker_cli: str, send: Callable[[int, int], None], number: int
 ) -> None:
@@ -131,6 +132,7 @@ def test_without_jails_nothing_is_graded_unless_it_is_trusted(
     assert "1 of 1 submissions have all 4 points" in trusted.stdout, trusted.stderr
 
 
+@pytest.mark.exhaustive
 def test_the_autograder_writes_its_results_where_gradescope_reads_them(tmp_path: Path) -> None:
     subprocess.run([*GRADE, "9", "--autograder", "grader.zip"], cwd=tmp_path, check=True)
     with zipfile.ZipFile(tmp_path / "grader.zip") as archive:

@@ -6,6 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
 from scapy.layers.inet import ICMP, IP, UDP
 from scapy.layers.l2 import Ether
 from scapy.layers.vxlan import VXLAN
@@ -42,6 +43,7 @@ def read(tshark: str, path: Path, *options: str) -> list[list[str]]:
     return [line.split("|") for line in done.stdout.splitlines()]
 
 
+@pytest.mark.exhaustive
 def test_tshark_and_scapy_read_our_datagrams_without_a_complaint(
     docker: Docker, tshark: str, needs_root: None, tmp_path: Path
 ) -> None:

@@ -136,6 +136,7 @@ def test_a_transfer_lives_through_being_watched_cut_and_delayed(
     wait_until(lambda: docker_at(two, "logs", "--tail", "1", "dt-to").out.startswith("whole"))
 
 
+@pytest.mark.exhaustive
 def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: Docker) -> None:
     one, two = (node.config.socket_path for node in pair.nodes)
     assert docker_at(one, "rm", "-f", "dt-from").code == 0

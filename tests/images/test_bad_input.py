@@ -186,6 +186,7 @@ def test_an_archive_cannot_name_files_of_the_machine(sh: Terminal, tmp_path: Pat
         assert "the archive has no file" in sh(f"fails docker load -i {tmp_path}/a.tar")
 
 
+@pytest.mark.exhaustive
 def test_a_full_disk_ends_a_pull_or_build_and_leaves_nothing(
     sh: Terminal, folder: Path, needs_root: None
 ) -> None:

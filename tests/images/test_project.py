@@ -20,6 +20,7 @@ def page(laptop: Terminal) -> str:
     return laptop("curl -s -m 10 localhost:8080 || true")
 
 
+@pytest.mark.exhaustive
 def test_compose_up_on_one_host(laptop: Terminal) -> None:
     try:
         assert "Successfully installed" in laptop("docker compose up --build --wait", PROJECT)
@@ -33,6 +34,7 @@ def test_compose_up_on_one_host(laptop: Terminal) -> None:
         laptop("docker compose down -v -t 0", PROJECT)
 
 
+@pytest.mark.exhaustive
 def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_path: Path) -> None:
     shutil.copytree(PROJECT, project := tmp_path / "project")
     text = (PROJECT.parents[1] / "docs/project.md").read_text().partition("## By hand, on three hosts")[2]

@@ -17,6 +17,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize("seed", sampled(range(1, 21), "1"))
 @pytest.mark.parametrize("name", LIBRARIES)
+@pytest.mark.exhaustive
 def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -> None:
     library = LIBRARIES[name]
     run = library.play(seed)

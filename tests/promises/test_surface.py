@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 import shoal.judge
+from tests.choice import sampled
 from tests.promises.baseline import BASELINE, broken, read, write
 from tests.promises.surface import TAUGHT
 
@@ -28,7 +29,7 @@ def changes(checkout, part, folder):
 @pytest.mark.parametrize(
     "part",
     # The doctor fetches the programs of images that this machine lacks.
-    ["declared", "simulated", "live", "labs", pytest.param("doctor", marks=pytest.mark.exhaustive)],
+    sampled(["declared", "simulated", "live", "labs", "doctor"], "declared"),
 )
 def test_nothing_of_the_last_release_is_gone(part, tmp_path):
     assert changes(ROOT, part, tmp_path) == [], "keep the old name as an alias"

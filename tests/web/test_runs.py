@@ -77,6 +77,7 @@ def test_a_run_goes_from_event_to_event_and_is_forked(sh: Terminal) -> None:
 
 
 @pytest.mark.parametrize("name", ["partition", "lossy-link", "node-crash", "update-and-crash"])
+@pytest.mark.exhaustive
 def test_to_record_a_run_does_not_change_it(name: str) -> None:
     scenario = load(EXAMPLES / f"{name}.yaml", simulated=True)
     plain, recorded = play(scenario, 3).result, record_simulation(scenario, 3)[1]

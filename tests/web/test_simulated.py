@@ -10,6 +10,7 @@ from tests.web.browser import button, headline, host, opened, served
 
 
 @pytest.mark.slow
+@pytest.mark.exhaustive
 def test_bars_are_as_long_as_their_faults(sh: Terminal) -> None:
     sh("shoal up -d --simulated")
     try:

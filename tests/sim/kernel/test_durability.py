@@ -174,6 +174,7 @@ class History:
 
 
 @pytest.mark.slow
+@pytest.mark.exhaustive
 def test_what_was_synced_survives_any_history(folder: Path) -> None:
     survived = lost = 0
     for seed in range(HISTORIES):
