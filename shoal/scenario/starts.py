@@ -36,7 +36,8 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
         missing.append("the rules of judge have nothing to judge: no container ever ran")
     missing += _unknown_targets(scenario, printed)
     has_no_time = not (scenario.timeline or scenario.lasts)
-    if scenario.judge and has_no_time and any(one.is_running for one in printed.programs):
+    can_break = any(rule.model or rule.at_most is not None for rule in scenario.judge)
+    if can_break and has_no_time and any(one.is_running for one in printed.programs):
         missing.append("the scenario ends at once, while its programs still run: give it steps, or `lasts`")
     if any(not gap.container for gap in printed.gaps):  # then nobody knows what ran
         missing = [str(gap) for gap in printed.gaps if missing and not gap.container]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import signal
 import time
@@ -154,12 +155,12 @@ def test_a_fabric_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Clu
     assert send_signal(fabric, signal.SIGSTOP)  # as on a machine that is overloaded
     try:
         told = shoal("chaos", "partition", "node-1", "node-2", "--plane", "data", "--name", NAME)
-        listed = shoal("chaos", "list", "--name", NAME)
+        listed = shoal("chaos", "list", "--json", "--name", NAME)
     finally:
         assert send_signal(fabric, signal.SIGCONT)
-    assert told.returncode == 0, told.stderr
+    assert (told.returncode, told.stdout) == (1, "")
     assert "node-1: the kernel still forwards packets past this fault" in told.stderr
-    assert "node-2" in listed.stdout, "the nodes answer meanwhile"
+    assert (listed.returncode, json.loads(listed.stdout), listed.stderr) == (0, [], ""), "the nodes answer"
     assert not any("member.lapsed" in node.config.log_path.read_text() for node in pair.nodes)
     assert shoal("chaos", "heal", "--name", NAME).returncode == 0
     grows("direct")

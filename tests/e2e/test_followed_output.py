@@ -152,7 +152,7 @@ def test_warnings_of_compose_reach_a_script(own, tmp_path, monkeypatch):
     file = tmp_path / "compose.yaml"
     file.write_text("services: {app: {image: 'alpine:built-in', command: [echo, 'says ${FOLLOWED_WORD}.']}}")
     rule = "{printed: 'says hello', at_least: 1, containers: [app]}"
-    scenario = parse(f"title: x\nnodes: 2\ncompose: {file}\njudge: [{rule}]")
+    scenario = parse(f"title: x\nnodes: 2\ncompose: {file}\nlasts: 1s\njudge: [{rule}]")
     with pytest.warns(ComposeWarning, match='"FOLLOWED_WORD" variable is not set') as warned:
         assert play(scenario, own.name).verdict.word == "failed"
     assert len(warned) == 1

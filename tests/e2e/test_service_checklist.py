@@ -137,7 +137,8 @@ def test_line_7_an_update_that_fails_pauses_or_rolls_back(docker: Docker) -> Non
         why = "update paused due to failure or early termination of task"
         assert failed.code == 1
         assert f"service update paused: {why}" in failed.err
-        assert told(docker, "service", "rollback", "seven")[-1] == CONVERGED.format("seven")
+        # The command adds "rollback completed" if it learns of that before it has seen the tasks run.
+        assert CONVERGED.format("seven") in told(docker, "service", "rollback", "seven")[-2:]
         mended = docker(
             "service", "update", "--update-failure-action", "rollback", "--args", "false", "seven"
         )

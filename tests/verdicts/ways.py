@@ -147,7 +147,7 @@ WAYS = {
     "recovery": Way(
         "failed",
         "has not recovered",
-        PAIR + "recovery: 1ms\ntimeline: [{at: 0s, do: partition, groups: [[node-1], [node-2]], for: 5s}]",
+        PAIR + "recovery: 1ms\ntimeline: [{at: 0s, do: store-unavailable, on: [node-1], for: 8s}]",
     ),
     "invariant": Way(
         "failed",

@@ -157,3 +157,11 @@ timeline:
     with opened(report(tmp_path, *record_simulation(cuts, 0))) as page:
         go_to(page, 2)
         expect(headline(page)).to_contain_text("Nothing gets from node-1 and node-2 to node-3.")
+
+
+def test_an_undecided_run_says_so_at_its_end(tmp_path: Path) -> None:
+    idle = parse("title: Idle\nnodes: 1\ntimeline: [{at: 1s, do: name-server-silent, for: 1s}]")
+    with opened(report(tmp_path, *record_simulation(idle, 0))) as page:
+        expect(page.locator("header .chip")).to_have_text("UNDECIDED")
+        go_to(page, 2)
+        expect(headline(page)).to_contain_text("touched nothing")

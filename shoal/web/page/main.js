@@ -171,8 +171,8 @@ function verdictOf(about) {
 function sentenceOf(page, swarm) {
   const failed = failuresOf(page.about).findLast((one) => page.about.origin + one.at <= page.moment + 1e-3);
   if (page.isLost && page.mode === "live") return ["bad", "The cluster or its page has stopped. This is the last that was seen."];
-  const { verdict, undecided } = page.about.run?.result ?? {};
-  if (verdict === "undecided") return ["warning", `Not decided: ${undecided[0]}`];
+  const { verdict, undecided, lasted_s: lasted } = page.about.run?.result ?? {};
+  if (verdict === "undecided" && page.about.origin + lasted <= page.moment + 1e-3) return ["warning", `Not decided: ${undecided[0]}`];
   return failed ? ["bad", `Failed at ${failed.at.toFixed(2)} s: ${failed.text.replace(/^at [\d.]+ s, /, "")}`] : headline(swarm);
 }
 
