@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from itertools import pairwise
 from typing import get_args
 
@@ -322,8 +323,10 @@ def live(namespaces, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Bench
     need_command("crun", "crun")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("faults")))
-        with shoal.live(nodes=2) as swarm:
+        with suppress(shoal.Undecided), shoal.live(nodes=2) as swarm:
             yield Bench(swarm)
+            # One contract is that a wrong clock cannot act on a real program.
+            assert [why for why in swarm.verdict().undecided if "clock of real programs" not in why] == []
 
 
 def keeps(bench: Bench, case: str) -> None:
