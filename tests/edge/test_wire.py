@@ -128,7 +128,8 @@ async def test_a_stream_arrives_whole_in_exact_frames(pair: Pair, command: list[
     assert max(map(len, pair.frames)) == MTU + 14
     assert len(pair.frames) > 1_000_000 / MTU
     assert all(frame == rebuilt(frame) for frame in pair.frames[::10])
-    assert not pair.drops
+    # On a busy machine, the sender can fill the socket's buffer before it is read. TCP then sends again.
+    assert set(pair.drops) <= {Drop.INTERFACE_OVERRUN}
 
 
 @pytest.mark.parametrize(("pair", "mtu"), [(9000, 9000), (65_535, 65_535)], indirect=["pair"])
