@@ -38,7 +38,7 @@ runs:
   old-news:
     nodes: 5
     script:
-      # One node keeps old news of the victim, and tells them when the others have missed it.
+      # One node keeps stale gossip about the victim, and sends it when the others have missed the victim.
       - *all
       - *pause
       - {do: partition, nodes: [<<a>>]}
@@ -77,7 +77,7 @@ checks:
       - {why: "One node does not hear another, and takes it for dead. The others hear it, and could tell.", run: one-way}
       - {why: "A frozen node is not missed, or does not return when it continues. Dead must not mean for ever.", run: frozen}
       - {why: A node that starts again stays dead. Its new messages must count as newer than its old ones., run: restart}
-      - {why: Old news bring a dead node back to life. Only news that are newer than all before may count., run: old-news}
+      - {why: Stale gossip brings a dead node back to life. Only an update that is newer than all before may count., run: old-news}
   - name: It scales
     points: 2
     needs: [Cuts and returns]

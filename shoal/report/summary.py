@@ -60,7 +60,7 @@ def _first_line(text: str) -> str:
 
 
 def _swarm(scenario: Scenario, result: Result) -> Iterator[str]:
-    """Yield lines about Shoal's nodes. Beside a user's system, good news would be read as news of that."""
+    """Yield lines about Shoal's nodes. Beside a user's system, they would be read as lines about it."""
     is_subject = not (scenario.judge or scenario.compose or scenario.watch)
     for recovered in result.recoveries:
         after = f"Shoal's swarm, after: {recovered.what}"

@@ -100,9 +100,9 @@ def ask(name: str, *arguments: object) -> Any:
 
 
 def wait(until: float | None) -> None:
-    """Stand still until there is news, or until this time. It can return earlier."""
+    """Block until there is an event, or until this time. It can return earlier."""
     if settle():
-        return  # the answer may have brought news
+        return  # the answer may have brought events
     _exchange('["wait",null]' if until is None else f'["wait",{until!r}]')
 
 

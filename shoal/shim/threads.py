@@ -1,7 +1,7 @@
 """Replaces threads. Threads are real, but one runs at a time, and the seed chooses which.
 
 A thread runs until it waits: for a lock, a socket or a time. Then another one runs that can go on. If none
-can, the program calls the simulation, and stands still until there is news. Locks are in locks.py.
+can, the program calls the simulation, and blocks until there is an event. Locks are in locks.py.
 
 threading, queue and concurrent.futures use the functions of _thread, so they need no change.
 """

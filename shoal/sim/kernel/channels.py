@@ -26,7 +26,7 @@ class Channel:
     room = 0
     """How many bytes the program can send without asking."""
     has_receive_call = True
-    """Whether the program can ask for data that did not fit into an answer. Otherwise the news wait."""
+    """Whether the program can ask for data that did not fit into an answer. Otherwise the event waits."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self.changed = changed
