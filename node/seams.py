@@ -9,7 +9,7 @@
                      +--------------------------------------+
 
 Each has two complete implementations that do not know each other: node/edge/ (sockets, clocks, gRPC) and
-shoal/sim/ (virtual time, a network in memory). Faults are wrappers around these seams (node/chaos/).
+shoal/simulator/ (virtual time, a network in memory). Faults are wrappers around these seams (node/chaos/).
 """
 
 from __future__ import annotations

@@ -16,8 +16,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from shoal.scenario.stage import Outcome
-    from shoal.swarm import Container, LogLine, Refused, Swarm, Undecided, live, play, simulated
+    from shoal.scenario.testbed import Outcome
+    from shoal.scripting import Container, LogLine, Refused, Swarm, Undecided, live, play, simulated
 
 __all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]
 
@@ -31,7 +31,7 @@ def __getattr__(name: str) -> object:
     """Load the interface when somebody uses it. Nodes import this package, too, and do not need it."""
     if name not in __all__:
         raise AttributeError(f"module 'shoal' has no attribute {name!r}")
-    from shoal import open_files, swarm
+    from shoal import descriptor_limit, scripting
 
-    open_files.raise_limit()  # not at the import: pytest imports this package in every project that has it
-    return getattr(swarm, name)
+    descriptor_limit.raise_limit()  # not at the import: pytest imports this package in every project that has it
+    return getattr(scripting, name)

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from shoal.launch.etcd import EtcdProcess
-from shoal.sim.kernel.fork_server import end_fork_servers
+from shoal.cluster.live.etcd import EtcdProcess
+from shoal.simulator.kernel.fork_server import end_fork_servers
 from tests.real_etcd import some_member
 
 pytest_plugins = ["tests.session"]

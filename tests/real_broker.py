@@ -44,7 +44,7 @@ class RealBroker:
 
     def _command(self) -> list[str]:
         if self.kind == "amqtt":
-            return [sys.executable, "-m", "shoal.launch.broker", self.address]
+            return [sys.executable, "-m", "shoal.cluster.live.broker", self.address]
         file = self.directory / "mosquitto.conf"
         file.write_text(f"listener {self.port} {self.host}\nallow_anonymous true\n")
         binary = shutil.which("mosquitto", path=f"{os.environ['PATH']}:/usr/sbin")

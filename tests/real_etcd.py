@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 
-from shoal.launch.etcd import EtcdMember, EtcdProcess
+from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
 
 
 def free_ports(count: int) -> list[int]:

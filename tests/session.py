@@ -23,10 +23,10 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from shoal.launch.versions import version_of
+from shoal.cluster.live.versions import version_of
 from shoal.linux.crun import PERMITTED
 from shoal.node.edge.keeper import user_ids
-from shoal.sim.kernel.fork_server import fork_server
+from shoal.simulator.kernel.fork_server import fork_server
 from tests.debian import cache
 
 MARK = "SHOAL_TEST_SESSION"

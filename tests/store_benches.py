@@ -9,11 +9,11 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any, cast
 
+from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.memory import MemoryCluster, MemoryStore
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import OPERATIONS_MAX, Delete, Store, Transaction
-from shoal.launch.etcd import EtcdProcess
 
 
 class Bench(ABC):

@@ -10,8 +10,8 @@ import pytest
 
 import shoal
 from shoal.judge import Register, linearizable, read_history
-from shoal.swarm.logs import LogLine
-from shoal.swarm.story import LINES_MAX, story
+from shoal.scripting.logs import LogLine
+from shoal.scripting.story import LINES_MAX, story
 
 COUNTER = """
 import pathlib, time

@@ -10,7 +10,7 @@ from types import ModuleType
 import pytest
 
 import shoal
-from shoal.swarm import swarm, worlds
+from shoal.scripting import swarm, worlds
 
 PAGE = Path(__file__).parents[1] / "docs" / "python.md"
 

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from shoal.open_files import FILES_MAX
+from shoal.descriptor_limit import FILES_MAX
 
 pytestmark = pytest.mark.slow
 
@@ -52,7 +52,7 @@ def test_the_pytest_plugin_raises_it_only_when_it_is_used(tmp_path, fixtures, li
 
 def test_a_container_gets_a_high_limit_as_in_docker(docker_cli, namespaces, tmp_path):
     """The launcher is not the command here, so it is the node that raises the limit."""
-    start = "from shoal.launch import layout, lifecycle as l; l.start(layout.ClusterOptions(nodes=1), print)"
+    start = "from shoal.cluster import layout, lifecycle as l; l.start(layout.ClusterOptions(nodes=1), print)"
     environment = {**os.environ, "SHOAL_HOME": str(tmp_path)}
     run = f'eval "$({sys.executable} -m shoal env node-1)"; {docker_cli} run --rm host sh -c "ulimit -n"'
     try:

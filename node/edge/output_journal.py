@@ -1,6 +1,6 @@
 """Writes all output of a node's containers into files that followers have created: one event in each line.
 
-    program --pipe--> console --> DIRECTORY/output-journals/NAME --> shoal/launch/output_follower.py
+    program --pipe--> console --> DIRECTORY/output-journals/NAME --> shoal/cluster/testbed/output_follower.py
 
 A file outlives a node that is killed, and can be read while the node is frozen. A node that starts finds it
 before any container runs. A follower holds a lock on its file; without one, the node deletes the file. The

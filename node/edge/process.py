@@ -20,7 +20,7 @@ from contextlib import AsyncExitStack
 from dataclasses import replace
 from typing import Any
 
-from shoal import open_files
+from shoal import descriptor_limit
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.sqlite import SqliteStore
@@ -94,7 +94,7 @@ async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
 
     Raises NodeError, StoreError or OSError if it cannot start.
     """
-    open_files.raise_limit()
+    descriptor_limit.raise_limit()
     _cancel_at_signals()
     async with AsyncExitStack() as opened:
         clock = SystemClock()

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from shoal.launch import etcd_binary, fabric
-from shoal.launch.address_blocks import claim
-from shoal.launch.cluster import ClusterError, home, make_directory
-from shoal.launch.versions import NoVersion, dotted, parsed, version_of, version_text
+from shoal.cluster.address_blocks import claim
+from shoal.cluster.live import etcd_binary, fast_path
+from shoal.cluster.live.versions import NoVersion, dotted, parsed, version_of, version_text
+from shoal.cluster.record import ClusterError, home, make_directory
 from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.launcher import NoStart
 from shoal.node.edge.oci.root_trees import IMAGES_CACHE, prepare_all
@@ -25,7 +25,7 @@ from shoal.node.errors import NodeError
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.runtime import Limit
 from shoal.packages import System, install_command
-from shoal.sim.kernel.fork_server import ForkServer
+from shoal.simulator.kernel.fork_server import ForkServer
 
 DOCKER_MIN = 20, 10
 CRUN_TESTED, CRUN_COMPLETE = (0, 17), (1, 8)
@@ -153,7 +153,7 @@ def _images() -> Finding:
 
 def _direct_traffic() -> Finding:
     with tempfile.TemporaryDirectory(prefix="shoal-doctor-") as folder:
-        obstacle = fabric.try_out(Path(folder))
+        obstacle = fast_path.try_out(Path(folder))
     if not obstacle:
         return Finding("ok", "real programs can talk at the speed of the kernel, until somebody looks on")
     if "libnftables" in obstacle:

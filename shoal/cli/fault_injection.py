@@ -18,8 +18,8 @@ import click
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.output import Command, json_option, name_option, next_step, print_json, say_what_watching_costs
 from shoal.cli.parameter_types import CONTAINER, NODE, TIME
-from shoal.launch.cluster import Cluster, ClusterError, NodeEntry, existing
-from shoal.launch.engine import Engine, EngineError, containers_of, name_of, task_names
+from shoal.cluster.engine_client import Engine, EngineError, containers_of, name_of, task_names
+from shoal.cluster.record import Cluster, ClusterError, NodeEntry, existing
 from shoal.node.chaos.faults import Direction, Injection, IpProtocol
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.errors import InvalidParameter

@@ -12,7 +12,7 @@ import click
 
 from shoal.cli.output import print_json
 from shoal.cli.terminal import live_line, styled
-from shoal.launch.cluster import ClusterError
+from shoal.cluster.record import ClusterError
 from shoal.suggestions import program
 
 if TYPE_CHECKING:

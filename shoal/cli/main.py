@@ -108,13 +108,13 @@ def _interrupt(number: int, frame: FrameType | None) -> None:
 
 def main() -> None:
     """Run the command. An error is one sentence on stderr, and sets the exit code."""
-    from shoal import open_files
+    from shoal import descriptor_limit
     from shoal.cli.output import print_error
     from shoal.cli.terminal import guard_output
-    from shoal.launch.cluster import ClusterError
+    from shoal.cluster.record import ClusterError
 
     guard_output()
-    open_files.raise_limit()
+    descriptor_limit.raise_limit()
     # Both are handled as Ctrl-C, so that commands clean up. With nohup, closing the terminal ends nothing.
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from shoal.launch.cluster import ClusterError, NodeEntry
-from shoal.launch.connections import certificate_problem, connect_node
+from shoal.cluster.connections import certificate_problem, connect_node
+from shoal.cluster.record import ClusterError, NodeEntry
 from shoal.node.edge.client import NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.seams import Unreachable

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from ipaddress import ip_address
 from typing import Any
 
-from shoal.launch.cluster import NodeEntry
-from shoal.launch.connections import connect_node
+from shoal.cluster.connections import connect_node
+from shoal.cluster.record import NodeEntry
 from shoal.node.errors import NodeError
 from shoal.node.model.status import NodeStatus
 from shoal.node.seams import Unreachable

@@ -17,7 +17,7 @@ from shoal.suggestions import CLUSTER_VARIABLE, DEFAULT_CLUSTER
 if TYPE_CHECKING:
     from rich.table import Table
 
-    from shoal.launch.cluster import Cluster
+    from shoal.cluster.record import Cluster
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 WHOLE = ("NODE", "STATE", "ROLE", "CONTAINER", "LAN ADDRESS", "UNDERLAY", "SERVICE", "IMAGE")
@@ -61,7 +61,7 @@ def python_option(command: Command) -> Command:
 
 
 def machines_options(command: Command) -> Command:
-    """Add --on and --insecure (shoal/sim/machines.py)."""
+    """Add --on and --insecure (shoal/dask_pool.py)."""
     insecure = click.option("--insecure", is_flag=True, help="Allow --on tcp://, without certificates.")
     on = click.option("--on", default="", metavar="SCHEDULER", help="Use a Dask cluster: tls://HOST:8786.")
     return on(insecure(command))

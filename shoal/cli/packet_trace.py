@@ -11,13 +11,13 @@ from dataclasses import dataclass
 
 import click
 
-from shoal.capture.reasons import ClusterTables, reasons
-from shoal.capture.walk import Step, before_close, places_of, steps_of, walk_of
 from shoal.cli.node_calls import check_running
-from shoal.launch.cluster import Cluster, ClusterError, NodeEntry
-from shoal.launch.connections import connect_node
-from shoal.launch.engine import Engine, EngineError
-from shoal.launch.processes import alive
+from shoal.cluster.capture.reasons import ClusterTables, reasons
+from shoal.cluster.capture.walk import Step, before_close, places_of, steps_of, walk_of
+from shoal.cluster.connections import connect_node
+from shoal.cluster.engine_client import Engine, EngineError
+from shoal.cluster.processes import alive
+from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault

@@ -9,7 +9,7 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from shoal.launch.cluster import Cluster, ClusterError, NodeEntry, cluster_names, load
+from shoal.cluster.record import Cluster, ClusterError, NodeEntry, cluster_names, load
 from shoal.suggestions import DEFAULT_CLUSTER
 
 _PLAIN = re.compile(r"\d+(\.\d+)?")
@@ -118,7 +118,7 @@ def _nodes(ctx: click.Context) -> list[NodeEntry]:
 
 
 def _containers(ctx: click.Context) -> list[str]:
-    from shoal.launch.engine import containers_of, name_of
+    from shoal.cluster.engine_client import containers_of, name_of
 
     found = (name_of(container) for entry in _nodes(ctx) for container in containers_of(entry) or ())
     return sorted(set(found))

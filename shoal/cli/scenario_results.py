@@ -14,7 +14,7 @@ import click
 if TYPE_CHECKING:
     from shoal.scenario.model import Scenario
     from shoal.scenario.result import Result
-    from shoal.scenario.stage import Stage
+    from shoal.scenario.testbed import Stage
     from shoal.web.runs import Recording
 
 

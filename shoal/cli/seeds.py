@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 def played(scenario: Scenario, seeds: range, *, silent: bool, machines: Executor | None) -> Iterator[Result]:
     """Play the seeds on all processors or on other machines, and yield the results in their order."""
-    from shoal.sim.explore import explore
+    from shoal.simulator.explore import explore
 
     begun = time.monotonic()
     if not silent:

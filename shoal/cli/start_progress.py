@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shoal.cli.terminal import live_line
-from shoal.launch.cluster import Cluster
+from shoal.cluster.record import Cluster
 
 
 class StartProgress:

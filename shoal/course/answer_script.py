@@ -15,18 +15,18 @@ from collections.abc import Callable, Mapping
 from contextlib import AsyncExitStack
 from pathlib import Path
 
+from shoal.cluster.simulated.driver import Driver
+from shoal.cluster.simulated.engine_sockets import SimulatedEngine
+from shoal.cluster.simulated.simulation import NO_BROWSER
 from shoal.course.lab import LabError
 from shoal.course.students import text_of
 from shoal.course.submissions import write_files
 from shoal.maelstrom.programs.jails import ENVIRONMENT
 from shoal.node.edge.http import HttpServer
 from shoal.packages import install_command
-from shoal.sim.kernel.folders import give_to_programs, make_root, remove
-from shoal.sim.kernel.fork_server import Execution, fork_server
-from shoal.sim.kernel.processes import JailedProcess
-from shoal.simulated_cluster.driver import Driver
-from shoal.simulated_cluster.engines import SimulatedEngine
-from shoal.simulated_cluster.simulation import NO_BROWSER
+from shoal.simulator.kernel.folders import give_to_programs, make_root, remove
+from shoal.simulator.kernel.fork_server import Execution, fork_server
+from shoal.simulator.kernel.processes import JailedProcess
 
 SCRIPT = "answer.sh"
 PRELUDE = Path(__file__).with_name("prelude.sh")

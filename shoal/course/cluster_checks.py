@@ -10,17 +10,17 @@ from urllib.parse import quote
 
 from msgspec.structs import replace
 
-from shoal.checkers.catalogue import checkers
+from shoal.cluster.simulated.recording import Beginning
 from shoal.course.grade import Outcome, fits, shown, unmet
 from shoal.course.lab import Condition, Inspection, Lab
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checker_runner import needs_events
+from shoal.scenario.invariants.catalogue import checkers
 from shoal.scenario.load import written
 from shoal.scenario.model import FaultStep
 from shoal.scenario.sequence import do_steps, find_containers
-from shoal.scenario.stage import Stage
+from shoal.scenario.testbed import Stage
 from shoal.scenario.user import complaint
-from shoal.simulated_cluster.recording import Beginning
 
 VALUE_CHARACTERS_MAX = 200
 

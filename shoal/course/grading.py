@@ -13,6 +13,7 @@ from pathlib import Path
 
 import msgspec
 
+from shoal.cluster.simulated.driver import Driver
 from shoal.course import cluster_checks
 from shoal.course.answer_script import SCRIPT, AnswerScript
 from shoal.course.code_digest import code_digest
@@ -25,8 +26,7 @@ from shoal.course.submissions import write_files
 from shoal.maelstrom.programs.launcher import NoStart
 from shoal.node.errors import Failed
 from shoal.node.model.visible import visible
-from shoal.sim.kernel.fork_server import fork_server
-from shoal.simulated_cluster.driver import Driver
+from shoal.simulator.kernel.fork_server import fork_server
 
 TIME_LIMIT_S = 60.0
 REAL_TIME = "This program runs in real time. So another run can give another grade."

@@ -26,8 +26,8 @@ import msgspec
 from shoal.course.grade import Grade
 from shoal.course.grading import Job, grade
 from shoal.course.lab import LabError
-from shoal.sim.kernel.fork_server import end_fork_servers
-from shoal.sim.seeds import end_with_parent, safe_imports
+from shoal.process_pool import end_with_parent, safe_imports
+from shoal.simulator.kernel.fork_server import end_fork_servers
 
 MEMORY_BYTES_MAX = 2 << 30
 """Of the judge and all processes of its submission together."""

@@ -15,11 +15,11 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from shoal.checkers.catalogue import KINDS
 from shoal.course.lab import Condition, Lab, LabError, Run
 from shoal.maelstrom import steps
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.scenario import validation
+from shoal.scenario.invariants.catalogue import KINDS
 from shoal.scenario.load import ScenarioError, converted, read
 from shoal.scenario.validation import Problem
 from shoal.suggestions import suggested

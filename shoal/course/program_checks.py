@@ -26,7 +26,7 @@ from shoal.maelstrom.services import key_of
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
 from shoal.report.difference import first_difference
-from shoal.sim.kernel.fork_server import fork_server
+from shoal.simulator.kernel.fork_server import fork_server
 
 PROGRAMS = ("main.py", "main.js", "main")
 """The names that a student's program can have. The last one is any executable, and runs in real time."""

@@ -7,6 +7,13 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+from shoal.cluster import lifecycle
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.record import RECORDING, directory_of, existing
+from shoal.cluster.simulated import lifecycle as launch
+from shoal.cluster.simulated import recording
+from shoal.cluster.simulated.simulation import Simulation
+from shoal.cluster.testbed.testbed import LiveStage
 from shoal.course import cluster_checks
 from shoal.course.grade import Grade, marks
 from shoal.course.grading import Job
@@ -14,13 +21,7 @@ from shoal.course.lab import Lab, LabError
 from shoal.course.load import LABS, LabFile, find, load
 from shoal.course.students import ANSWERS, STUDENT, pairs_of, seed_of, student_file
 from shoal.course.submissions import Unreadable, read_files
-from shoal.launch import lifecycle
-from shoal.launch.cluster import RECORDING, directory_of, existing
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.stage import LiveStage
 from shoal.scenario.sequence import prepare
-from shoal.simulated_cluster import launch, recording
-from shoal.simulated_cluster.simulation import Simulation
 from shoal.stored_formats import WORKPLACE, UnknownFormat
 from shoal.suggestions import suggested
 

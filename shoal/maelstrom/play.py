@@ -53,10 +53,10 @@ from shoal.maelstrom.workloads.workload import Judgement
 from shoal.node.edge.clock import SystemClock
 from shoal.node.seams import Clock, Timer
 from shoal.node.tasks import TaskScope
+from shoal.process_pool import play_seeds
 from shoal.report.difference import first_difference
-from shoal.sim.loop import VirtualClock, VirtualLoop
-from shoal.sim.loop import run as run_on_virtual_time
-from shoal.sim.seeds import play_seeds
+from shoal.simulator.loop import VirtualClock, VirtualLoop
+from shoal.simulator.loop import run as run_on_virtual_time
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from shoal.report import messages
 from shoal.scenario.descriptions import span
 from shoal.scenario.fault_effects import fault_lines
-from shoal.scenario.judgement import describe_rule
+from shoal.scenario.judge_rules import describe_rule
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Line, Result, Sample, ServiceResult
 

@@ -14,10 +14,10 @@ from shoal.scenario.commands import COMMAND_S, PATIENCE_S, last_line
 from shoal.scenario.expectations import AGAIN_S
 from shoal.scenario.fault_counter import FaultCounter
 from shoal.scenario.faults import injections
-from shoal.scenario.lives import Lives, NotReturned
-from shoal.scenario.stage import Outcome, Stage
+from shoal.scenario.lifecycle import Lives, NotReturned
 from shoal.scenario.swarm_steps import SwarmStep
 from shoal.scenario.swarm_user import SwarmUser
+from shoal.scenario.testbed import Outcome, Stage
 from shoal.scenario.user import User, complaint, ok
 
 SAID_MAX = 4000

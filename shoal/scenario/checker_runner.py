@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import islice
 
-from shoal.checkers.checker import Checker
-from shoal.checkers.snapshot import SwarmSnapshot
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange, ExchangeLog, operation
+from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.packets import PacketLog
-from shoal.scenario.stage import Stage
+from shoal.scenario.testbed import Stage
 
 INTERVAL_S = 0.5
 """The time between two regular snapshots."""

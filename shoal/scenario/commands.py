@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from shoal.node.runtime.console import LOST
 from shoal.scenario.containers import ScenarioContainer
-from shoal.scenario.stage import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Stage
 
 COMMAND_S = 60.0
 """How long a command may take, if nothing else is said."""

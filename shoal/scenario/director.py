@@ -14,7 +14,6 @@ import asyncio
 import math
 from collections.abc import Callable, Sequence
 
-from shoal.checkers.checker import Checker
 from shoal.judge.verdict import Finding, ScenarioKind, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
@@ -23,16 +22,17 @@ from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.descriptions import describe
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.fault_verdict import fault_verdict
-from shoal.scenario.judgement import judged
-from shoal.scenario.printed import with_printed
+from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.judge_rules import judged
+from shoal.scenario.output_excerpt import with_printed
 from shoal.scenario.project_history import ProjectHistory
 from shoal.scenario.recovery import Recovery, last_end
 from shoal.scenario.recovery_meter import RecoveryMeter
 from shoal.scenario.result import SET_UP, Line, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
-from shoal.scenario.stage import Stage
-from shoal.scenario.starts import ended_with_errors, never_started
+from shoal.scenario.start_check import ended_with_errors, never_started
+from shoal.scenario.testbed import Stage
 from shoal.scenario.traffic import Traffic, Watching
 from shoal.scenario.user import User
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Mapping
 
-from shoal.checkers.snapshot import SwarmSnapshot
 from shoal.judge.verdict import Verdict
 from shoal.scenario.commands import last_line
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.model import ExpectStep
 from shoal.scenario.recovery import MAY_NOT_PING, Convergence
-from shoal.scenario.stage import Stage
 from shoal.scenario.swarm_user import SwarmUser
+from shoal.scenario.testbed import Stage
 from shoal.scenario.user import User
 
 AGAIN_S = 0.1

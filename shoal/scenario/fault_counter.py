@@ -19,8 +19,8 @@ from shoal.scenario import model
 from shoal.scenario.descriptions import describe
 from shoal.scenario.fault_effects import FaultEffect, Unit
 from shoal.scenario.faults import CLOCK_ADVICE, sides, skews_only_hosts
-from shoal.scenario.stage import Stage
 from shoal.scenario.swarm_steps import CreateServiceStep
+from shoal.scenario.testbed import Stage
 from shoal.scenario.user import User
 from shoal.scenario.variant import drawn_steps
 

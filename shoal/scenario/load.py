@@ -22,9 +22,9 @@ from msgspec.structs import replace
 from shoal.node.errors import NodeError
 from shoal.scenario import descriptions
 from shoal.scenario.containers import Program, Seconds
+from shoal.scenario.load_errors import explain
 from shoal.scenario.model import AnyStep, RunStep, Scenario
 from shoal.scenario.project import Project
-from shoal.scenario.shape import explain
 from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.validation import Problem, all_programs, live_only, problems
 from shoal.scenario.yaml12 import DEPTH_MAX, KEY_LENGTH_MAX, NODES_MAX, Yaml12Dumper, Yaml12Loader, value_of

@@ -26,7 +26,7 @@ from shoal.scenario.containers import (
     Seconds,
     seconds,
 )
-from shoal.scenario.judgement import ScenarioRule
+from shoal.scenario.judge_rules import ScenarioRule
 from shoal.scenario.services import ScenarioService
 from shoal.scenario.step import Step
 from shoal.scenario.swarm_steps import SwarmStep
@@ -366,7 +366,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     timeline: tuple[AnyStep, ...] = ()
     judge: tuple[ScenarioRule, ...] = ()
     invariants: tuple[str, ...] = ()
-    """The names of the invariants (shoal/checkers) to check; without this, all."""
+    """The names of the invariants (shoal/scenario/invariants) to check; without this, all."""
     lasts: Seconds = seconds(0.0)
     """When the timeline ends; 0: after the last step and the last fault. The time to recover comes after
     this."""

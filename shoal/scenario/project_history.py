@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from shoal.node.tasks import TaskScope
 from shoal.scenario.result import Outage, ServiceResult
-from shoal.scenario.stage import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Stage
 from shoal.scenario.user import User, ok
 
 LOOK_S = 0.25

@@ -11,14 +11,14 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
-from shoal.checkers.checker import AgreementChecker
-from shoal.checkers.names import Names
-from shoal.checkers.snapshot import SWARM, SwarmSnapshot
-from shoal.checkers.tables import Tables
-from shoal.checkers.views import Members, Views
 from shoal.scenario import model
-from shoal.scenario.stage import Stage
+from shoal.scenario.invariants.checker import AgreementChecker
+from shoal.scenario.invariants.names import Names
+from shoal.scenario.invariants.snapshot import SWARM, SwarmSnapshot
+from shoal.scenario.invariants.tables import Tables
+from shoal.scenario.invariants.views import Members, Views
 from shoal.scenario.step import Step
+from shoal.scenario.testbed import Stage
 from shoal.scenario.user import User
 
 PAUSE_S, PAUSE_S_MAX = 0.01, 0.1

@@ -9,7 +9,7 @@ from shoal.scenario import model
 from shoal.scenario.descriptions import describe
 from shoal.scenario.recovery import LASTING, Recovery, end_of
 from shoal.scenario.result import Recovered
-from shoal.scenario.stage import Stage
+from shoal.scenario.testbed import Stage
 
 MEASURED_MAX = 20
 """With more faults, recovery from each is not measured: they overlap, and every look takes time."""

@@ -14,7 +14,7 @@ from shoal.scenario.containers import ScenarioContainer, ScenarioTraffic
 from shoal.scenario.descriptions import describe
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.set_up import set_up
-from shoal.scenario.stage import Stage
+from shoal.scenario.testbed import Stage
 from shoal.scenario.traffic import Traffic
 from shoal.scenario.user import User
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from shoal.checkers.snapshot import ServiceSnapshot, SwarmSnapshot
+from shoal.scenario.invariants.snapshot import ServiceSnapshot, SwarmSnapshot
 from shoal.scenario.result import Answer
 
 ANSWERS_MAX = 10_000

@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 
 from shoal.scenario.containers import ScenarioContainer
 from shoal.scenario.model import Scenario
-from shoal.scenario.stage import Stage
 from shoal.scenario.swarm_user import SwarmUser
+from shoal.scenario.testbed import Stage
 from shoal.scenario.user import User, complaint, ok
 
 KNOWN_S = 10.0

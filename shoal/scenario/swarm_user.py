@@ -13,7 +13,7 @@ from shoal.scenario import swarm_steps as steps
 from shoal.scenario.service_body import service_body, update_spec
 from shoal.scenario.service_state import ServiceState, service_state
 from shoal.scenario.services import ScenarioService
-from shoal.scenario.stage import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Stage
 from shoal.scenario.user import ok
 
 ANSWER_S = 2.0

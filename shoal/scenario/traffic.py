@@ -11,7 +11,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.commands import last_line
 from shoal.scenario.containers import ScenarioTraffic, ScenarioWatch
 from shoal.scenario.result import Answer, Sample
-from shoal.scenario.stage import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Stage
 from shoal.scenario.user import User
 
 OPEN_MAX = 64

@@ -10,7 +10,7 @@ from shoal.node.model.reference import parse_reference
 from shoal.scenario.commands import Commands, PlacedContainer, last_line
 from shoal.scenario.container_body import container_body
 from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork
-from shoal.scenario.stage import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Stage
 
 
 class User(Commands):

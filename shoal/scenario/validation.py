@@ -12,7 +12,7 @@ from shoal.scenario import model
 from shoal.scenario.chaos_kinds import ScenarioChaos
 from shoal.scenario.containers import Program
 from shoal.scenario.faults import CLOCK_ADVICE, injections, skews_only_hosts
-from shoal.scenario.judgement import wrong_rule
+from shoal.scenario.judge_rules import wrong_rule
 from shoal.scenario.model import FaultStep, Scenario, StoreMemberLostStep
 from shoal.scenario.services import ScenarioService
 from shoal.scenario.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep

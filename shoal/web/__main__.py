@@ -7,7 +7,7 @@ import os
 import socket
 import sys
 
-from shoal.launch.cluster import ClusterError
+from shoal.cluster.record import ClusterError
 from shoal.web.address import TOKEN_VARIABLE
 from shoal.web.server import Server
 from shoal.web.sources import ClusterSource

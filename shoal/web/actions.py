@@ -9,8 +9,8 @@ import re
 import subprocess
 import sys
 
-from shoal.launch.cluster import Cluster, ClusterError
-from shoal.launch.processes import MARKER
+from shoal.cluster.processes import MARKER
+from shoal.cluster.record import Cluster, ClusterError
 
 RUNNING_MAX = 32
 _NAME, _FOR = r"\w[\w.-]{0,62}", r"--for [0-9]{1,3}s"

@@ -10,8 +10,8 @@ import socket
 import subprocess
 import sys
 
-from shoal.launch.cluster import Cluster, ClusterError
-from shoal.launch.processes import MARKER
+from shoal.cluster.processes import MARKER
+from shoal.cluster.record import Cluster, ClusterError
 
 TOKEN_VARIABLE = "SHOAL_WEB_TOKEN"  # noqa: S105 - only its name. Other users can read arguments
 PORTS_VARIABLE = "SHOAL_WEB_PORTS"

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from shoal.capture.packets import MEANINGS
+from shoal.cluster.capture.packets import MEANINGS
 from shoal.report.markup import Markup, tag
 from shoal.web.journal import Journal
 from shoal.web.walks import pcapng_head

@@ -23,9 +23,9 @@ from shoal.scenario.fork import forks_of
 from shoal.scenario.model import ExpectStep, Scenario
 from shoal.scenario.recovery import last_end
 from shoal.scenario.result import Result
-from shoal.scenario.stage import Stage
-from shoal.sim.play import play_watched
-from shoal.sim.world import World
+from shoal.scenario.testbed import Stage
+from shoal.simulator.play import play_watched
+from shoal.simulator.world import World
 from shoal.web.journal import Journal
 from shoal.web.recorder import Recorder
 from shoal.web.walks import Walks
@@ -107,7 +107,7 @@ async def recorded_live(
     recording: Recording, scenario: Scenario, name: str, stage: Stage
 ) -> AsyncIterator[None]:
     """Record a live cluster during the context. Packets are left alone where their speed is measured."""
-    from shoal.web.gatherer import Gatherer  # gRPC is slow to import
+    from shoal.web.collector import Gatherer  # gRPC is slow to import
 
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
     gatherer = Gatherer(name, recording.journal, lambda: () if measures else _networks(recording.journal))

@@ -21,7 +21,7 @@ from typing import Annotated
 import msgspec
 from aiohttp import WSMsgType, web
 
-from shoal.launch.cluster import ClusterError
+from shoal.cluster.record import ClusterError
 from shoal.node.edge.strangers import SILENT
 from shoal.node.errors import NodeError
 from shoal.web import document

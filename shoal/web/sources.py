@@ -7,11 +7,11 @@ from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, Protocol
 
-from shoal.launch.cluster import ClusterError
+from shoal.cluster.record import ClusterError
 from shoal.node.config import NodeConfig
 from shoal.suggestions import suggested
 from shoal.web.actions import Actions
-from shoal.web.gatherer import Gatherer
+from shoal.web.collector import Gatherer
 from shoal.web.journal import KEPT_S, Journal
 
 if TYPE_CHECKING:

@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from shoal.capture import pcapng
-from shoal.capture.packets import outer_headers
+from shoal.cluster.capture import pcapng
+from shoal.cluster.capture.packets import outer_headers
 from shoal.node.model.capture import CapturePoint, Caught
 from shoal.node.model.times import NANOSECONDS
 from shoal.node.wire import show

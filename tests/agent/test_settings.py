@@ -12,8 +12,8 @@ from shoal.node.__main__ import _meanings, _parser, main
 from shoal.node.config import AddressPool, ConfigError, NodeConfig, load
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.sim import loop
-from shoal.sim.world import World
+from shoal.simulator import loop
+from shoal.simulator.world import World
 from tests.sim.play import overlay, settle, start
 
 POOLS = (AddressPool("172.30.0.0/16", 24), AddressPool("10.20.0.0/16", 18))

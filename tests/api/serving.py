@@ -15,7 +15,7 @@ from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.http import HttpServer
 from shoal.node.world import Seams
-from shoal.sim.fabric import Fabric
+from shoal.simulator.transport import Fabric
 from tests.api.memory import Node
 from tests.api.memory_backend import memory_backend
 

@@ -12,7 +12,7 @@ import pytest
 
 from shoal.node.api.app import STATUSES
 from shoal.node.api.http import Request, Response
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, settle, start
 from tests.sim.tables import tables
 

@@ -13,7 +13,7 @@ import pytest
 
 from shoal.node.api.http import Response
 from shoal.node.api.shapes import CONFIG, RESOURCES
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, start
 from tests.sim.tables import tables
 

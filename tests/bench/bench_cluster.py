@@ -11,11 +11,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.connections import connect_node
-from shoal.launch.engine import Engine
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.connections import connect_node
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.record import Cluster, existing
 
 NETWORKS = 100
 READY_RUNS = 3

@@ -19,8 +19,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
 
 ROUNDS = 5
 SECONDS = 2

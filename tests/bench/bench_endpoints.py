@@ -17,11 +17,11 @@ from typing import Any
 
 import aiohttp
 
-from shoal.launch.cluster import Cluster
-from shoal.launch.connections import connect_store
-from shoal.launch.engine import Engine
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.connections import connect_store
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.record import Cluster
 
 NODES = 4
 CONTAINERS = 25

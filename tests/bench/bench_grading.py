@@ -15,9 +15,9 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-from shoal.launch import lifecycle
-from shoal.simulated_cluster import launch
-from shoal.simulated_cluster.recording import Beginning
+from shoal.cluster import lifecycle
+from shoal.cluster.simulated import lifecycle as launch
+from shoal.cluster.simulated.recording import Beginning
 from tests.course.dask_cluster import dask_cluster
 from tests.course.handing_in import answer, grade, hand_in
 

@@ -12,9 +12,9 @@ import tempfile
 import time
 from typing import Any
 
-from shoal.launch.engine import Engine
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
 
 COUNT = 400
 INTERVAL_S = 0.01

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import shoal
-from shoal.sim.kernel.fork_server import end_fork_servers
+from shoal.simulator.kernel.fork_server import end_fork_servers
 from tests.maelstrom.runs import run
 
 NAMES = ("one", "two", "three")

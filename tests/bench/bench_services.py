@@ -14,15 +14,15 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from shoal.launch import node_processes
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.engine import Engine
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
-from shoal.launch.processes import send_signal
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.live import node_processes
+from shoal.cluster.processes import send_signal
+from shoal.cluster.record import Cluster, existing
 from shoal.node.model.times import seconds
-from shoal.sim.loop import run
-from shoal.sim.world import World
+from shoal.simulator.loop import run
+from shoal.simulator.world import World
 
 NODES, TASKS = 50, 1000
 NODES_LIVE, REPLICAS, ROUNDS = 5, 20, 5

@@ -17,8 +17,8 @@ from typing import Any
 from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork, ScenarioTraffic, Seconds
 from shoal.scenario.load import load, parse
 from shoal.scenario.model import Scenario
-from shoal.sim.explore import explore
-from shoal.sim.play import play
+from shoal.simulator.explore import explore
+from shoal.simulator.play import play
 
 PARTITION = Path(__file__).parents[2] / "examples" / "partition.yaml"
 SEEDS = 60

@@ -28,7 +28,7 @@ from shoal.node.edge.underlay import UdpUnderlay
 from shoal.node.edge.watchers import Watchers
 from shoal.node.seams import Channel
 from shoal.node.world import Seams
-from shoal.sim.fabric import Fabric
+from shoal.simulator.transport import Fabric
 from tests.bench.bench_datapath import ONE, TWO, frame
 from tests.edge_places import free_port, some_address
 from tests.real_broker import running_broker

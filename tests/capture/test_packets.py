@@ -6,7 +6,7 @@ from scapy.layers.inet import ICMP, IP, UDP
 from scapy.layers.l2 import Dot1Q, Ether
 from scapy.layers.vxlan import VXLAN
 
-from shoal.capture.packets import ANSWERED, Packet, Packets, PacketSorter
+from shoal.cluster.capture.packets import ANSWERED, Packet, Packets, PacketSorter
 from shoal.node.model.capture import CapturePoint, Caught, Outer
 from shoal.node.model.times import NANOSECONDS
 

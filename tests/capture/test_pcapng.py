@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scapy.utils import RawPcapNgReader
 
-from shoal.capture import pcapng
-from shoal.capture.packets import Packet
-from shoal.capture.recording import Recording
+from shoal.cluster.capture import pcapng
+from shoal.cluster.capture.packets import Packet
+from shoal.cluster.capture.recording import Recording
 
 TEXTS = st.text(st.characters(codec="utf-8", exclude_characters="\0"), min_size=1, max_size=60)
 PACKETS = st.tuples(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.capture.walk import Step, places_of
+from shoal.cluster.capture.walk import Step, places_of
 from shoal.node.model.address import parse_ipv4
 from shoal.node.model.capture import CapturePoint, Outer
 from shoal.node.wire import ethernet, ipv4

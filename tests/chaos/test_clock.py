@@ -11,7 +11,7 @@ from shoal.node.chaos.clock import FaultyClock
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import ClockSkew, Plane
 from shoal.node.chaos.table import FaultTable
-from shoal.sim.loop import VirtualClock, run
+from shoal.simulator.loop import VirtualClock, run
 
 CLOCK = Scope(planes=(Plane.CLOCK,))
 

@@ -24,7 +24,7 @@ from shoal.node.chaos.kinds import (
 from shoal.node.datapath.drops import Drop
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.network import NetworkSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.breaking import fault, fetch, heal, sandbox, serving, two
 from tests.sim.play import address_of, play, reaches, settle, start
 

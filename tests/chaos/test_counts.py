@@ -23,7 +23,7 @@ from shoal.node.chaos.kinds import (
     StalledWatch,
 )
 from shoal.node.chaos.table import ENDED_MAX, FaultCount, FaultTable
-from shoal.sim.loop import VirtualClock, run
+from shoal.simulator.loop import VirtualClock, run
 from tests.chaos.test_store import STORE, Bench, put
 
 PACKET = Traffic(Plane.DATA, Direction.OUTGOING, "node-2", 100)

@@ -9,7 +9,7 @@ from shoal.node.chaos.kinds import Delay, Loss, Mode, Partition, Plane
 from shoal.node.datapath.drops import Drop
 from shoal.node.model.container import ContainerSpec
 from shoal.node.stack.sandbox import Sandbox
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.breaking import fault, fetch, heal, lookup, sandbox, serving, two
 from tests.sim.play import play, reaches, settle, start
 

@@ -23,7 +23,7 @@ from shoal.node.datapath.drops import Drop
 from shoal.node.errors import Unavailable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.network import NetworkSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.breaking import fault, fetch, heal, lookup, members, sandbox, serving, two
 from tests.sim.play import overlay, play, reaches, settle, start
 

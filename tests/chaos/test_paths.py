@@ -16,7 +16,7 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.scenario import model
 from shoal.scenario.faults import injections
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, create
 from tests.sim.breaking import heal, sandbox
 from tests.sim.play import address_of, macvlan, overlay, play, settle, start

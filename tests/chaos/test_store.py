@@ -17,7 +17,7 @@ from shoal.node.chaos.faults import Direction, Injection, Scope
 from shoal.node.chaos.kinds import Delay, Mode, Partition, Plane, StalledWatch
 from shoal.node.chaos.store import FaultyStore
 from shoal.node.chaos.table import FaultTable
-from shoal.sim.loop import VirtualClock, run
+from shoal.simulator.loop import VirtualClock, run
 
 STORE = (Plane.STORE,)
 

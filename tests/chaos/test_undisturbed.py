@@ -10,8 +10,8 @@ from shoal.node.chaos.kinds import Delay, Partition, Plane
 from shoal.node.chaos.undisturbed import NONE, Permission, Undisturbed
 from shoal.node.model.network import NetworkSpec
 from shoal.node.seams import Clock, Timer
-from shoal.sim.loop import VirtualClock
-from shoal.sim.world import World
+from shoal.simulator.loop import VirtualClock
+from shoal.simulator.world import World
 from tests.sim.play import play, start
 
 NODES = ("node-1", "node-2", "node-3")

@@ -16,8 +16,8 @@ from shoal.node.chaos.kinds import Corrupt, Delay, Duplicate, Flows, Mode, Parti
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
 from shoal.node.seams import Channel, Unreachable
-from shoal.sim.fabric import Fabric
-from shoal.sim.loop import VirtualClock, run
+from shoal.simulator.loop import VirtualClock, run
+from shoal.simulator.transport import Fabric
 
 ADDRESSES = {"node-1": "10.99.0.1", "node-2": "10.99.0.2", "node-3": "10.99.0.3"}
 NAMES = {address: name for name, address in ADDRESSES.items()}

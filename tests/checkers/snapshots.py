@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from shoal.checkers.snapshot import (
+from shoal.node.state import keys
+from shoal.scenario.invariants.snapshot import (
     EndpointSnapshot,
     NetworkSnapshot,
     NodeSnapshot,
     SwarmSnapshot,
     TablesSnapshot,
 )
-from shoal.node.state import keys
 
 WEB = NetworkSnapshot(
     id="n1",

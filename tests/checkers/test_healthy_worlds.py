@@ -6,7 +6,7 @@ import pytest
 
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Duplicate, Loss, Partition, Plane
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.checkers.watched import violations
 from tests.sim.play import address_of, overlay, reaches, settle, start
 

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from shoal.checkers import apart
-from shoal.checkers.apart import Apart
-from shoal.checkers.cuts import Cuts
-from shoal.checkers.snapshot import FaultSnapshot, NetworkSnapshot, SwarmSnapshot
 from shoal.node.datapath.hop import Hop, ObservationPoint
 from shoal.node.wire import ethernet
+from shoal.scenario.invariants import isolation
+from shoal.scenario.invariants.isolation import Apart
+from shoal.scenario.invariants.partitions import Cuts
+from shoal.scenario.invariants.snapshot import FaultSnapshot, NetworkSnapshot, SwarmSnapshot
 from tests.checkers.snapshots import UNDERLAY, WEB, moment
 
 BLUE = NetworkSnapshot(id="b1", name="blue", driver="bridge", scope="node-1", subnets=("172.18.0.0/16",))
@@ -46,7 +46,7 @@ def test_a_frame_belongs_where_it_was_sent() -> None:
 
 
 def test_a_frame_whose_origin_is_forgotten_does_not_count_as_checked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(apart, "FRAMES_MAX", 2)
+    monkeypatch.setattr(isolation, "FRAMES_MAX", 2)
     checker = watching(WEB)
     for number in range(6):
         checker.hop("node-1", hop("transmit", "web", frame("10.0.1.2", number)))

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from shoal.checkers import linear
-from shoal.checkers.checker import Operation
-from shoal.checkers.linear import Linear
 from shoal.kvstore.store import Delete, Put, Transaction, absent
 from shoal.node.state import keys
 from shoal.scenario.checker_runner import CheckerRunner
+from shoal.scenario.invariants import linearizability
+from shoal.scenario.invariants.checker import Operation
+from shoal.scenario.invariants.linearizability import Linear
 from tests.checkers.snapshots import moment
 
 KEY = keys.address("n1", "10.0.1.2")
@@ -134,7 +134,7 @@ def runner_after(operations: list[Operation], at: float) -> CheckerRunner:
 @pytest.mark.parametrize("limit", ["OPERATIONS_MAX", "STEPS_MAX"])
 def test_a_check_that_gives_up_makes_the_run_undecided(monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
     assert runner_after(hand_to_hand(5, 0), 100).verdict()
-    monkeypatch.setattr(linear, limit, 3)
+    monkeypatch.setattr(linearizability, limit, 3)
     assert runner_after(hand_to_hand(5, 0), 100).verdict().undecided == (
         'the invariant "linear" gave up: 10.0.1.2 in network web has too many operations that overlap or '
         "have no answer",

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from shoal.checkers.records import StoreRecords
-from shoal.checkers.snapshot import SWARM
 from shoal.kvstore.store import KeyValue, Listing
 from shoal.node.model.network import NetworkRecord
 from shoal.node.model.times import NEVER
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
+from shoal.scenario.invariants.records import StoreRecords
+from shoal.scenario.invariants.snapshot import SWARM
 
 SHOP = encode(NetworkRecord(id="n1", name="shop", driver="overlay", scope="swarm", created=NEVER))
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from shoal.checkers.checker import Operation
-from shoal.checkers.services import Led, Replicas
-from shoal.checkers.snapshot import ServiceSnapshot, SwarmSnapshot, TaskSnapshot
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.state import keys
+from shoal.scenario.invariants.checker import Operation
+from shoal.scenario.invariants.services import Led, Replicas
+from shoal.scenario.invariants.snapshot import ServiceSnapshot, SwarmSnapshot, TaskSnapshot
 from tests.checkers.snapshots import moment
 
 ELECTION = Transaction((), (Put(keys.LEADER, b""),))

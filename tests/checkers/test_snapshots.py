@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from shoal.checkers.catalogue import KINDS, checkers
-from shoal.checkers.snapshot import FaultSnapshot, SwarmSnapshot
 from shoal.judge.verdict import Finding
 from shoal.node.state import keys
+from shoal.scenario.invariants.catalogue import KINDS, checkers
+from shoal.scenario.invariants.snapshot import FaultSnapshot, SwarmSnapshot
 from tests.checkers.snapshots import FIRST, KEYS, MACS, SECOND, WEB, moment, tables, with_node
 
 LONG_S = 20.0

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
-from shoal.checkers.catalogue import checkers
 from shoal.judge.verdict import Finding
 from shoal.node.agent import Agent
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange, operation
-from shoal.sim import loop
-from shoal.sim.world import World, WorldListener
-from shoal.sim.world_state import WorldStateReader
+from shoal.scenario.invariants.catalogue import checkers
+from shoal.simulator import loop
+from shoal.simulator.snapshots import WorldStateReader
+from shoal.simulator.world import World, WorldListener
 from tests.sim.play import settle
 
 INTERVAL_S = 0.25

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from shoal.launch.etcd import EtcdMember, command_line
+from shoal.cluster.live.etcd import EtcdMember, command_line
 
 ROOT = Path(__file__).parents[2]
 COMMAND = re.compile(r"(?:^|[\s`/])etcd +(--(?:.*\\\n)*.*)", re.MULTILINE)

@@ -27,9 +27,14 @@ BAD_IMPORTS = {
         "kvstore/store.py": "import shoal.node.errors",
         "node/wire/bad.py": "import shoal.node.state.keys",
     },
-    "shim": {"shoal/sim/worse.py": "import shoal.shim.threads"},
+    "shim": {"shoal/simulator/worse.py": "import shoal.simulator.shim.threads"},
+    "shim-alone": {"shoal/simulator/shim/bad.py": "import shoal.node.errors"},
+    "live": {"shoal/cluster/live/bad.py": "import shoal.simulator.loop"},
     "circles": {"node/stack/udp.py": "import shoal.node.stack.icmp"},  # which imports it, below
-    "worlds": {"node/edge/bad.py": "import shoal.sim.loop", "shoal/sim/bad.py": "import shoal.node.edge"},
+    "worlds": {
+        "node/edge/bad.py": "import shoal.simulator.loop",
+        "shoal/simulator/bad.py": "import shoal.node.edge",
+    },
     "drivers": {"node/drivers/null.py": "import shoal.node.drivers.bridge"},
     "synchronous": {"node/datapath/bad.py": "import asyncio", "node/dns/bad.py": "from asyncio import Queue"},
     "transports": {"node/networks/bad.py": "import grpc", "node/api/bad.py": "import socket"},
@@ -132,6 +137,6 @@ def test_time_and_chance_are_given(path: str) -> None:
     assert all(any(f"`{name}`" in message for message in messages) for name in BANNED)
 
 
-@pytest.mark.parametrize("path", ["node/edge/sample.py", "shoal/launch/sample.py"])
+@pytest.mark.parametrize("path", ["node/edge/sample.py", "shoal/cluster/sample.py"])
 def test_the_real_world_has_clocks(path: str) -> None:
     assert banned_in(path) == []

@@ -24,7 +24,7 @@ ALLOWED = {
         "shoal up",
     ): "the first command of a page, whose others name no cluster either",
     ("shoal/cli/commands/incident.py", "shoal env"): "the same",
-    ("shoal/capture/recording.py", "shoal capture"): "the program that wrote a file",
+    ("shoal/cluster/capture/recording.py", "shoal capture"): "the program that wrote a file",
 }
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from shoal.launch.etcd import HISTORY_REVISIONS
+from shoal.cluster.live.etcd import HISTORY_REVISIONS
 from shoal.node.edge.oci.seccomp import REFUSED
 
 DEPLOY = Path(__file__).parents[2] / "deploy"
@@ -52,7 +52,7 @@ def test_the_seccomp_profile_refuses_all_that_shoal_does_not_need():
 )
 def test_the_container_refuses_wrong_ports_before_it_starts_anything(settings, message, tmp_path):
     done = subprocess.run(
-        [sys.executable, "-m", "shoal.container"],
+        [sys.executable, "-m", "shoal.cluster.in_container"],
         cwd=tmp_path,
         env={**os.environ, "HOME": str(tmp_path), "SHOAL_HOME": str(tmp_path), **settings},
         capture_output=True,

@@ -10,8 +10,8 @@ import time
 
 import pytest
 
-from shoal.container import certificates, relay
-from shoal.launch.cluster import ClusterError
+from shoal.cluster.in_container import certificates, relay
+from shoal.cluster.record import ClusterError
 from shoal.node.edge.strangers import server_context
 from tests.patience import PATIENCE_S, until
 

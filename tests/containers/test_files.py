@@ -11,7 +11,7 @@ import pytest
 from shoal.node.api.http import Request, Response, Stream
 from shoal.node.model.output import LogSpec
 from shoal.node.state import keys
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.containers.test_limits import refused
 from tests.containers.test_run_options import ask, created, read
 from tests.sim.play import play

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.containers.test_limits import refused
 from tests.containers.test_run_options import ask, names, running
 from tests.sim.play import play

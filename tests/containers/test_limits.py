@@ -11,7 +11,7 @@ from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerRecord, ContainerSpec
 from shoal.node.model.output import LogSpec
 from shoal.node.programs.simulated_runtime import SimulatedRuntime, SimulatedTask
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.containers.test_names_and_ends import told
 from tests.containers.test_run_options import ask, created, read, running
 from tests.sim.play import play

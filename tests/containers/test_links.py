@@ -12,7 +12,7 @@ from shoal.node.errors import Failed, InvalidParameter
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec
 from shoal.node.model.output import AttachSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.agent.test_settings import play_with
 from tests.programs.containers import sandbox_of
 from tests.sim.play import address_of, play

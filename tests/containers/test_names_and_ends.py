@@ -12,7 +12,7 @@ from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound
 from shoal.node.model.container import ContainerSpec, Ended, ExecSpec, RestartPolicy
 from shoal.node.model.network import NetworkSpec
 from shoal.node.model.output import AttachSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, run, start
 
 

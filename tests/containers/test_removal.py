@@ -9,7 +9,7 @@ import pytest
 from shoal.node.errors import Conflict, Failed, NodeError
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, settle
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec, Ended, RestartPolicy
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, start
 
 BACKOFF_S = 0.1

@@ -9,7 +9,7 @@ from urllib.parse import quote
 import pytest
 
 from shoal.node.model.output import LogSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, run
 
 

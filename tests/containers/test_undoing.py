@@ -16,7 +16,7 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
 from shoal.node.networks.port_mapper import PortMapper
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, settle, start, swarm_keys
 from tests.sim.tables import tables
 

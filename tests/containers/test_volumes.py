@@ -7,7 +7,7 @@ import json
 
 from shoal.node.errors import Conflict
 from shoal.node.model.mount import VolumeSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.containers.test_run_options import ask, created, read
 from tests.sim.play import play, settle
 

@@ -14,7 +14,7 @@ from shoal.node.programs.files import FILES_BYTES_MAX, Files
 from shoal.node.runtime.console import Console
 from shoal.node.state import keys
 from shoal.node.tasks import TaskScope
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play
 
 SOON_S = 1.0

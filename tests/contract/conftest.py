@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.etcd import EtcdProcess
+from shoal.cluster.live.etcd import EtcdProcess
 from tests.store_benches import Bench, open_bench
 
 

@@ -15,7 +15,7 @@ from shoal.node.chaos.control import Unanswered
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.control import GrpcControl
 from shoal.node.seams import Control, Unreachable
-from shoal.sim.fabric import Fabric
+from shoal.simulator.transport import Fabric
 from tests.edge_places import free_port, some_address
 from tests.rpc_nodes import serving
 

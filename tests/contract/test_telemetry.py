@@ -21,7 +21,7 @@ from shoal.node.edge.mqtt import MqttTelemetry
 from shoal.node.edge.telemetry import LogTelemetry
 from shoal.node.model.telemetry import TelemetryEvent
 from shoal.node.seams import Telemetry
-from shoal.sim.event_log import EventLog
+from shoal.simulator.event_log import EventLog
 from tests.patience import PATIENCE_S
 from tests.real_broker import running_broker, subscribed
 from tests.rpc_nodes import Told

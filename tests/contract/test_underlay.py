@@ -13,7 +13,7 @@ import pytest
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.underlay import UdpUnderlay
 from shoal.node.seams import Channel, Underlay
-from shoal.sim.fabric import Fabric
+from shoal.simulator.transport import Fabric
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S
 

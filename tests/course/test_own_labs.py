@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from shoal.checkers.cuts import Cuts
 from shoal.course.grade import Grade
 from shoal.course.grading import Job, grade
 from shoal.course.lab import LabError
 from shoal.course.load import LabFile
 from shoal.course.submissions import write_files
+from shoal.scenario.invariants.partitions import Cuts
 from tests.course.handing_in import grade as grade_class
 from tests.course.handing_in import hand_in
 

@@ -12,8 +12,8 @@ import sys
 from dataclasses import asdict
 from pathlib import Path
 
-from shoal.checkers.catalogue import KINDS
-from shoal.sim.play import play
+from shoal.scenario.invariants.catalogue import KINDS
+from shoal.simulator.play import play
 from tests.defects.defects import DEFECTS
 from tests.defects.explore import NAMES, ORDINARY, Find, alone, explore, ordinary, scenario, showing
 
@@ -28,7 +28,7 @@ need a simulation: a live run that names one of them under `invariants` is undec
 How do we know that an invariant finds mistakes? We plant bugs on purpose. `make explore` plants one bug after
 the other, and plays a scenario with different seeds until an invariant finds the bug.
 
-The invariants are in `shoal/checkers/`, the bugs in `tests/defects/`. This page is
+The invariants are in `shoal/scenario/invariants/`, the bugs in `tests/defects/`. This page is
 written by `make explore ARGS=--docs`.
 
 """

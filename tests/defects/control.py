@@ -15,7 +15,7 @@ from shoal.node.networks.endpoints import EndpointLifecycle
 from shoal.node.state import keys, ledger, transactions, view, vni
 from shoal.node.swarm import membership
 from shoal.scenario.exchanges import SWARM
-from shoal.sim.exchange_reporter import ReportingStore
+from shoal.simulator.exchange_reporter import ReportingStore
 from tests.defects.planting import defect, swap
 
 # -- allocation -----------------------------------------------------------------------------------

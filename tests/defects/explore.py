@@ -15,7 +15,7 @@ import msgspec
 from shoal.node.errors import NodeError
 from shoal.scenario.load import load
 from shoal.scenario.model import Scenario
-from shoal.sim.play import play
+from shoal.simulator.play import play
 from tests.defects.defects import Defect
 
 SCENARIOS = Path(__file__).parent / "scenarios"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.checkers.catalogue import KINDS
-from shoal.sim.play import play
+from shoal.scenario.invariants.catalogue import KINDS
+from shoal.simulator.play import play
 from tests.defects.defects import DEFECTS
 from tests.defects.explore import NAMES, alone, explore, once, ordinary, scenario, showing
 

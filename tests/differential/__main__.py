@@ -20,7 +20,7 @@ from pathlib import Path
 from rich.console import Console
 from rich.status import Status
 
-from shoal.launch.engine import EngineError
+from shoal.cluster.engine_client import EngineError
 from tests.debian import NoPackages, Say
 from tests.differential import hosts, packages, report, swarms
 from tests.differential.compare import Comparison, Judge

@@ -24,7 +24,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.launch.engine import Engine, EngineError
+from shoal.cluster.engine_client import Engine, EngineError
 from tests.differential import images
 from tests.differential.packages import NoEngine, Tree
 

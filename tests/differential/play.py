@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.launch.engine import Engine, EngineError
+from shoal.cluster.engine_client import Engine, EngineError
 from tests.differential.normalise import MARKS, RANDOM_NAME, has_unknown_id, normalise
 from tests.differential.script import FOLDER, SWARM, Script, Step
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass
 
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.engine import Engine, EngineError
+from shoal.cluster.engine_client import Engine, EngineError
+from shoal.cluster.record import Cluster, existing
 
 
 @dataclass(frozen=True)

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.engine import Engine
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.record import Cluster, existing
 
 TIMEOUT_S = "20"
 

@@ -15,8 +15,8 @@ from click.shell_completion import ShellComplete
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal as command
-from shoal.launch.cluster import Cluster, ClusterError, existing
-from shoal.launch.engine import Engine
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.record import Cluster, ClusterError, existing
 from tests.patience import wait_until
 
 

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from shoal.launch.cluster import Cluster
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.patience import wait_until

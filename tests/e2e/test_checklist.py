@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.engine import Engine
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 

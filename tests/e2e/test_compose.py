@@ -12,7 +12,7 @@ from urllib.request import urlopen
 
 import pytest
 
-from shoal.launch.cluster import Cluster
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 

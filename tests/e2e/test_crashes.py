@@ -2,7 +2,7 @@
 
 import pytest
 
-from shoal.launch.play import play
+from shoal.cluster.testbed.play import play
 from shoal.scenario.load import parse
 
 PLANT = """\

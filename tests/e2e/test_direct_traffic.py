@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 from scapy.utils import PcapNgReader
 
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
-from shoal.launch.processes import send_signal
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.processes import send_signal
+from shoal.cluster.record import Cluster, existing
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.patience import wait_until

@@ -11,7 +11,7 @@ from docker.errors import APIError, NotFound
 from docker.models.services import Service
 from docker.types import IPAMConfig, IPAMPool, SecretReference
 
-from shoal.launch.cluster import Cluster
+from shoal.cluster.record import Cluster
 from tests.patience import wait_until
 
 

@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 
-from shoal.launch.cluster import Cluster
-from shoal.launch.engine import Engine, EngineError
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.engine_client import Engine, EngineError
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 
 TABLE = tomllib.loads((Path(__file__).parents[1] / "data" / "docker-errors.toml").read_text())

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 import shoal
-from shoal.launch import lifecycle
-from shoal.launch.compose import ComposeWarning, warnings_in
-from shoal.launch.play import play
+from shoal.cluster import lifecycle
+from shoal.cluster.testbed.compose import ComposeWarning, warnings_in
+from shoal.cluster.testbed.play import play
 from shoal.node.edge.output_journal import JOURNALS
 from shoal.scenario.load import parse
 from tests.patience import wait_until

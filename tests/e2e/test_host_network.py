@@ -6,8 +6,8 @@ import socket
 from collections.abc import Callable
 from urllib.request import urlopen
 
-from shoal.launch.cluster import Cluster
-from shoal.launch.processes import port_problem
+from shoal.cluster.processes import port_problem
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 

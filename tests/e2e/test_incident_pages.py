@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.incidents.incident import Command, Page, incident, names
+from shoal.scenario.incidents.incident import Command, Page, incident, names
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
 
 BIN = Path(__file__).parents[2] / ".venv" / "bin"

@@ -27,9 +27,9 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.node.seams import Channel
 from shoal.node.world import Seams
-from shoal.sim.event_log import EventLog
-from shoal.sim.fabric import Fabric
-from shoal.sim.world import World
+from shoal.simulator.event_log import EventLog
+from shoal.simulator.transport import Fabric
+from shoal.simulator.world import World
 from tests.e2e.test_kernel_vxlan import finish_checksums, ip
 from tests.sim.play import macvlan, play, reaches, start
 from tests.stack.kernel_peer import KernelPeer

@@ -31,8 +31,8 @@ from shoal.node.seams import Channel
 from shoal.node.stack.echo import EchoReply
 from shoal.node.wire import icmp, ipv4
 from shoal.node.world import Seams
-from shoal.sim.event_log import EventLog
-from shoal.sim.fabric import Fabric
+from shoal.simulator.event_log import EventLog
+from shoal.simulator.transport import Fabric
 from tests.stack.kernel_peer import KernelPeer
 
 OUR_UNDERLAY, KERNEL_UNDERLAY = "10.231.0.1", "10.231.0.2"

@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from shoal.incidents.incident import incident, names
+from shoal.scenario.incidents.incident import incident, names
 from shoal.scenario.load import load
 from shoal.scenario.model import Scenario
 from shoal.scenario.recovery import last_end

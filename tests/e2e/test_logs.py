@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.launch.engine import Engine
+from shoal.cluster.engine_client import Engine
 from tests.patience import wait_until
 
 

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import Cluster, existing, store_name
-from shoal.launch.connections import etcdctl
-from shoal.launch.engine import Engine, EngineError
-from shoal.launch.etcd import EtcdMember, EtcdProcess
-from shoal.launch.layout import ClusterOptions, etcd_address
-from shoal.launch.lifecycle import restart, start, stop
-from shoal.launch.processes import wait_gone
+from shoal.cluster.connections import etcdctl
+from shoal.cluster.engine_client import Engine, EngineError
+from shoal.cluster.layout import ClusterOptions, etcd_address
+from shoal.cluster.lifecycle import restart, start, stop
+from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
+from shoal.cluster.processes import wait_gone
+from shoal.cluster.record import Cluster, existing, store_name
 from tests.patience import wait_until
 
 NAME = "losses"

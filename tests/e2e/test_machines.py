@@ -17,9 +17,9 @@ from typing import Any
 
 import pytest
 
+from shoal.cluster.authority import issue, make_authority
+from shoal.cluster.live.etcd import EtcdMember, command_line, find_binary
 from shoal.kvstore.etcd_connection import SERVER_NAME
-from shoal.launch.authority import issue, make_authority
-from shoal.launch.etcd import EtcdMember, command_line, find_binary
 from shoal.node.wire.x509 import DAY_S, Subject
 from tests.e2e.conftest import Docker
 from tests.e2e.room import Machine, Program, Room, ip, open_room

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.etcd import find_binary
+from shoal.cluster.live.etcd import find_binary
 from tests.e2e.room import Machine, Program, Room, open_room
 from tests.patience import wait_until
 

@@ -16,7 +16,7 @@ from scapy.layers.vxlan import VXLAN
 from scapy.utils import rdpcap
 
 from shoal.cli.packet_trace import story, trace
-from shoal.launch.cluster import Cluster, existing
+from shoal.cluster.record import Cluster, existing
 from shoal.node.config import CABLE_PORT
 from tests.e2e.conftest import Docker
 from tests.e2e.test_capture import capture

@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.launch.cluster import Cluster
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end, read
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import existing
-from shoal.launch.versions import version_of
+from shoal.cluster.live.versions import version_of
+from shoal.cluster.record import existing
 from tests import debian
 from tests.patience import wait_until
 

@@ -9,8 +9,8 @@ import pytest
 from click.testing import CliRunner, Result
 
 from shoal.cli.main import shoal
-from shoal.launch.cluster import Cluster
-from shoal.launch.engine import Engine
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 

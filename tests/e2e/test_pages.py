@@ -21,7 +21,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cli.tour.guide import QUESTION
-from shoal.launch.processes import port_problem
+from shoal.cluster.processes import port_problem
 from shoal.node.edge.oci.root_trees import IMAGES_CACHE, prepare_all
 from tests.choice import sampled
 from tests.e2e.side_by_side import Environment, check_order, side_by_side

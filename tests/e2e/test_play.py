@@ -12,16 +12,16 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch import play as live
-from shoal.launch.cluster import Cluster, NodeEntry, cluster_names, existing
-from shoal.launch.engine import Engine
-from shoal.launch.processes import is_stopped, send_signal
-from shoal.launch.stage import LiveStage
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.processes import is_stopped, send_signal
+from shoal.cluster.record import Cluster, NodeEntry, cluster_names, existing
+from shoal.cluster.testbed import play as live
+from shoal.cluster.testbed.testbed import LiveStage
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Loss
 from shoal.scenario.load import load, parse
-from shoal.scenario.stage import NotHere
-from shoal.sim import play as simulated
+from shoal.scenario.testbed import NotHere
+from shoal.simulator import play as simulated
 from tests.choice import sampled
 from tests.patience import wait_until
 

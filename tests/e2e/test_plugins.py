@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import Cluster
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 

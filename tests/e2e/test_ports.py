@@ -13,8 +13,8 @@ from urllib.request import urlopen
 import pytest
 
 from shoal.cli.commands.status import gather, open_on_this_machine
-from shoal.launch.cluster import Cluster
-from shoal.open_files import raise_limit
+from shoal.cluster.record import Cluster
+from shoal.descriptor_limit import raise_limit
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import Cluster, existing
+from shoal.cluster.record import Cluster, existing
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 from tests.session import need_command

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import do_to_node, restart, start, stop
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import do_to_node, restart, start, stop
+from shoal.cluster.record import Cluster, existing
 from shoal.linux.syscalls import leave_keys
 from tests.e2e.conftest import Docker, Done
 from tests.patience import wait_until

@@ -11,10 +11,11 @@ from contextlib import contextmanager
 
 import pytest
 
-from shoal.launch import lifecycle, node_processes
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.processes import alive
+from shoal.cluster import lifecycle
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.live import node_processes
+from shoal.cluster.processes import alive
+from shoal.cluster.record import Cluster, existing
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.patience import wait_until

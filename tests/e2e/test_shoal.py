@@ -14,9 +14,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from shoal.launch.cluster import directory_of, load
-from shoal.launch.lifecycle import stop
-from shoal.launch.processes import marked_processes
+from shoal.cluster.lifecycle import stop
+from shoal.cluster.processes import marked_processes
+from shoal.cluster.record import directory_of, load
 
 START_S = 30.0
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import Cluster
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 
 FIELDS = (

@@ -12,12 +12,12 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.launch import play
-from shoal.launch.cluster import Cluster, ClusterError, existing
-from shoal.launch.engine import Engine, EngineError
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import send_command, start, stop
-from shoal.launch.processes import alive
+from shoal.cluster.engine_client import Engine, EngineError
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import send_command, start, stop
+from shoal.cluster.processes import alive
+from shoal.cluster.record import Cluster, ClusterError, existing
+from shoal.cluster.testbed import play
 from shoal.scenario.load import parse
 from tests.patience import wait_until
 

@@ -11,11 +11,11 @@ from pathlib import Path
 import grpc
 import pytest
 
+from shoal.cluster.event_stream import connected
+from shoal.cluster.layout import etcd_address
+from shoal.cluster.processes import marked_processes
+from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster
 from shoal.kvstore.etcd_connection import SERVER_NAME
-from shoal.launch.cluster import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster
-from shoal.launch.event_stream import connected
-from shoal.launch.layout import etcd_address
-from shoal.launch.processes import marked_processes
 from shoal.node.config import CONTROL_PORT, JOIN_PORT, METRICS_PORT
 from shoal.node.edge.client import NodeClient
 from shoal.node.seams import Unreachable

@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import ClusterError
-from shoal.launch.engine import EngineError
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import restart, send_command, start, stop
-from shoal.launch.log_files import LOG_BYTES_MAX
-from shoal.launch.processes import marked_processes
+from shoal.cluster.engine_client import EngineError
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import restart, send_command, start, stop
+from shoal.cluster.log_files import LOG_BYTES_MAX
+from shoal.cluster.processes import marked_processes
+from shoal.cluster.record import ClusterError
 from tests.e2e.broken import Broken
 from tests.patience import wait_until
 

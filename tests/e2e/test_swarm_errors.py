@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
 from tests.e2e.conftest import Docker
 from tests.e2e.overheard import Overheard, overheard
 

@@ -18,12 +18,12 @@ from typing import Any
 import pytest
 import yaml
 
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.engine import Engine
-from shoal.launch.etcd import find_binary
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
-from shoal.launch.processes import alive, send_signal
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.live.etcd import find_binary
+from shoal.cluster.processes import alive, send_signal
+from shoal.cluster.record import Cluster, existing
 from tests.patience import wait_until
 from tests.real_broker import RealBroker
 

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from shoal.cli.packet_trace import Steps, Walk, fitted, story, trace
-from shoal.launch.cluster import Cluster, existing
+from shoal.cluster.record import Cluster, existing
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.model.capture import Caught
 from tests.e2e.conftest import Docker

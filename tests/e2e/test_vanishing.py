@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import Cluster
-from shoal.launch.engine import Engine
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.patience import wait_until
 

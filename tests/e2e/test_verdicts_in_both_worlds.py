@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import shoal
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
 from tests.choice import sampled
 from tests.verdicts.ways import WAYS, check, of_json, of_junit, of_page, typed
 

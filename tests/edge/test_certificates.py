@@ -13,12 +13,12 @@ from pathlib import Path
 import grpc
 import pytest
 
+from shoal.cluster.authority import issue, make_authority
+from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.errors import StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.kvstore.store import Put, Transaction
-from shoal.launch.authority import issue, make_authority
-from shoal.launch.etcd import EtcdProcess
 from shoal.node.edge import rpc_server
 from shoal.node.edge.admission import Admission
 from shoal.node.edge.client import NodeClient

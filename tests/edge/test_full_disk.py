@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.engine import Engine, EngineError
+from shoal.cluster.engine_client import Engine, EngineError
 from tests.edge_places import some_address
 from tests.patience import wait_until
 

@@ -16,8 +16,8 @@ import aiohttp
 import msgspec
 import pytest
 
+from shoal.cluster.authority import issue, make_authority
 from shoal.kvstore.store import Batch, Event, KeyValue, Put, Transaction
-from shoal.launch.authority import issue, make_authority
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.join_server import REFUSALS_MAX, JoinServer

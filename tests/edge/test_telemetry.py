@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shoal.launch.log_files import LogFile
+from shoal.cluster.log_files import LogFile
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.log_lines import UNREADABLE, json_line, read, text_line

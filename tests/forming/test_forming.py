@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, reaches, settle, start
 
 FIRST, SECOND = "192.168.65.2:2377", "192.168.65.3:2377"

@@ -9,8 +9,8 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.incidents.incident import Incident, incident, names
-from shoal.sim.play import play
+from shoal.scenario.incidents.incident import Incident, incident, names
+from shoal.simulator.play import play
 
 
 @pytest.mark.parametrize("name", names())

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from shoal.judge import History, Queue, Register, Set, linearizable, read_history
-from shoal.scenario.judgement import ScenarioRule, judged
+from shoal.scenario.judge_rules import ScenarioRule, judged
 from shoal.scenario.result import Line
 from shoal.scenario.transcript import Printed
 

@@ -12,13 +12,13 @@ from random import Random
 
 import pytest
 
+from shoal.cluster.live import etcd as launch
+from shoal.cluster.live.etcd import EtcdProcess, find_binary
 from shoal.kvstore.errors import OutcomeUnknown, StoreError, StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Put, Transaction, absent
-from shoal.launch import etcd as launch
-from shoal.launch.etcd import EtcdProcess, find_binary
 from tests.real_etcd import free_ports, running_etcd
 
 pytestmark = pytest.mark.slow

@@ -7,9 +7,9 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import VALUE_BYTES_MAX, Put, Transaction
-from shoal.launch.etcd import EtcdProcess
 
 
 @pytest.fixture

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.errors import OutcomeUnknown, StoreError, StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Put, Transaction, absent
-from shoal.launch.etcd import EtcdProcess
 from tests.real_etcd import some_member
 
 WRITES = 60

@@ -9,11 +9,11 @@ from dataclasses import dataclass, replace
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.errors import Compacted, LeaseExpired, StoreError
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.mvcc import Mvcc
 from shoal.kvstore.store import Batch, Compare, Delete, Event, KeyValue, Put, Transaction
-from shoal.launch.etcd import EtcdProcess
 from tests.store_benches import empty
 
 KEYS = ("a", "a/", "a/1", "a/é", "a0", "b")

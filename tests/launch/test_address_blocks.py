@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.address_blocks import claim, preferred_block
-from shoal.launch.cluster import BLOCKS_MAX, ClusterError
+from shoal.cluster.address_blocks import claim, preferred_block
+from shoal.cluster.record import BLOCKS_MAX, ClusterError
 
 
 @pytest.fixture(autouse=True)

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.authority import issue, list_certificates, make_authority
-from shoal.launch.cluster import ClusterError
+from shoal.cluster.authority import issue, list_certificates, make_authority
+from shoal.cluster.record import ClusterError
 from shoal.node.wire.x509 import Subject
 
 NODE = Subject("node-1", "manager", (), ("10.0.0.1",))

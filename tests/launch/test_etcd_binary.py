@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch import etcd_binary
-from shoal.launch.etcd_binary import EtcdFailed, choose, find_binary, packaged, remedy
+from shoal.cluster.live import etcd_binary
+from shoal.cluster.live.etcd_binary import EtcdFailed, choose, find_binary, packaged, remedy
 from shoal.packages import System
 from tests.stand_ins import stand_in
 

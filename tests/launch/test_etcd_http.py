@@ -6,9 +6,9 @@ import urllib.error
 import urllib.request
 from email.message import Message
 
+from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import Put, Transaction
-from shoal.launch.etcd import EtcdProcess
 
 FOREIGN = "http://evil.example"
 EVERYTHING = b'{"key":"Lw==","range_end":"MA=="}'

@@ -13,9 +13,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from shoal.launch import node_processes
-from shoal.launch.cluster import Cluster, NodeEntry
-from shoal.launch.live_nodes import LiveNodes
+from shoal.cluster.live import node_processes
+from shoal.cluster.record import Cluster, NodeEntry
+from shoal.cluster.testbed.nodes import LiveNodes
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition
 from shoal.node.chaos.table import FaultTable

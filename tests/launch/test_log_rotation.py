@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from shoal.launch.log_files import LogFile, rotate
+from shoal.cluster.log_files import LogFile, rotate
 from shoal.node.config import NodeConfig
 
 BYTES_MAX = 1000

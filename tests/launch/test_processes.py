@@ -9,7 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from shoal.launch.processes import ProcessIdentity, alive, identify, is_stopped, send_signal, wait_gone
+from shoal.cluster.processes import ProcessIdentity, alive, identify, is_stopped, send_signal, wait_gone
 from tests.patience import until
 
 

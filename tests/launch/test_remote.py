@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from shoal.cluster.live.etcd import EtcdProcess
+from shoal.cluster.record import ClusterError
+from shoal.cluster.remote import connect
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import Put, Transaction
-from shoal.launch.cluster import ClusterError
-from shoal.launch.etcd import EtcdProcess
-from shoal.launch.remote import connect
 from shoal.node.state import keys
 from tests.real_etcd import some_member
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.cluster import ClusterError
-from shoal.launch.supervisor_commands import COMMAND_BYTES_MAX, UNFINISHED_MAX, Command, CommandServer
+from shoal.cluster.live.supervisor_commands import COMMAND_BYTES_MAX, UNFINISHED_MAX, Command, CommandServer
+from shoal.cluster.record import ClusterError
 
 
 class Desk:

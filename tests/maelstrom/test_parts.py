@@ -17,7 +17,7 @@ from shoal.maelstrom.services import (
     TimestampOracle,
 )
 from shoal.maelstrom.workloads.topologies import TOPOLOGIES
-from shoal.sim import loop
+from shoal.simulator import loop
 
 
 def test_lin_kv_changes_a_value_only_if_it_is_the_expected_one() -> None:

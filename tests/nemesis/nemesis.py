@@ -13,7 +13,7 @@ from shoal.scenario import model
 from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
 from shoal.scenario.faults import injections
-from shoal.scenario.stage import Stage
+from shoal.scenario.testbed import Stage
 from tests.nemesis.history import Absences, History
 
 LASTS_S = (1, 3, 8, 15)

@@ -10,15 +10,15 @@ import asyncio
 import json
 from dataclasses import dataclass
 
-from shoal.checkers.catalogue import checkers
-from shoal.checkers.snapshot import SwarmSnapshot
 from shoal.node.networks.bootstrap import INGRESS
 from shoal.node.state import keys
 from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.commands import PlacedContainer
 from shoal.scenario.containers import ScenarioContainer
+from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.recovery import Recovery
-from shoal.scenario.stage import Stage
+from shoal.scenario.testbed import Stage
 from shoal.scenario.user import User as Owner
 from shoal.scenario.user import complaint
 from tests.nemesis.history import Absences, History

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Any
 
-from shoal.scenario.stage import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Stage
 from shoal.scenario.user import complaint
 from tests.nemesis.history import Absences, History
 

@@ -7,13 +7,13 @@ import shutil
 from collections.abc import Callable
 from pathlib import Path
 
-from shoal.launch import lifecycle
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.stage import LiveStage
-from shoal.sim import loop
-from shoal.sim.stage import SimStage
-from shoal.sim.timing import timing_of
-from shoal.sim.world import World
+from shoal.cluster import lifecycle
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.testbed.testbed import LiveStage
+from shoal.simulator import loop
+from shoal.simulator.latencies import timing_of
+from shoal.simulator.testbed import SimStage
+from shoal.simulator.world import World
 from tests.nemesis.history import History
 from tests.nemesis.nemesis import MEMBERS
 from tests.nemesis.stress import StressPlan, run_stress

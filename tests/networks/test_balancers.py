@@ -9,7 +9,7 @@ import pytest
 
 from shoal.node.model.network import INGRESS_SANDBOX, NetworkSpec, Subnet
 from shoal.node.state import keys
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import create
 from tests.sim.play import overlay, play, run, settle, start, swarm_keys
 

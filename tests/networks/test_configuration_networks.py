@@ -8,7 +8,7 @@ import pytest
 
 from shoal.node.errors import Forbidden, NotFound
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, start
 
 CONFIGURATION = NetworkSpec(

@@ -12,7 +12,7 @@ from shoal.node.model.address import format_ipv4
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, reaches, settle, start
 
 IFNAME = "com.docker.network.endpoint.ifname"

@@ -9,7 +9,7 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.model.status import SegmentTables
 from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import macvlan, play, reaches, run, settle, start
 
 

@@ -15,7 +15,7 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.networks.name_server import FORWARDS_MAX
 from shoal.node.stack.sandbox import Sandbox
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, start
 
 SERVER = "127.0.0.11"

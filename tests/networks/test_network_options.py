@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from shoal.node.model.capture import CaptureFilter
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, run, settle, start
 
 LABEL = "com.docker.network."

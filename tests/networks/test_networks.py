@@ -10,7 +10,7 @@ from shoal.node.drivers.bridge import BridgeDriver
 from shoal.node.errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
 from shoal.node.errors import NotImplemented as NotSimulated
 from shoal.node.model.network import EndpointSpec, NetworkRecord, NetworkSpec, Subnet
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import address_of, overlay, play, reaches, run, settle, start, swarm_keys
 
 

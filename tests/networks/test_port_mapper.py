@@ -13,7 +13,7 @@ from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, PublishedPort, Subnet
 from shoal.node.stack.sandbox import Sandbox
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, reaches, settle, start
 
 LAN_1, LAN_2 = "192.168.65.2", "192.168.65.3"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from shoal.node.model.network import EndpointSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, start
 
 NODES = ("node-1", "node-2", "node-3")

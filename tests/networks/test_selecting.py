@@ -10,7 +10,7 @@ from urllib.parse import quote
 import pytest
 
 from shoal.node.model.network import EndpointSpec, NetworkSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, settle, start
 
 PREDEFINED = {"bridge", "host", "none"}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from shoal.node.edge.messages import checker_state, checker_state_message
 from shoal.node.model.container import ContainerSpec
 from shoal.node.state import keys
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, reaches, settle, start
 
 

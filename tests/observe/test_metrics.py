@@ -9,8 +9,8 @@ from shoal.node.model.metrics import LATENCY_BOUNDS_S
 from shoal.node.model.status import DropCount
 from shoal.node.observe.latency import Stopwatch
 from shoal.node.observe.metrics import QUIET_LOOKS, Comparison
-from shoal.sim.loop import run
-from shoal.sim.world import World
+from shoal.simulator.loop import run
+from shoal.simulator.world import World
 from tests.snapshots import snapshot
 
 

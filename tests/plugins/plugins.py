@@ -7,8 +7,8 @@ from typing import Any
 
 from deploy.plugins.example import ExamplePlugin
 from shoal.node.model.network import INGRESS_SANDBOX, NetworkSpec
-from shoal.sim.plugins import SimulatedPlugin
-from shoal.sim.world import World
+from shoal.simulator.plugins import SimulatedPlugin
+from shoal.simulator.world import World
 from tests.sim.play import settle
 
 

@@ -10,8 +10,8 @@ import pytest
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition, Plane, StalledWatch
 from shoal.node.errors import Unavailable
-from shoal.sim.plugins import Misbehavior
-from shoal.sim.world import World
+from shoal.simulator.plugins import Misbehavior
+from shoal.simulator.world import World
 from tests.plugins.plugins import NOTHING, install, methods, spec, tables
 from tests.plugins.test_plugin_errors import CREATING
 from tests.sim.play import play, settle, start

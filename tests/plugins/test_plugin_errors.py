@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from shoal.node.errors import Failed, NodeError
-from shoal.sim.plugins import Misbehavior
-from shoal.sim.world import World
+from shoal.simulator.plugins import Misbehavior
+from shoal.simulator.world import World
 from tests.plugins.plugins import NOTHING, Liar, calm, install, spec, tables
 from tests.sim.play import play, settle, start
 

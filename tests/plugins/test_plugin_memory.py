@@ -8,8 +8,8 @@ import pytest
 
 from shoal.node.errors import NotFound
 from shoal.node.model.compensation import Call
-from shoal.sim.plugins import Misbehavior
-from shoal.sim.world import World
+from shoal.simulator.plugins import Misbehavior
+from shoal.simulator.world import World
 from tests.plugins.plugins import install, spec
 from tests.sim.play import play, reaches, settle, start
 

@@ -7,7 +7,7 @@ import pytest
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, Subnet
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.plugins.plugins import Liar, bodies, install, methods, spec
 from tests.sim.play import play, settle
 

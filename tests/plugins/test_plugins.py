@@ -11,8 +11,8 @@ from deploy.plugins.example import ExamplePlugin
 from shoal.node.errors import Failed, NodeError, NotFound
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.sim.plugins import Misbehavior
-from shoal.sim.world import World
+from shoal.simulator.plugins import Misbehavior
+from shoal.simulator.world import World
 from tests.plugins.plugins import NOTHING, Liar, bodies, install, methods, spec
 from tests.sim.play import play, reaches, run, settle, start
 

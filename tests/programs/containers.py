@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from shoal.node.model.output import LogSpec
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.streams import TcpStream
-from shoal.sim.world import World
+from shoal.simulator.world import World
 
 
 def sandbox_of(world: World, node: str, name: str) -> Sandbox:

@@ -6,8 +6,8 @@ import re
 
 from shoal.node.chaos.kinds import Partition, Plane
 from shoal.node.model.container import ContainerSpec
-from shoal.sim.clients import EngineClients
-from shoal.sim.world import World
+from shoal.simulator.clients import EngineClients
+from shoal.simulator.world import World
 from tests.sim.breaking import fault, heal
 from tests.sim.play import play, settle
 

@@ -10,7 +10,7 @@ from shoal.node.model.network import NetworkSpec
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.streams import TcpListener, TcpStream
 from shoal.node.stack.tcp.connection import TIME_WAIT_S
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.programs.containers import read_all, sandbox_of
 from tests.sim.play import play, start
 

@@ -9,7 +9,7 @@ from shoal.node.model.network import NetworkSpec
 from shoal.node.programs import applets
 from shoal.node.programs.process import Process
 from shoal.node.programs.table import PROGRAMS
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.programs.containers import log_of
 from tests.sim.play import play, run, start
 

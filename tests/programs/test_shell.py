@@ -16,7 +16,7 @@ from shoal.node.programs.options import REAL_ONES, Refusal
 from shoal.node.programs.shell.grammar import parsed
 from shoal.node.programs.shell.words import ShellSyntaxError
 from shoal.node.programs.terminal import LineDiscipline, printed
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.programs.containers import log_of
 from tests.sim.play import Outcome, play, run, settle, start
 

@@ -12,7 +12,7 @@ from shoal.node.model.network import NetworkSpec
 from shoal.node.programs.applets import PROGRAMS
 from shoal.node.programs.options import REAL_ONES
 from shoal.node.runtime.signals import SIGINT
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.programs.containers import log_of
 from tests.programs.test_shell import sh
 from tests.sim.play import Outcome, overlay, play, run, settle, start

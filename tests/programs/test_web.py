@@ -13,7 +13,7 @@ from shoal.node.model.network import NetworkSpec
 from shoal.node.programs.files import FILES_BYTES_MAX
 from shoal.node.programs.web import CONNECTIONS_MAX, LINGER_S, REQUEST_S
 from shoal.node.stack.sandbox import Sandbox
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.programs.containers import called, log_of, read_all, sandbox_of
 from tests.sim.play import Outcome, address_of, play, run, start
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from shoal.sim.seeds import play_seeds
+from shoal.process_pool import play_seeds
 from tests.programs_under_test.libraries import LIBRARIES
 from tests.programs_under_test.planted import BUGS
 from tests.programs_under_test.run import Run

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import shoal
 from shoal.judge import History, Operation, read_history
-from shoal.swarm.logs import LogLine
+from shoal.scripting.logs import LogLine
 from tests.programs_under_test.faults import Fault, Kind, Member, draw
 
 PROGRAMS = Path(__file__).parent / "programs"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.launch.address_blocks import claim
+from shoal.cluster.address_blocks import claim
 from tests.promises.record_data import PLACE, move_paths
 
 DATA = Path(__file__).with_name("data")
@@ -108,7 +108,7 @@ class Place:
 @pytest.fixture
 def place():
     """A short path, for sockets lie in it."""
-    from shoal.launch.lifecycle import delete
+    from shoal.cluster.lifecycle import delete
 
     path = Path(tempfile.mkdtemp(prefix="shoal-"))
     yield Place(path)

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 import shoal
-from shoal.launch.address_blocks import preferred_block
+from shoal.cluster.address_blocks import preferred_block
 from shoal.node.programs.applets import find
 from shoal.node.programs.removed import INSTEAD
 

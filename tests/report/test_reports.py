@@ -21,7 +21,7 @@ from shoal.report.summary import failure, summary
 from shoal.scenario.load import parse
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Answer, Line, Recovered, Result, Sample, StepResult
-from shoal.sim.play import play
+from shoal.simulator.play import play
 from shoal.web.runs import Recording, about_run
 from tests.defects.defects import DEFECTS
 from tests.defects.explore import scenario as planted

@@ -8,7 +8,7 @@ from shoal.judge import Finding
 from shoal.scenario import model
 from shoal.scenario.chaos import drawn
 from shoal.scenario.load import ScenarioError, parse, written
-from shoal.sim.play import play
+from shoal.simulator.play import play
 
 CHAOS = """\
 title: x

@@ -6,8 +6,8 @@ import pytest
 
 from shoal.scenario.load import parse
 from shoal.scenario.result import Result
-from shoal.scenario.stage import NotHere
-from shoal.sim.play import play
+from shoal.scenario.testbed import NotHere
+from shoal.simulator.play import play
 
 HEAD = """\
 title: a test

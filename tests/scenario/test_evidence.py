@@ -9,8 +9,8 @@ from shoal.node.containers import execs
 from shoal.report.summary import summary
 from shoal.scenario import traffic, transcript
 from shoal.scenario.load import parse
-from shoal.sim.kernel import guest
-from shoal.sim.play import play
+from shoal.simulator.kernel import guest
+from shoal.simulator.play import play
 
 
 def played(text, seed=0):

@@ -9,7 +9,7 @@ import pytest
 
 from shoal.scenario.load import load
 from shoal.scenario.result import Result
-from shoal.sim.play import play
+from shoal.simulator.play import play
 
 FOLDER = Path(__file__).parents[2] / "examples"
 EXAMPLES = sorted(FOLDER.glob("*.yaml"))

@@ -15,7 +15,7 @@ from shoal.scenario.chaos import drawn
 from shoal.scenario.fork import forked
 from shoal.scenario.load import parse, written
 from shoal.scenario.result import Result
-from shoal.sim.play import play
+from shoal.simulator.play import play
 
 SWARM = """
 title: t

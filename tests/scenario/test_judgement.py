@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.scenario import judgement
+from shoal.scenario import judge_rules
 from shoal.scenario.load import ScenarioError, load, parse
 from shoal.scenario.result import Line
 from shoal.scenario.transcript import Gap, Printed
@@ -29,7 +29,7 @@ PRINTED = (
 def verdict_of(rule, rows=PRINTED, gaps=(), late_s=(), simulated=True):
     lines = tuple(Line(at=at, who=who, what=what) for at, who, what in rows)
     printed = Printed(lines=lines, late_s=late_s or (0.0,) * len(lines), gaps=gaps)
-    return judgement.judged(parse(HEAD % rule).judge, printed, 9.0, simulated=simulated)
+    return judge_rules.judged(parse(HEAD % rule).judge, printed, 9.0, simulated=simulated)
 
 
 def judged(rule: str) -> list[tuple[float, str]]:

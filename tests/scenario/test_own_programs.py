@@ -13,9 +13,9 @@ from shoal.cli.main import shoal
 from shoal.scenario.container_body import container_body
 from shoal.scenario.load import ScenarioError, load, parse
 from shoal.scenario.model import RunStep
-from shoal.scenario.stage import NotHere
-from shoal.sim.play import play
-from shoal.sim.versions import versions
+from shoal.scenario.testbed import NotHere
+from shoal.simulator.play import play
+from shoal.simulator.versions import versions
 
 OWN = """\
 title: a key-value store

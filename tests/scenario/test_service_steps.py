@@ -6,7 +6,7 @@ import pytest
 
 from shoal.scenario.load import ScenarioError, parse
 from shoal.scenario.result import Result
-from shoal.sim.play import play
+from shoal.simulator.play import play
 
 HEAD = """\
 title: a test

@@ -6,7 +6,7 @@ import json
 from typing import Any
 from urllib.parse import quote
 
-from shoal.sim.world import World
+from shoal.simulator.world import World
 
 
 async def ask(world: World, method: str, path: str, body: object = None, node: str = "node-1") -> Any:

@@ -14,7 +14,7 @@ from shoal.node.model.service_spec import TaskContainerSpec, TaskSpec
 from shoal.node.model.times import rfc3339
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim import play as simulated
 
 LEADER = "node-1"

@@ -13,7 +13,7 @@ from shoal.node.model.service import LeaderRecord, TaskRecord
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.node.state.ledger import Ledger
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, wish
 from tests.sim.breaking import fault
 from tests.sim.play import play, settle

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, create, update
 from tests.sim.play import overlay, play, settle
 

@@ -8,7 +8,7 @@ import pytest
 
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, create, published, update
 from tests.sim.play import overlay, play, run, settle
 

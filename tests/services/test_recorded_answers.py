@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, filters
 from tests.sim.play import overlay, play, settle
 

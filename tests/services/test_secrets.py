@@ -16,7 +16,7 @@ from shoal.node.services import sealing
 from shoal.node.services.task_controller import NO_ACCESS
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, create, refused
 from tests.sim.play import play, settle
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from shoal.node.services.virtual_addresses import NETWORKS_MAX
 from shoal.node.state import keys
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, create, filters, published, refused, update, wish
 from tests.sim.play import overlay, play, settle, swarm_keys
 

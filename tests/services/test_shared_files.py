@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, create, filters, refused, wish
 from tests.sim.play import play
 

@@ -11,7 +11,7 @@ from shoal.node.errors import Unavailable
 from shoal.node.model.output import LogSpec
 from shoal.node.model.service import TaskRecord
 from shoal.node.model.service_spec import TaskContainerSpec
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.assigning import assign, becomes, play, write
 
 TALKS = TaskContainerSpec(image="alpine", args=("sh", "-c", "echo one; echo two >&2; sleep 5; echo three"))

@@ -23,7 +23,7 @@ from shoal.node.model.service_spec import (
     TaskSpec,
 )
 from shoal.node.services.task_controller import STARTS_MAX
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask
 from tests.services.assigning import SLEEPS, assign, becomes, containers, delete, ledger, play, status, write
 

@@ -16,8 +16,7 @@ import sys
 import threading  # noqa: F401
 import traceback
 
-from copied.linux import syscalls
-from copied.shim import jail
+from copied.linux import jail, syscalls
 
 NO_JAIL = 77
 

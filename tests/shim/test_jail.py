@@ -55,8 +55,7 @@ def container(is_root: bool) -> Iterator[Path]:
             (folder / part).mkdir()
             if os.geteuid() == 0:
                 os.chown(folder / part, PROGRAM_USER, PROGRAM_USER)
-        for package in ("shim", "linux"):
-            shutil.copytree(ROOT / "shoal" / package, folder / "library" / "copied" / package)
+        shutil.copytree(ROOT / "shoal" / "linux", folder / "library" / "copied" / "linux")
         yield folder / "root"
 
 
@@ -75,7 +74,7 @@ def run(container: Path, is_root: bool) -> Run:
             "disk_bytes": disk_bytes,
             "replaced": replaced,
         }
-        command = [sys.executable, str(ROOT / "tests" / "shim" / "jailed.py"), json.dumps(wish)]
+        command = [sys.executable, str(Path(__file__).with_name("jailed.py")), json.dumps(wish)]
         environment = {
             "PATH": os.environ["PATH"],
             "PYTHONPATH": str(container.parent / "library"),

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.stack.sandbox import Sandbox
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import Outcome, overlay, run, start
 
 

@@ -9,8 +9,8 @@ from typing import Any
 from shoal.node.model.container import ContainerSpec, RestartPolicy
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
 from shoal.node.model.output import AttachSpec
-from shoal.sim import loop
-from shoal.sim.world import World
+from shoal.simulator import loop
+from shoal.simulator.world import World
 
 LAN_SUBNET = "192.168.70.0/24"
 

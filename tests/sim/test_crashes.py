@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 import shoal
-from shoal.checkers.linear import Linear
 from shoal.node.networks.name_server import NameServer
 from shoal.node.programs import ping
 from shoal.node.programs.shell.shell import Shell
+from shoal.scenario.invariants.linearizability import Linear
 from shoal.scenario.load import parse
-from shoal.sim import event_log
-from shoal.sim.play import play
+from shoal.simulator import event_log
+from shoal.simulator.play import play
 
 ROOT = Path(__file__).parents[2]
 SCENARIO = """

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from shoal.scenario.load import load
-from shoal.sim.play import Played, play
+from shoal.simulator.play import Played, play
 
 pytestmark = pytest.mark.slow
 
@@ -20,7 +20,7 @@ TELL = """
 import sys
 from pathlib import Path
 from shoal.scenario.load import load
-from shoal.sim.play import play
+from shoal.simulator.play import play
 sys.stdout.write(play(load(Path(sys.argv[1])), int(sys.argv[2]), trace=True).trace)
 """
 

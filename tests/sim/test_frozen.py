@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from shoal.node.seams import Channel, Unreachable
-from shoal.sim.fabric import DATAGRAM_OVERHEAD_BYTES, SOCKET_BUFFER_BYTES
-from shoal.sim.stage import SimStage
-from shoal.sim.world import World
+from shoal.simulator.testbed import SimStage
+from shoal.simulator.transport import DATAGRAM_OVERHEAD_BYTES, SOCKET_BUFFER_BYTES
+from shoal.simulator.world import World
 from tests.sim.play import address_of, overlay, play, reaches, settle, start
 
 LEASE_S = 3.0

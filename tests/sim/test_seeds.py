@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from shoal.node.errors import Failed
-from shoal.sim.seeds import play_seeds
+from shoal.process_pool import play_seeds
 
 
 def test_outcomes_come_in_the_order_of_the_seeds(tmp_path: Path) -> None:

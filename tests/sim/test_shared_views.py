@@ -6,8 +6,8 @@ from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import Batch, Event, KeyValue
 from shoal.node.state import keys
 from shoal.node.state.view import View
-from shoal.sim.shared_views import SharedViews
-from shoal.sim.store import merge_batches
+from shoal.simulator.shared_views import SharedViews
+from shoal.simulator.store import merge_batches
 
 
 def batch(revision: int, text: str) -> Batch:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from shoal.scenario.load import parse
-from shoal.sim.explore import explore
-from shoal.sim.play import play
-from shoal.sim.shrink import Shrinker
+from shoal.simulator.explore import explore
+from shoal.simulator.play import play
+from shoal.simulator.shrink import Shrinker
 
 pytestmark = pytest.mark.slow
 

@@ -26,7 +26,7 @@ from shoal.node.stack.translation import balancer as balancer_module
 from shoal.node.stack.translation.back_ends import BackEnds
 from shoal.node.stack.translation.balancer import Balancer, NoBackEnd
 from shoal.node.stack.translation.translator import TranslationTableFull
-from shoal.sim.loop import run
+from shoal.simulator.loop import run
 from tests.stack.test_sandbox import Room, soon
 
 SERVICE = "10.0.1.100"

@@ -18,7 +18,7 @@ from shoal.node.stack.echo import EchoError, EchoReply
 from shoal.node.stack.inspect import AddressView
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import SOCKETS_MAX, UdpSocket
-from shoal.sim.loop import VirtualClock, run
+from shoal.simulator.loop import VirtualClock, run
 
 
 class Room:

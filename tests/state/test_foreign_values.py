@@ -11,7 +11,7 @@ import pytest
 from shoal.kvstore.store import Delete, KeyValue, Put, Transaction
 from shoal.node.errors import NodeError
 from shoal.node.state import keys
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.services.asking import ask, create, published, update
 from tests.sim.play import overlay, play, reaches, settle, start
 

@@ -13,7 +13,7 @@ from shoal.node.model.network import NetworkRecord, NetworkSpec, Subnet
 from shoal.node.state import ipam
 from shoal.node.state.network_index import NetworkIndex
 from shoal.node.state.pools import TakenPools
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, reaches, settle, start
 
 

@@ -14,8 +14,8 @@ from shoal.node.errors import Unavailable
 from shoal.node.state import keys
 from shoal.node.state.ledger import CHANGE_TIMEOUT_S, Ledger
 from shoal.node.state.view import View
-from shoal.sim import loop
-from shoal.sim.loop import VirtualClock
+from shoal.simulator import loop
+from shoal.simulator.loop import VirtualClock
 
 KEY = keys.NETWORKS_GUARD
 

@@ -14,7 +14,7 @@ from shoal.node.model.times import NEVER
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.node.state.view import View
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, settle
 
 NETWORK = NetworkRecord(id="n1", name="shop", driver="bridge", scope="local", created=NEVER)

@@ -10,7 +10,7 @@ from shoal.node.errors import Conflict, InvalidParameter, Unavailable
 from shoal.node.model.join_token import fingerprint, parse
 from shoal.node.model.member import Role
 from shoal.node.swarm.joining import JoinRequest
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import play, settle
 
 AUTHORITY = fingerprint(b"an authority")

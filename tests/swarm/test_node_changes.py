@@ -9,7 +9,7 @@ from shoal.node.errors import InvalidParameter, NodeError, Unavailable
 from shoal.node.model.facts import NodeSeen
 from shoal.node.model.member import NodeSpec
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import overlay, play, reaches, settle, start, swarm_keys
 
 DOWN_S = 4.0

@@ -12,7 +12,7 @@ import pytest
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition, Plane
 from shoal.node.datapath.drops import Drop
-from shoal.sim.world import World
+from shoal.simulator.world import World
 from tests.sim.play import address_of, overlay, play, reaches, run, settle, start, swarm_keys
 
 LEASE_S = 3.0

@@ -10,7 +10,7 @@ from shoal.course.load import LabFile
 from shoal.judge.verdict import Line
 from shoal.report.difference import first_difference
 from shoal.scenario.load import parse
-from shoal.sim.play import play
+from shoal.simulator.play import play
 from tests.verdicts.test_front_ends import ECHO, LAB
 from tests.verdicts.ways import CUT, PAIR, run_pytest, typed
 

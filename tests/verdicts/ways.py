@@ -153,7 +153,10 @@ WAYS = {
         "failed",
         "leaks is broken",
         PAIR + "lasts: 2s",
-        ("shoal.checkers.leaks.Leaks.check", lambda self, now: [self.violation(now.at, "planted")]),
+        (
+            "shoal.scenario.invariants.leaks.Leaks.check",
+            lambda self, now: [self.violation(now.at, "planted")],
+        ),
     ),
     "crash in a node": Way(
         "failed", "planted", PAIR + "lasts: 1s", ("shoal.node.networks.name_server.NameServer._accept", crash)

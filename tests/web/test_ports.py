@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from shoal.launch.cluster import ClusterError
+from shoal.cluster.record import ClusterError
 from shoal.web.address import open_port
 
 ADDRESS = "127.0.251.2"

@@ -14,7 +14,7 @@ from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
 from shoal.scenario.fork import forked
 from shoal.scenario.load import load, parse
 from shoal.scenario.result import Answer, Line, Result
-from shoal.sim.play import play
+from shoal.simulator.play import play
 from shoal.web import document
 from shoal.web.recorder import Recorder
 from shoal.web.runs import Recording, about_run, record_simulation

@@ -11,13 +11,13 @@ import sys
 import click
 from rich.filesize import decimal
 
-from shoal.capture.live import Capture, Limits, Progress
-from shoal.capture.sink import Sink
 from shoal.cli.node_calls import check_running
 from shoal.cli.output import name_option, next_step, say_what_watching_costs
 from shoal.cli.parameter_types import BYTES, NODE, TIME
 from shoal.cli.terminal import live_line
-from shoal.launch.cluster import ClusterError, NodeEntry, existing
+from shoal.cluster.capture.live import Capture, Limits, Progress
+from shoal.cluster.capture.sink import Sink
+from shoal.cluster.record import ClusterError, NodeEntry, existing
 from shoal.node.model.capture import CaptureFilter
 from shoal.scenario.fault_text import describe
 
@@ -128,12 +128,12 @@ class TerminalOutput:
         self._has_line = False
 
     def emit(self, sentence: str) -> None:
-        """See shoal/capture/live.py."""
+        """See shoal/cluster/capture/live.py."""
         self.end_line()
         click.echo(sentence, err=True)
 
     def show(self, progress: Progress) -> None:
-        """See shoal/capture/live.py."""
+        """See shoal/cluster/capture/live.py."""
         if self._is_live:
             live_line(f"{summary(progress)}  (Ctrl-C stops it)")
             self._has_line = True

@@ -15,7 +15,7 @@ from shoal.cli.output import CommandGroup, json_option, next_step, print_json, p
 from shoal.suggestions import CERTIFICATES_VARIABLE, DEFAULT_CERTIFICATES, suggested_certs
 
 if TYPE_CHECKING:
-    from shoal.launch.authority import IssuedCertificate
+    from shoal.cluster.authority import IssuedCertificate
 
 SOON_DAYS = 14
 DAY_S = 86_400
@@ -76,7 +76,7 @@ def authority(name: str, days: int, directory: Path) -> None:
     shoal certs authority
     shoal certs authority --name classroom -C ~/classroom
     """
-    from shoal.launch.authority import make_authority
+    from shoal.cluster.authority import make_authority
 
     place = make_authority(directory, name, time.time(), days)
     click.echo(f"{place}: keep this directory secret. Its key can sign certificates for anybody.")
@@ -113,8 +113,8 @@ def etcd(name: str, dns_names: tuple[str, ...], **details: Any) -> None:
     \b
     shoal certs etcd etcd-1 --address 10.0.0.1
     """
+    from shoal.cluster.live.etcd import HISTORY_REVISIONS
     from shoal.kvstore.etcd_connection import SERVER_NAME
-    from shoal.launch.etcd import HISTORY_REVISIONS
 
     place = _issue(name, "store", dns_names=(SERVER_NAME, "localhost", *dns_names), **details)
     click.echo(f"{place}: copy it only to the machine of this member.")
@@ -151,7 +151,7 @@ def list_all(directory: Path, as_json: bool) -> None:
     shoal certs list
     shoal certs list --json | jq -r '.[] | select(.days_left < 14) | .name'
     """
-    from shoal.launch.authority import list_certificates
+    from shoal.cluster.authority import list_certificates
     from shoal.node.wire.x509 import day
 
     now = time.time()
@@ -172,7 +172,7 @@ def list_all(directory: Path, as_json: bool) -> None:
 
 
 def _issue(name: str, part: Any, *, directory: Path, days: int, replace: bool, **places: Any) -> Path:
-    from shoal.launch.authority import issue
+    from shoal.cluster.authority import issue
     from shoal.node.wire.x509 import BadCertificate, Subject
 
     try:

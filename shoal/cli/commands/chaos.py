@@ -12,8 +12,8 @@ from shoal.cli.fault_injection import inject, running_nodes, scope_of, scope_opt
 from shoal.cli.node_calls import call_nodes
 from shoal.cli.output import CommandGroup, json_option, name_option, next_step, print_json, print_table
 from shoal.cli.parameter_types import NODE, TIME
-from shoal.launch.cluster import ClusterError, existing
-from shoal.launch.lifecycle import send_command
+from shoal.cluster.lifecycle import send_command
+from shoal.cluster.record import ClusterError, existing
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Partition, Plane
 from shoal.scenario.containers import Seconds

@@ -9,8 +9,8 @@ import click
 from shoal.cli.fault_injection import fault, lasts_option
 from shoal.cli.output import CommandGroup, json_option, name_option, next_step, print_json
 from shoal.cli.parameter_types import FRACTION, SPAN, TIME
-from shoal.launch.cluster import ClusterError, live
-from shoal.launch.lifecycle import send_command
+from shoal.cluster.lifecycle import send_command
+from shoal.cluster.record import ClusterError, live
 from shoal.node.chaos import kinds
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.scenario import model

@@ -29,7 +29,7 @@ def command(store: tuple[str, ...], certificates: Path | None, name: str) -> Non
     shoal connect 10.0.0.1:2379 --certificates certificates/bench --name classroom
     shoal chaos partition node-1 node-2 --for 20s --name classroom
     """
-    from shoal.launch.remote import connect
+    from shoal.cluster.remote import connect
 
     cluster = asyncio.run(connect(name, store, certificates))
     names = ", ".join(entry.config.name for entry in cluster.nodes)

@@ -11,10 +11,10 @@ import click
 from shoal.cli.start_progress import StartProgress
 from shoal.cli.tour.guide import Tour, TourEnded
 from shoal.cli.tour.scenes import SCENES
-from shoal.launch.cluster import ClusterError
-from shoal.launch.engine import EngineError
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
+from shoal.cluster.engine_client import EngineError
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.record import ClusterError
 from shoal.suggestions import DEFAULT_CLUSTER, extending_path, is_on_path, pointing_docker, suggested
 
 CLUSTER = "demo"

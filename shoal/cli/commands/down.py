@@ -7,8 +7,8 @@ import os
 import click
 
 from shoal.cli.output import name_option, next_step, print_error
-from shoal.launch.cluster import ClusterError, NewerCluster, cluster_names, directory_of, load
-from shoal.launch.lifecycle import stop
+from shoal.cluster.lifecycle import stop
+from shoal.cluster.record import ClusterError, NewerCluster, cluster_names, directory_of, load
 from shoal.suggestions import suggested
 
 

@@ -8,7 +8,7 @@ from shoal.cli.fault_injection import running_nodes
 from shoal.cli.node_calls import call_nodes
 from shoal.cli.output import json_option, name_option, print_json, print_table
 from shoal.cli.parameter_types import NODE
-from shoal.launch.cluster import existing
+from shoal.cluster.record import existing
 from shoal.node.datapath.drops import EXPLANATIONS
 
 

@@ -8,7 +8,7 @@ import click
 
 from shoal.cli.output import name_option
 from shoal.cli.parameter_types import NODE
-from shoal.launch.cluster import existing
+from shoal.cluster.record import existing
 from shoal.suggestions import pointing_docker, suggested
 
 

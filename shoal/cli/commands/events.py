@@ -14,7 +14,7 @@ import msgspec
 from shoal.cli.output import name_option
 from shoal.cli.parameter_types import NODE
 from shoal.cli.terminal import styled
-from shoal.launch.cluster import Cluster, ClusterError, live
+from shoal.cluster.record import Cluster, ClusterError, live
 from shoal.node.edge.log_lines import field
 from shoal.node.model.telemetry import TelemetryEvent
 from shoal.node.model.telemetry import schema as described
@@ -73,7 +73,7 @@ async def _show(
     kind: str | None,
     as_json: bool,
 ) -> None:
-    from shoal.launch.event_stream import listen
+    from shoal.cluster.event_stream import listen
 
     shown = 0
     async with aclosing(listen(broker, cluster, follow=follow)) as events:

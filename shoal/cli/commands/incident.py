@@ -14,7 +14,7 @@ from shoal.cli.start_progress import StartProgress
 from shoal.suggestions import extending_path, is_on_path, suggested
 
 if TYPE_CHECKING:
-    from shoal.incidents.incident import Command, Incident
+    from shoal.scenario.incidents.incident import Command, Incident
     from shoal.scenario.model import Scenario
     from shoal.scenario.result import Result
 
@@ -30,7 +30,7 @@ class IncidentName(click.ParamType[str]):
         self, ctx: click.Context, param: click.Parameter, incomplete: str
     ) -> list[CompletionItem]:
         """Return the incidents that begin with this text."""
-        from shoal.incidents.incident import names
+        from shoal.scenario.incidents.incident import names
 
         return [CompletionItem(name) for name in names() if name.startswith(incomplete)]
 
@@ -52,7 +52,7 @@ def command() -> None:
 @json_option
 def list_command(as_json: bool) -> None:
     """Show all incidents."""
-    from shoal.incidents.incident import incident, names
+    from shoal.scenario.incidents.incident import incident, names
 
     pages = {name: incident(name).page for name in names()}
     if as_json:
@@ -153,16 +153,16 @@ def _played(scenario: Scenario, seed: int | None, *, silent: bool) -> Result:
             click.echo(moment(at, what))
 
     if seed is None:
-        from shoal.launch.play import play as play_live
+        from shoal.cluster.testbed.play import play as play_live
 
         return play_live(scenario, emit=emit, progress=starting.show)
-    from shoal.sim.play import play
+    from shoal.simulator.play import play
 
     return play(scenario, seed, emit=emit).result
 
 
 def _find(name: str) -> Incident | None:
-    from shoal.incidents.incident import incident, names
+    from shoal.scenario.incidents.incident import incident, names
 
     try:
         return incident(name)

@@ -286,7 +286,7 @@ def verify_labs(labs: tuple[str, ...], seeds: int, only_solution: bool, as_json:
     """Test that a lab gives its solution all points, and each wrong answer its reason."""
     from shoal.course.load import find
     from shoal.course.verify import untested_checks, verify, wrong_answers
-    from shoal.sim.seeds import play_seeds
+    from shoal.process_pool import play_seeds
 
     problems: list[str] = []
     with errors_told("verifying"):

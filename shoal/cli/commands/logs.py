@@ -10,8 +10,8 @@ import click
 from shoal.cli.output import json_option, name_option, next_step
 from shoal.cli.parameter_types import NODE
 from shoal.cli.terminal import styled
-from shoal.launch.cluster import existing
-from shoal.launch.log_files import LogFile
+from shoal.cluster.log_files import LogFile
+from shoal.cluster.record import existing
 from shoal.node.edge.log_lines import json_line, read, text_line
 from shoal.node.settings import LOG_LEVELS
 from shoal.suggestions import suggested

@@ -192,7 +192,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
 
     ARGUMENTS are for the program. Exit code 0: passed; 1: failed; 2: it cannot start; 3: undecided.
     """
-    from shoal.launch.cluster import ClusterError
+    from shoal.cluster.record import ClusterError
     from shoal.maelstrom.programs.choose import choose
     from shoal.maelstrom.programs.launcher import NoStart
     from shoal.node.errors import Failed

@@ -10,7 +10,7 @@ import click
 
 from shoal.cli.output import name_option
 from shoal.cli.parameter_types import NODE
-from shoal.launch.cluster import Cluster, ClusterError, live
+from shoal.cluster.record import Cluster, ClusterError, live
 from shoal.node.config import NodeConfig
 from shoal.suggestions import suggested
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 import click
 
 from shoal.cli.output import CommandGroup, name_option
-from shoal.launch.cluster import ClusterError, live
+from shoal.cluster.record import ClusterError, live
 
 
 @click.group(cls=CommandGroup)
@@ -56,7 +56,7 @@ def _broker(name: str) -> str:
 
 
 async def _hear(place: str, topics: tuple[str, ...], count: int | None) -> None:
-    from shoal.launch.event_stream import connected
+    from shoal.cluster.event_stream import connected
 
     async with connected(place) as client:
         for topic in topics:
@@ -71,7 +71,7 @@ async def _hear(place: str, topics: tuple[str, ...], count: int | None) -> None:
 
 
 async def _say(place: str, topic: str, message: str, *, retain: bool) -> None:
-    from shoal.launch.event_stream import connected
+    from shoal.cluster.event_stream import connected
 
     async with connected(place) as client:
         await client.publish(topic, message, 1, retain)

@@ -10,8 +10,8 @@ import click
 
 from shoal.cli.output import name_option, next_step
 from shoal.cli.parameter_types import NODE, TIME
-from shoal.launch import lifecycle
-from shoal.launch.cluster import NodeEntry, existing
+from shoal.cluster import lifecycle
+from shoal.cluster.record import NodeEntry, existing
 from shoal.suggestions import suggested
 
 LOOK_S = 0.1

@@ -44,12 +44,12 @@ def command(
     """
     from msgspec import structs
 
-    from shoal.launch.compose import read_model
-    from shoal.launch.play import play
+    from shoal.cluster.testbed.compose import read_model
+    from shoal.cluster.testbed.play import play
     from shoal.report.summary import moment
     from shoal.scenario.chaos import drawn
     from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.stage import NotHere
+    from shoal.scenario.testbed import NotHere
 
     starting = StartProgress()
 

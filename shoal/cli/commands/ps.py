@@ -8,8 +8,8 @@ from typing import Any
 import click
 
 from shoal.cli.output import json_option, name_option, next_step, print_json, print_table
-from shoal.launch.cluster import existing
-from shoal.launch.engine import containers_of, name_of, task_names
+from shoal.cluster.engine_client import containers_of, name_of, task_names
+from shoal.cluster.record import existing
 from shoal.suggestions import pointing_docker
 
 COLUMNS = ("NODE", "CONTAINER", "IMAGE", "STATUS", "ADDRESSES", "PORTS")

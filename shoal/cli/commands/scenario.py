@@ -25,9 +25,9 @@ def command() -> None:
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
 def check(files: tuple[Path, ...]) -> int:
     """Check scenario files. Errors have a line and column."""
-    from shoal.launch.compose import read_model
+    from shoal.cluster.testbed.compose import read_model
     from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.stage import NotHere
+    from shoal.scenario.testbed import NotHere
 
     wrong = 0
     for file in files:
@@ -60,7 +60,7 @@ def list_steps(as_json: bool) -> None:
     from dataclasses import asdict
 
     from shoal.cli.output import next_step, print_json, print_table
-    from shoal.scenario.shape import FAULT_KEYS, steps
+    from shoal.scenario.load_errors import FAULT_KEYS, steps
     from shoal.suggestions import suggested
 
     if as_json:
@@ -86,8 +86,8 @@ def list_steps(as_json: bool) -> None:
 @json_option
 def list_invariants(as_json: bool) -> None:
     """List the invariants that Shoal checks in every run."""
-    from shoal.checkers.catalogue import KINDS
     from shoal.cli.output import print_json, print_table
+    from shoal.scenario.invariants.catalogue import KINDS
 
     rows = [(kind.name, kind.sentence) for kind in KINDS]
     if as_json:

@@ -79,16 +79,16 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     """
     from msgspec import structs
 
+    from shoal.cli.debug_prompt import debug
     from shoal.cli.seeds import played, until_one_fails
-    from shoal.cli.standstill import debug
+    from shoal.dask_pool import machines_at
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
     from shoal.scenario.chaos import drawn
     from shoal.scenario.fork import forked
     from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.stage import NotHere
-    from shoal.sim.machines import machines_at
-    from shoal.sim.play import replayed, with_messages
+    from shoal.scenario.testbed import NotHere
+    from shoal.simulator.play import replayed, with_messages
 
     trace: Path | None = options["trace"]
     _check_options(count, options)
@@ -156,7 +156,7 @@ def command_for(file: Path, python: dict[str, str]) -> str:
 def _versions(scenario: Scenario) -> str:
     """Return the versions that the programs of a scenario need for the same run; "" if it has none."""
     from shoal.scenario.validation import all_programs
-    from shoal.sim.versions import versions
+    from shoal.simulator.versions import versions
 
     folders = {program.files for _, program in all_programs(scenario) if program.files}
     return versions(scenario.settings.get("python", sys.executable), sorted(folders)) if folders else ""
@@ -164,7 +164,7 @@ def _versions(scenario: Scenario) -> str:
 
 def _one(scenario: Scenario, seed: int, trace: Path | None, *, silent: bool) -> Result:
     from shoal.report.summary import moment
-    from shoal.sim.play import play
+    from shoal.simulator.play import play
 
     def emit(at: float, what: str) -> None:
         if not silent:
@@ -212,8 +212,8 @@ def _shrink(
 
     from shoal.report.messages import text
     from shoal.scenario.load import with_relative_folders, written
-    from shoal.sim.play import play, with_messages
-    from shoal.sim.shrink import Shrinker
+    from shoal.simulator.play import play, with_messages
+    from shoal.simulator.shrink import Shrinker
 
     shrunk = Shrinker(result.seed, result.failures[0], live_line).shrink(scenario)
     live_line("")

@@ -10,8 +10,8 @@ import click
 
 from shoal.cli import service_status
 from shoal.cli.output import json_option, name_option, next_step, print_json, print_table, table
-from shoal.launch.cluster import NodeEntry, existing
-from shoal.launch.engine import Engine, EngineError
+from shoal.cluster.engine_client import Engine, EngineError
+from shoal.cluster.record import NodeEntry, existing
 from shoal.suggestions import pointing_docker
 
 if TYPE_CHECKING:

@@ -8,12 +8,12 @@ import sys
 import click
 import msgspec
 
-from shoal.capture.walk import Step
 from shoal.cli.output import json_option, name_option, next_step, print_json, say_what_watching_costs
 from shoal.cli.packet_trace import fitted, incomplete, story, trace
 from shoal.cli.parameter_types import NODE
-from shoal.launch.cluster import existing
-from shoal.launch.engine import containers_of, meant_by
+from shoal.cluster.capture.walk import Step
+from shoal.cluster.engine_client import containers_of, meant_by
+from shoal.cluster.record import existing
 from shoal.suggestions import suggested
 
 

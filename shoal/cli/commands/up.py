@@ -9,10 +9,10 @@ import click
 
 from shoal.cli.output import name_option, next_step, python_option
 from shoal.cli.start_progress import StartProgress
-from shoal.launch.cluster import Cluster
-from shoal.launch.layout import ClusterOptions
-from shoal.launch.lifecycle import start, stop
-from shoal.launch.processes import alive
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.processes import alive
+from shoal.cluster.record import Cluster
 from shoal.suggestions import pointing_docker, suggested
 from shoal.web.address import serve_later
 
@@ -129,7 +129,7 @@ def command(
 
 def _simulate(options: ClusterOptions) -> Cluster:
     """Start a simulated cluster. Raises UsageError, ClusterError."""
-    from shoal.simulated_cluster import launch, recording
+    from shoal.cluster.simulated import lifecycle, recording
 
     for option, is_given in (
         ("--block", options.block is not None),
@@ -150,7 +150,7 @@ def _simulate(options: ClusterOptions) -> Cluster:
         swarm=options.swarm,
         settings={**chosen, **options.settings},
     )
-    return launch.start(options.name, beginning)
+    return lifecycle.start(options.name, beginning)
 
 
 def _settings(texts: tuple[str, ...]) -> dict[str, str]:

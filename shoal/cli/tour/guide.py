@@ -12,9 +12,9 @@ import click
 
 from shoal.cli.packet_trace import fitted
 from shoal.cli.terminal import live_line, styled
-from shoal.launch.cluster import Cluster, directory_of
-from shoal.launch.engine import Engine
-from shoal.launch.processes import marked_processes
+from shoal.cluster.engine_client import Engine
+from shoal.cluster.processes import marked_processes
+from shoal.cluster.record import Cluster, directory_of
 from shoal.suggestions import suggested
 
 POLL_S = 0.05

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from shoal.cli.tour.guide import Tour
-from shoal.launch.processes import MARKER
+from shoal.cluster.processes import MARKER
 
 EXAMPLE = Path(__file__).with_name("example_plugin.py")
 """A link to deploy/plugins/example.py, so that an installed Shoal has the example too."""

@@ -14,10 +14,10 @@ from shoal.cli.tour.lan import on_the_lan
 from shoal.cli.tour.plugin import network_plugin
 from shoal.cli.tour.ports import published_port
 from shoal.cli.tour.service import service_on_all_hosts
-from shoal.launch.cluster import Cluster, existing
-from shoal.launch.connections import etcdctl
-from shoal.launch.engine import EngineError
-from shoal.launch.lifecycle import do_to_node, restart
+from shoal.cluster.connections import etcdctl
+from shoal.cluster.engine_client import EngineError
+from shoal.cluster.lifecycle import do_to_node, restart
+from shoal.cluster.record import Cluster, existing
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition, Plane
 from shoal.node.containers.runtimes import NO_REAL_PROGRAMS

@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import quote
 
-from shoal.launch.cluster import ClusterError
-from shoal.launch.stage import LiveStage
+from shoal.cluster.record import ClusterError
+from shoal.cluster.testbed.testbed import LiveStage
 from shoal.scenario.container_body import container_body
 from shoal.scenario.containers import ScenarioContainer
-from shoal.scenario.stage import Outcome
+from shoal.scenario.testbed import Outcome
 from shoal.scenario.user import complaint, ok
 
 NETWORK = "maelstrom"

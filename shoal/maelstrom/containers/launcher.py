@@ -16,8 +16,8 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from shoal.launch.cluster import ClusterError, live
-from shoal.launch.stage import LiveStage
+from shoal.cluster.record import ClusterError, live
+from shoal.cluster.testbed.testbed import LiveStage
 from shoal.maelstrom.containers import carrier
 from shoal.maelstrom.containers.channel import Channel
 from shoal.maelstrom.containers.container import CARRIER_AT, NETWORK, Container, Requests

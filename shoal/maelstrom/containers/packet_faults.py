@@ -6,8 +6,8 @@ import asyncio
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from shoal.launch.cluster import ClusterError
-from shoal.launch.stage import LiveStage
+from shoal.cluster.record import ClusterError
+from shoal.cluster.testbed.testbed import LiveStage
 from shoal.maelstrom.network import Link
 from shoal.node.chaos.faults import FAULT_S_MAX, Direction, Injection, IpProtocol, Scope
 from shoal.node.chaos.kinds import Duplicate, Kind, Loss, Partition, Plane

@@ -17,9 +17,9 @@ from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.programs.launcher import NoStart, Start
 from shoal.maelstrom.settings import Limits
-from shoal.sim.kernel.folders import make_root, remove
-from shoal.sim.kernel.fork_server import Execution, fork_server
-from shoal.sim.kernel.processes import ChildProcess, JailedProcess
+from shoal.simulator.kernel.folders import make_root, remove
+from shoal.simulator.kernel.fork_server import Execution, fork_server
+from shoal.simulator.kernel.processes import ChildProcess, JailedProcess
 
 APP = "/app"
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOME": "/", "LANG": "C.UTF-8"}
@@ -56,7 +56,7 @@ class Jails:
         return [there if word == str(self._program) else word for word in command]
 
     def describe(self, start: Start, shown: Sequence[Path] | None = None) -> dict[str, object]:
-        """Return the jail of a node (Jail in shoal/shim/jail.py).
+        """Return the jail of a node (Jail in shoal/linux/jail.py).
 
         ``shown`` is for a program that is no fork of the warm Python: the other files that it needs.
         """

@@ -12,7 +12,7 @@ from typing import Protocol
 
 from shoal.linux import syscalls
 from shoal.maelstrom.messages import LINE_BYTES_MAX
-from shoal.sim.kernel.processes import ChildProcess, PlainProcess
+from shoal.simulator.kernel.processes import ChildProcess, PlainProcess
 
 FILE_BYTES_MAX = 256 << 20
 """The largest file that a program may write."""

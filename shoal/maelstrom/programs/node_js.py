@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from shoal.launch.versions import NoVersion, Version, dotted, version_of
+from shoal.cluster.live.versions import NoVersion, Version, dotted, version_of
 from shoal.maelstrom.programs.launcher import NoStart
 from shoal.packages import install_command
 

@@ -17,9 +17,9 @@ from shoal.node.programs.process import Handlers, Process, Userland
 from shoal.node.programs.streams import Pipe, Writer
 from shoal.node.seams import Clock
 from shoal.node.stack.sandbox import Sandbox
-from shoal.sim.kernel.fork_server import Description, ProgramProcess
-from shoal.sim.kernel.guest import Guest
-from shoal.sim.kernel.inodes import Inodes
+from shoal.simulator.kernel.fork_server import Description, ProgramProcess
+from shoal.simulator.kernel.guest import Guest
+from shoal.simulator.kernel.inodes import Inodes
 
 
 class PythonLauncher:

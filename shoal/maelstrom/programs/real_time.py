@@ -8,7 +8,7 @@ import signal
 from contextlib import ExitStack
 
 from shoal.maelstrom.programs.launcher import Execute, Lines, Output, Program, Start, ending
-from shoal.sim.kernel.processes import ChildProcess
+from shoal.simulator.kernel.processes import ChildProcess
 
 UNREAD_BYTES_MAX = 64 << 20
 """Input that a program has not read. One with more has stopped reading."""

@@ -21,7 +21,7 @@ import msgspec
 from shoal.maelstrom.messages import LINE_BYTES_MAX
 from shoal.maelstrom.programs.launcher import Execute, Output, Program, Start, ending
 from shoal.node.seams import Clock, Timer
-from shoal.sim.kernel.processes import has_ended
+from shoal.simulator.kernel.processes import has_ended
 
 JAVASCRIPT_SHIM = Path(__file__).with_name("shim.js")
 GO_SETTINGS = "asynctimerchan=0,randseednop=0"

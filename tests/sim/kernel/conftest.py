@@ -9,8 +9,8 @@ import pytest
 
 import shoal
 from shoal.node.model.container import ContainerSpec, RestartPolicy
-from shoal.sim import loop
-from shoal.sim.world import World
+from shoal.simulator import loop
+from shoal.simulator.world import World
 from tests.sim import play
 
 

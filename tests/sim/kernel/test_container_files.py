@@ -15,8 +15,8 @@ import pytest
 from shoal.node.model.mount import MountPoint
 from shoal.node.programs.archive import SimulatedFiles
 from shoal.node.programs.files import Files
-from shoal.sim.kernel import container_files
-from shoal.sim.kernel.container_files import HostFolders
+from shoal.simulator.kernel import container_files
+from shoal.simulator.kernel.container_files import HostFolders
 
 IMAGE = {"/etc/passwd": "root:x:0:0\n", "/etc/os-release": "NAME=x\n"}
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.sim.kernel.durable_folder import DurableFolder
+from shoal.simulator.kernel.durable_folder import DurableFolder
 
 HISTORIES = 1_000
 STEPS = 25

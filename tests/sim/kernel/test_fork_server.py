@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from shoal.node.errors import Failed
-from shoal.sim.kernel.fork_server import ForkServer
+from shoal.simulator.kernel.fork_server import ForkServer
 from tests.patience import wait_until
 
 BUSY = """

@@ -9,7 +9,7 @@ from tests.sim.play import Outcome
 
 SPEAKS_BY_ITSELF = """
     import json, random, sys
-    from _shoal.shim import simulation
+    from _shoal.simulator.shim import simulation
 
     chance = random.Random(int(sys.argv[1]))
     numbers = [*range(-1, 9), 2**31, 2**63 - 1, -2**63]
@@ -55,7 +55,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
     [
         (
             """
-            from _shoal.shim import simulation
+            from _shoal.simulator.shim import simulation
 
             while True:
                 simulation._write(simulation.connection, b'[[],["local_address",1]]')
@@ -64,7 +64,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
         ),
         (
             """
-            from _shoal.shim import simulation
+            from _shoal.simulator.shim import simulation
 
             simulation._write(simulation.connection, b'[[["wait",null]],["exit",0]]')
             simulation._read_into(simulation.connection, [bytearray(100)])
@@ -80,7 +80,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
 def test_a_program_is_told_what_it_may_not_do(
     play_programs: Play, monkeypatch: pytest.MonkeyPatch, program: str, sentence: str
 ) -> None:
-    monkeypatch.setattr("shoal.sim.kernel.runtime.PATIENCE_S", 2.0)
+    monkeypatch.setattr("shoal.simulator.kernel.runtime.PATIENCE_S", 2.0)
 
     async def story(computers: Computers) -> tuple[Outcome, Outcome]:
         return await computers.run("node-1", program), await computers.run("node-1", "print('fine')")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 import shoal
-from shoal.sim.kernel.channel_table import ChannelTable
-from shoal.sim.kernel.channels import Answered
+from shoal.simulator.kernel.channel_table import ChannelTable
+from shoal.simulator.kernel.channels import Answered
 
 CONNECTS = """
 import asyncio

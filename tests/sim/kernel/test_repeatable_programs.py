@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import shoal
-from shoal.sim.kernel.fork_server import end_fork_servers
+from shoal.simulator.kernel.fork_server import end_fork_servers
 
 PROGRAM = """
 import os, random, secrets, socket, tempfile, threading, time, uuid
@@ -32,8 +32,8 @@ print(os.listdir(), [entry.name for entry in os.scandir()], socket.gethostname()
 """
 WORLD = """
 import sys
-from shoal.sim import loop
-from shoal.sim.world import World
+from shoal.simulator import loop
+from shoal.simulator.world import World
 from tests.sim import play
 
 async def main():

@@ -1,0 +1,130 @@
+"""Lets a person look around in a simulated world that stands still at a failure.
+
+Time passes only while a command of theirs needs it.
+"""
+
+from __future__ import annotations
+
+import math
+import shlex
+import sys
+from collections.abc import Awaitable, Callable, Mapping
+from typing import TYPE_CHECKING
+
+import click
+
+if TYPE_CHECKING:
+    from shoal.judge.verdict import Verdict
+    from shoal.scenario.model import Scenario
+    from shoal.scenario.testbed import Stage
+
+LOG_LINES = 50
+HELP = """\
+ps                          the containers
+logs NAME                   what a container has printed
+exec NAME COMMAND ...       run a command in a container
+inspect NAME                all that the engine knows of a container
+sleep SECONDS               let the world go on
+quit
+"""
+
+
+def debug(scenario: Scenario, seed: int) -> Verdict:
+    """Play a scenario until its first failure, and let the person look around. Return the verdict.
+
+    The first run finds the failure, and the second one stops at it. In the second one, `breakpoint()` in a
+    program opens a debugger.
+    """
+    from shoal.report.summary import moment
+    from shoal.simulator.kernel.fork_server import lend_terminal
+    from shoal.simulator.play import play
+
+    verdict = play(scenario, seed).result.verdict
+    failures = verdict.findings
+    lend_terminal(scenario.settings.get("python", sys.executable))
+    homes = {name: container.on for name, container in scenario.containers.items()}
+
+    async def look_around(stage: Stage) -> None:
+        if failures:
+            click.echo(f"\nseed {seed} fails here: {failures[0].text}")
+        await Standstill(stage, homes).look_around()
+
+    play(
+        scenario,
+        seed,
+        emit=lambda at, what: click.echo(moment(at, what)),
+        until=failures[0].at if failures else math.inf,
+        at_end=look_around,
+    )
+    return verdict
+
+
+class Standstill:
+    """Answers commands like those of docker. ``homes`` has the node of each container."""
+
+    def __init__(self, stage: Stage, homes: Mapping[str, str]) -> None:
+        self._stage = stage
+        self._homes = homes
+
+    async def look_around(self) -> None:
+        """Ask for commands until the person quits."""
+        click.echo(f"\nThe world stands still at {self._stage.now():.3f} s. Look around:\n{HELP}", nl=False)
+        while True:
+            try:
+                # Nothing else can run meanwhile, and this is the purpose.
+                words = shlex.split(input(f"{self._stage.now():.3f} s> "))  # noqa: ASYNC250
+            except EOFError:
+                return
+            except ValueError as error:  # a quotation mark without its twin
+                click.echo(str(error))
+                continue
+            if words[:1] == ["docker"]:
+                del words[0]
+            if words[:1] in (["quit"], ["exit"]):
+                return
+            if words:
+                click.echo(await self._answer(words[0], words[1:]))
+
+    async def _answer(self, verb: str, arguments: list[str]) -> str:
+        commands: dict[str, Callable[[list[str]], Awaitable[str]]] = {
+            "ps": self._ps,
+            "sleep": self._sleep,
+            "logs": self._logs,
+            "exec": self._execute,
+            "inspect": self._inspect,
+        }
+        if verb not in commands:
+            return HELP
+        if verb not in ("ps", "sleep") and (not arguments or arguments[0] not in self._homes):
+            return f"name one of the containers: {', '.join(self._homes)}"
+        return (await commands[verb](arguments)).rstrip("\n")
+
+    async def _ps(self, _arguments: list[str]) -> str:
+        import json
+
+        lines = []
+        for name, node in self._homes.items():
+            outcome = await self._stage.request(node, "GET", f"/containers/{name}/json")
+            status = json.loads(outcome.text)["State"]["Status"] if outcome.code == 200 else outcome.text
+            lines.append(f"{name:16} {node:10} {status}")
+        return "\n".join(lines)
+
+    async def _sleep(self, arguments: list[str]) -> str:
+        try:
+            seconds = float(arguments[0])
+        except (IndexError, ValueError):
+            return "say how many seconds: sleep 0.5"
+        await self._stage.sleep_until(self._stage.now() + seconds)
+        return ""
+
+    async def _logs(self, arguments: list[str]) -> str:
+        return (await self._stage.logs(self._homes[arguments[0]], arguments[0], LOG_LINES)).text
+
+    async def _execute(self, arguments: list[str]) -> str:
+        name, *command = arguments
+        outcome = await self._stage.execute(self._homes[name], name, tuple(command) or ("sh", "-c", ""))
+        return outcome.text if outcome.code == 0 else f"{outcome.text}(exit code {outcome.code})"
+
+    async def _inspect(self, arguments: list[str]) -> str:
+        name = arguments[0]
+        return (await self._stage.request(self._homes[name], "GET", f"/containers/{name}/json")).text

@@ -1,0 +1,151 @@
+"""Makes a certificate authority, and signs certificates with it. Each has a directory of its own:
+
+    authority/   ca.pem, ca-key.pem            the signing key; it stays on this machine
+    node-1/      ca.pem, cert.pem, key.pem     to be copied to the machine of node-1
+    etcd-1/  bench/  ...
+
+Only the owner can read the files (0600). Existing files are only replaced on request.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.cluster.layout import etcd_address
+from shoal.cluster.record import AUTHORITY, BENCH, METRICS_PASSWORD, Cluster, ClusterError, store_name
+from shoal.kvstore.etcd_connection import SERVER_NAME
+from shoal.node.config import AUTHORITIES, AUTHORITY_KEY, CERTIFICATE, KEY
+from shoal.node.settings import NODE_NAME
+from shoal.node.wire import x509
+from shoal.node.wire.x509 import AUTHORITY_DAYS, DAY_S, Subject
+from shoal.suggestions import suggested_certs
+
+CLOCK_BACK_S = 365 * DAY_S
+"""The clock of the machine may be set back this far while a cluster is running."""
+
+
+@dataclass(frozen=True, slots=True)
+class IssuedCertificate:
+    """A directory, and what the certificate in it says."""
+
+    path: Path
+    shown: x509.CertificateInfo
+
+
+def make_authority(directory: Path, name: str, now: float, days: int = x509.AUTHORITY_DAYS) -> Path:
+    """Make the authority; return its directory. ``now`` is in seconds since 1970. Raises ClusterError."""
+    place = directory / AUTHORITY
+    if place.exists():
+        raise ClusterError(
+            f"there is already an authority in {place}. A new one would make its certificates invalid: "
+            "choose another --directory"
+        )
+    with _complaints():
+        made = x509.new_authority(name, now, days)
+    write_private_files(place, {AUTHORITIES: made.certificate, AUTHORITY_KEY: made.key})
+    return place
+
+
+def issue(
+    directory: Path,
+    subject: x509.Subject,
+    now: float,
+    days: int = x509.CERTIFICATE_DAYS,
+    *,
+    replace: bool = False,
+) -> Path:
+    """Make a key and a certificate; return their directory. Raises ClusterError."""
+    place = directory / subject.name
+    if subject.name == AUTHORITY or not NODE_NAME.fullmatch(subject.name):
+        raise ClusterError(
+            f'"{subject.name}" cannot name a certificate: use at most 63 letters, digits and . _ -'
+        )
+    if place.exists() and not replace:
+        raise ClusterError(f"{place} already exists: use --replace to replace the certificate")
+    authority = _authority(directory)
+    with _complaints():
+        made = x509.issued(authority, subject, now, days)
+    # The certificate is written last: a reader in between notices that key and certificate do not match.
+    write_private_files(
+        place, {AUTHORITIES: authority.certificate, KEY: made.key, CERTIFICATE: made.certificate}
+    )
+    return place
+
+
+def list_certificates(directory: Path) -> list[IssuedCertificate]:
+    """Return the authority, then all others by name. Raises ClusterError."""
+    paths = [directory / AUTHORITY / AUTHORITIES, *sorted(directory.glob(f"*/{CERTIFICATE}"))]
+    if not paths[0].exists():
+        new = suggested_certs("authority", directory)
+        raise ClusterError(f'there is no authority in {directory}: "{new}" makes one')
+    return [IssuedCertificate(path.parent, _shown(path)) for path in paths]
+
+
+def _shown(path: Path) -> x509.CertificateInfo:
+    try:
+        return x509.shown(path.read_bytes())
+    except (OSError, x509.BadCertificate) as error:
+        raise ClusterError(f"{path} cannot be read: {error}") from None
+
+
+def _authority(directory: Path) -> x509.KeyPair:
+    place = directory / AUTHORITY
+    try:
+        return x509.KeyPair((place / AUTHORITIES).read_bytes(), (place / AUTHORITY_KEY).read_bytes())
+    except OSError as error:
+        new = suggested_certs("authority", directory)
+        raise ClusterError(
+            f'{error.filename} cannot be read ({error.strerror}): "{new}" makes an authority'
+        ) from None
+
+
+@contextmanager
+def _complaints() -> Iterator[None]:
+    """Turn errors of x509 into ClusterError."""
+    try:
+        yield
+    except x509.BadCertificate as error:
+        raise ClusterError(str(error)) from None
+
+
+def write_private_files(place: Path, files: dict[str, bytes]) -> None:
+    """Write files that only the owner can read, each one whole or not at all. Raises ClusterError."""
+    try:
+        place.mkdir(mode=0o700, parents=True, exist_ok=True)
+        for name, content in files.items():
+            draft = place / f"{name}.new"
+            draft.unlink(missing_ok=True)
+            with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+                file.write(content)
+            draft.replace(place / name)
+    except OSError as error:
+        raise ClusterError(f"{place} cannot be written: {error.strerror}") from None
+
+
+def create_credentials(cluster: Cluster, now: float) -> None:
+    """Make the certificates of a new cluster, and the password for its metrics. Raises ClusterError.
+
+    There is a certificate for each node, each member of the store, and the `shoal` command. They stay valid
+    as long as the cluster runs.
+    """
+    now -= CLOCK_BACK_S
+    directory = cluster.certificates
+    assert directory is not None, "an insecure cluster has no certificates"
+    write_private_files(cluster.directory, {METRICS_PASSWORD: secrets.token_urlsafe().encode()})
+    make_authority(directory, f"shoal {cluster.name}", now)
+    subjects = [Subject(BENCH, "client")]
+    for entry in cluster.nodes:
+        config = entry.config
+        part = "manager" if config.role == "manager" else "worker"
+        subjects.append(Subject(config.name, part, (), (config.underlay_address,)))  # type: ignore[arg-type]
+    for number in range(1, cluster.etcd_members + 1) if cluster.swarm else ():
+        # Members also check the source address of a call, which is 127.0.0.1 on loopback.
+        addresses = tuple(dict.fromkeys((etcd_address(cluster.block, number), "127.0.0.1")))
+        subjects.append(Subject(store_name(number), "store", (SERVER_NAME,), addresses))
+    for subject in subjects:
+        issue(directory, subject, now, AUTHORITY_DAYS)

@@ -1,0 +1,195 @@
+"""Captures the packets of all nodes of a live cluster into one file.
+
+    node-1 --> Packets --+                                             every round:
+    node-2 --> Packets --+--> PacketSorter --> Recording --> Sink      limits, progress
+    node-3 --> Packets --+      |
+                 ^              '-- full: stop reading; the nodes drop packets, and count them
+
+If a node dies, its packets are missing until it is back. The file is always complete and readable.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Protocol
+
+from shoal.cluster.capture.packets import Packet, Packets, PacketSorter
+from shoal.cluster.capture.recording import Recording, event
+from shoal.cluster.capture.sink import Sink
+from shoal.cluster.connections import connect_node
+from shoal.cluster.record import ClusterError, NodeEntry, load
+from shoal.node.chaos.changes import FaultChange
+from shoal.node.chaos.table import ActiveFault
+from shoal.node.edge.client import NodeClient
+from shoal.node.errors import NodeError
+from shoal.node.model.capture import CaptureFilter, Caught
+from shoal.node.seams import Unreachable
+
+ROUND_S = 0.15
+"""Longer than nodes buffer packets, so that two rounds are enough to sort them."""
+AGAIN_S = 0.3
+"""Between two attempts to reach a node."""
+HELD_MAX = 100_000
+"""The most packets that may wait to be written."""
+CHUNK = 1000
+"""Packets to write at a time."""
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """When a capture ends by itself: after packets, seconds, or bytes of the file; 0: no limit."""
+
+    packets: int = 0
+    seconds: float = 0.0
+    bytes: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """Packets and bytes in the file so far, and packets that are missing."""
+
+    packets: int
+    bytes: int
+    left_out: int
+
+
+class CaptureListener(Protocol):
+    """Receives messages and progress of a capture, to show them to the user."""
+
+    def emit(self, sentence: str) -> None:
+        """Show a message."""
+
+    def show(self, progress: Progress) -> None:
+        """Show the progress; called after every round."""
+
+
+class Capture:
+    """Reads packets from nodes, sorts them, and writes them to a sink. ``describe`` describes a fault."""
+
+    def __init__(
+        self, cluster: str, sink: Sink, listener: CaptureListener, describe: Callable[[ActiveFault], str]
+    ) -> None:
+        self._cluster = cluster
+        self._sink = sink
+        self._listener = listener
+        self._describe = describe
+        self._order = PacketSorter()
+        self._recording = Recording()
+        self._waiting = b""
+        """The header and new interfaces, to be written before the next packets."""
+        self._capturing: set[str] = set()
+        """Nodes that capture now."""
+        self._errors: dict[str, Exception] = {}
+        """Why the other nodes do not."""
+        self._room = asyncio.Event()
+
+    async def run(self, entries: list[NodeEntry], wanted: CaptureFilter, limits: Limits) -> Progress:
+        """Capture until a limit is reached or the sink is ending. Raises ClusterError if all nodes refuse."""
+        readers = [asyncio.create_task(self._follow(entry, wanted)) for entry in entries]
+        try:
+            self._waiting = self._recording.begin("packets at every place that they passed")
+            await self._rounds(readers, limits)
+            await asyncio.sleep(ROUND_S)  # the last packets still arrive
+            await _ended(readers)
+            await self._write(self._order.rest(), limits)
+            await self._sink.write(self._recording.end(time.time_ns()))
+        except BrokenPipeError:
+            self._listener.emit("the program that reads the capture has ended")
+        finally:
+            await _ended(readers)
+        return self._progress()
+
+    async def _rounds(self, readers: list[asyncio.Task[None]], limits: Limits) -> None:
+        ending, begun = self._sink.ending, time.monotonic()
+        while not ending.is_set():
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(ending.wait(), ROUND_S)
+            for reader in readers:
+                if reader.done():
+                    reader.result()  # it only ends by a bug, which is raised here
+            refusals = [error for error in self._errors.values() if isinstance(error, NodeError)]
+            if refusals and len(self._errors) == len(readers):
+                raise ClusterError(str(refusals[0]))
+            if self._capturing or self._sink.written:  # else all nodes may still refuse
+                await self._write(self._order.round(), limits)
+            self._room.set()
+            self._listener.show(self._progress())
+            if limits.seconds and time.monotonic() - begun >= limits.seconds:
+                ending.set()
+
+    async def _write(self, packets: list[Packet], limits: Limits) -> None:
+        """Write as many packets as the limits allow; then end the capture."""
+        if limits.packets:
+            packets = packets[: limits.packets - self._recording.packets]
+        for begin in range(0, len(packets) or 1, CHUNK):
+            if limits.bytes and self._sink.written >= limits.bytes:
+                break
+            declared, self._waiting = self._waiting, b""
+            await self._sink.write(declared + self._recording.write(packets[begin : begin + CHUNK]))
+        full = limits.packets and self._recording.packets >= limits.packets
+        if full or (limits.bytes and self._sink.written >= limits.bytes):
+            self._sink.ending.set()
+
+    def _progress(self) -> Progress:
+        return Progress(self._recording.packets, self._sink.written, self._recording.left_out)
+
+    # -- one node ---------------------------------------------------------------------------------
+
+    async def _follow(self, entry: NodeEntry, wanted: CaptureFilter) -> None:
+        """Read packets of a node; reconnect when it comes back."""
+        name = entry.config.name
+        while True:
+            try:
+                async with connect_node(entry.config) as client:
+                    await self._read(name, client, wanted)
+            except (Unreachable, NodeError) as error:
+                if name in self._capturing:
+                    self._report(name, "has stopped. Its packets are missing until it is back")
+                elif name not in self._errors and isinstance(error, Unreachable):
+                    self._listener.emit(f"{name} does not answer. Its packets are missing until it does")
+                self._errors[name] = error
+            self._capturing.discard(name)
+            if load(self._cluster) is None:  # "shoal down"
+                self._sink.ending.set()
+            await asyncio.sleep(AGAIN_S)
+
+    async def _read(self, node: str, client: NodeClient, wanted: CaptureFilter) -> None:
+        packets, left_out = Packets(node), dict[str, int]()
+        async with client.capture(wanted) as answers:
+            self._errors.pop(node, None)
+            self._capturing.add(node)
+            self._listener.emit(f"capturing on {node}")
+            async for caught, changes in answers:
+                self._declare(node, caught)
+                for interface, count in caught.left_out.items():
+                    more = count - left_out.get(interface, 0)
+                    self._waiting += self._recording.miss(f"{node} {interface}", more)
+                left_out = caught.left_out
+                self._order.add(packets.of(caught))
+                self._order.add([self._fault(node, change, packets.wall_ns(change.at)) for change in changes])
+                if len(self._order) > HELD_MAX:
+                    self._room.clear()
+                    await self._room.wait()
+
+    def _declare(self, node: str, caught: Caught) -> None:
+        for one in caught.interfaces:
+            self._waiting += self._recording.declare(f"{node} {one.name}", one.description)
+
+    def _fault(self, node: str, change: FaultChange, at_ns: int) -> Packet:
+        what = "ended" if change.is_over else "began"
+        text = f"fault {change.seen.fault.id} {what}: {self._describe(change.seen)}"
+        return event(node, at_ns, text)
+
+    def _report(self, node: str, text: str) -> None:
+        self._listener.emit(f"{node} {text}")
+        self._order.add([event(node, time.time_ns(), text)])
+
+
+async def _ended(readers: list[asyncio.Task[None]]) -> None:
+    for reader in readers:
+        reader.cancel()
+    await asyncio.gather(*readers, return_exceptions=True)

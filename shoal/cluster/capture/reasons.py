@@ -1,0 +1,132 @@
+"""Explains each step of a packet by the tables of the node.
+
+sent            route of the container; translation by its host; the choice of a balancer
+answered        neighbour row
+into a tunnel   forwarding row: which node the hardware address is on
+delivered       forwarding row: which port it is behind
+dropped         the reason, such as a rule of the firewall
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from shoal.cluster.capture.packets import MEANINGS
+from shoal.cluster.capture.walk import HOST, Step, is_balancer, packet_of
+from shoal.node.datapath.drops import Drop
+from shoal.node.model.address import format_ipv4, format_mac
+from shoal.node.model.status import ForwardingRow, SegmentTables
+from shoal.node.wire import ipv4, tcp
+
+RULES = {
+    drop.value
+    for drop in (
+        Drop.ISOLATED_NETWORKS,
+        Drop.INTERNAL_NETWORK,
+        Drop.NOT_PUBLISHED,
+        Drop.PORT_CLOSED,
+        Drop.PORT_ISOLATED,
+    )
+}
+"""Names of drops by the firewall of a host."""
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterTables:
+    """The tables of all nodes. ``route`` is the route of the sending container."""
+
+    tables: Mapping[str, Sequence[SegmentTables]]
+    """By node."""
+    nodes: Mapping[str, str]
+    """Names by underlay address."""
+    route: str = ""
+
+
+def reasons(steps: Sequence[Step], known: ClusterTables) -> list[str]:
+    """Return an explanation for each step, or ""."""
+    texts, came = [], dict[tuple[str, str], ipv4.Packet]()
+    """The last packet that each host and balancer received."""
+    for number, step in enumerate(steps):
+        packet = packet_of(step.frame)
+        text = _reason(step, known)
+        translates = step.point.interface.startswith(HOST) or is_balancer(step)
+        place = step.node, step.point.interface.partition(" ")[0]
+        if packet is not None and step.point.stage == "transmit":
+            if number == 0 or not any(packet_of(before.frame) for before in steps[:number]):
+                text = text or known.route
+            elif translates and place in came:
+                rows = known.tables.get(step.node, ())
+                text = text or _choice(came[place], packet, rows) or _translation(came[place], packet)
+        if packet is not None and translates and step.point.stage == "deliver":
+            came[place] = packet
+        texts.append(text)
+    return texts
+
+
+def _reason(step: Step, known: ClusterTables) -> str:
+    if step.verdict:
+        by = "firewall: " if step.verdict in RULES else ""
+        return by + MEANINGS.get(step.verdict, "")
+    to_all = bool(step.frame[0] & 1)
+    mac = format_mac(step.frame[0:6])
+    match step.point.stage:
+        case "answer":
+            address, owner = format_ipv4(step.frame[28:32]), format_mac(step.frame[22:28])
+            return f"neighbour row: {address} has {owner}; no ARP question is necessary"
+        case "encapsulate":
+            if step.point.outer is None:
+                return "a broadcast: to every host" if to_all else ""
+            outer = step.point.outer
+            where = known.nodes.get(outer.destination, outer.destination)
+            why = "a broadcast: to" if to_all else f"forwarding row: {mac} is on"
+            ends = f"{outer.source} > {outer.destination}:{outer.udp_port}"
+            return f"{why} {where}; UDP {ends}, VNI {outer.vni}"
+        case "deliver" if to_all:
+            return "a broadcast: to every port"
+        case "deliver":
+            segment, row = _row(known.tables.get(step.node, ()), mac)
+            return f"forwarding row of {segment}: {mac} is behind this port" if row is not None else ""
+    return ""
+
+
+def _row(tables: Sequence[SegmentTables], mac: str) -> tuple[str, ForwardingRow | None]:
+    for table in tables:
+        for row in table.forwarding:
+            if row.mac == mac:
+                return table.segment, row
+    return "", None
+
+
+def _choice(came: ipv4.Packet, goes: ipv4.Packet, tables: Sequence[SegmentTables]) -> str:
+    """Say why a balancer sends a packet to this task; "" if it does not begin a connection to a service."""
+    if goes.protocol != ipv4.PROTOCOL_TCP or goes.payload[13] & (tcp.SYN | tcp.ACK) != tcp.SYN:
+        return ""
+    task, port = format_ipv4(goes.destination), int.from_bytes(came.payload[2:4], "big")
+    called = {format_ipv4(came.destination), f"{port}/tcp"}
+    for table in tables:
+        rows = [row for row in table.back_ends if row.called in called]
+        if task in (row.task for row in rows):
+            some = [row.task for row in rows if row.takes_new]
+            return (
+                f"balancer: {rows[0].service} has {len(some)} tasks, and it is the turn of {task}"
+                if len(some) > 1
+                else f"balancer: {task} is the only task of {rows[0].service}"
+            )
+    return ""
+
+
+def _translation(came: ipv4.Packet, goes: ipv4.Packet) -> str:
+    """Describe how a host changed the addresses of a packet."""
+    if {came.source, came.destination} == {goes.source, goes.destination}:
+        return "routed by the host" if came.source == goes.source and goes.ttl < came.ttl else ""
+    if goes.ttl >= came.ttl:
+        return ""  # a packet of the host itself, such as an ICMP error
+    return f"translation: {_ends(came)} became {_ends(goes)}"
+
+
+def _ends(packet: ipv4.Packet) -> str:
+    ports = ["", ""]
+    if packet.protocol in (ipv4.PROTOCOL_TCP, ipv4.PROTOCOL_UDP) and len(packet.payload) >= 4:
+        ports = [f":{int.from_bytes(packet.payload[at : at + 2], 'big')}" for at in (0, 2)]
+    return f"{format_ipv4(packet.source)}{ports[0]} > {format_ipv4(packet.destination)}{ports[1]}"

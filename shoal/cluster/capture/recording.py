@@ -1,0 +1,91 @@
+"""Makes the bytes of a capture file: interfaces, packets, and statistics at the end.
+
+Each interface is written as soon as a node reports it. Events of a node, such as faults, are packets of an
+interface "node-1 events".
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from shoal.cluster.capture import pcapng
+from shoal.cluster.capture.packets import Packet
+
+EVENTS = "events"
+_DISSECTOR, _END = 12, 0
+"""Tags of exported PDUs (Wireshark: epan/exported_pdu.h)."""
+_NOTICE = "<133>"
+"""A syslog line's priority: local use 0, notice (RFC 5424 section 6.2.1)."""
+
+
+@dataclass(slots=True)
+class _Interface:
+    number: int
+    written: int = 0
+    left_out: int = 0
+
+
+class Recording:
+    """Makes the parts of a capture file. Every method returns the bytes to write next."""
+
+    def __init__(self) -> None:
+        self.packets = 0
+        self._interfaces: dict[str, _Interface] = {}
+
+    @property
+    def left_out(self) -> int:
+        """Packets that are missing, because a node or the file was too slow."""
+        return sum(interface.left_out for interface in self._interfaces.values())
+
+    def begin(self, comment: str) -> bytes:
+        """Begin the file."""
+        return pcapng.section("shoal capture", comment)
+
+    def declare(self, name: str, description: str, link_type: int = pcapng.ETHERNET) -> bytes:
+        """Add an interface, unless it exists."""
+        if name in self._interfaces:
+            return b""
+        self._interfaces[name] = _Interface(len(self._interfaces))
+        return pcapng.interface(name, description, link_type)
+
+    def write(self, packets: Iterable[Packet]) -> bytes:
+        """Add packets in this order."""
+        return b"".join(map(self._packet, packets))
+
+    def miss(self, interface: str, count: int) -> bytes:
+        """Count more missing packets of an interface."""
+        declared = self.declare(interface, "")
+        self._interfaces[interface].left_out += count
+        return declared
+
+    def end(self, at_ns: int) -> bytes:
+        """End the file with the statistics of each interface."""
+        return b"".join(
+            pcapng.statistics(one.number, at_ns, one.written + one.left_out, one.left_out)
+            for one in self._interfaces.values()
+        )
+
+    def _packet(self, packet: Packet) -> bytes:
+        link_type = pcapng.UPPER_PDU if packet.interface.endswith(f" {EVENTS}") else pcapng.ETHERNET
+        declared = self.declare(packet.interface, "", link_type)
+        interface = self._interfaces[packet.interface]
+        interface.written += 1
+        self.packets += 1
+        return declared + pcapng.packet(
+            interface.number,
+            packet.at_ns,
+            packet.data,
+            packet.length,
+            is_outgoing=packet.is_outgoing,
+            comments=packet.comments,
+        )
+
+
+def event(node: str, at_ns: int, text: str) -> Packet:
+    """Make a packet that shows an event of a node as a line in Wireshark."""
+    name = b"syslog\0\0"
+    tags = struct.pack("!HH", _DISSECTOR, len(name)) + name + struct.pack("!HH", _END, 0)
+    data = tags + f"{_NOTICE}{node}: {text}".encode()
+    return Packet(at_ns, f"{node} {EVENTS}", data, len(data), comments=(text,))

@@ -1,0 +1,138 @@
+"""Finds all steps of one packet and its answers among the packets of a cluster.
+
+All steps of a node with the same time have the same cause. So the walk contains every time at which the first
+packet moves, and every packet between addresses that were seen at such a time. This also finds packets after
+address translation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from itertools import groupby
+
+from shoal.cluster.capture.packets import is_same
+from shoal.node.model.capture import CapturePoint, Caught
+from shoal.node.model.network import BALANCER_PREFIX, INGRESS_SANDBOX
+from shoal.node.model.times import NANOSECONDS
+from shoal.node.wire import ethernet, ipv4, tcp
+from shoal.node.wire.malformed import Malformed
+
+PASSES = 3
+"""How often to search again with the new addresses. A packet is translated only a few times."""
+HOST = "host "
+"""Prefix of the interfaces of a host."""
+Ends = frozenset[bytes]
+"""The two addresses of a packet, in any order."""
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """A frame at one place of a node, and what happened to it."""
+
+    node: str
+    at_ns: int
+    """Time of the monotonic clock, which all nodes of a machine share."""
+    point: CapturePoint
+    frame: bytes
+    verdict: str = ""
+    """Name of the drop, if it was dropped."""
+
+
+def steps_of(node: str, caught: Caught) -> list[Step]:
+    """Return the steps of a node. A drop is not a step of its own, but the verdict of the step before."""
+    steps: list[Step] = []
+    for at, point, _, frame in caught.rows():
+        at_ns = round(at * NANOSECONDS)
+        before = steps[-1] if steps else None
+        if (
+            before is not None
+            and (before.at_ns, before.frame, before.point.interface) == (at_ns, frame, point.interface)
+            and is_same(before.point, point)
+        ):
+            steps[-1] = replace(before, verdict=point.verdict or before.verdict)
+            continue
+        steps.append(Step(node, at_ns, point, frame, point.verdict))
+    return steps
+
+
+def walk_of(steps: Iterable[Step], node: str, container: str, target: bytes) -> list[Step]:
+    """Return the steps of packets from a container to an address of four bytes, and of all their answers."""
+    moments = [
+        list(group)
+        for _, group in groupby(
+            sorted(steps, key=lambda step: (step.at_ns, step.node)), key=lambda step: (step.at_ns, step.node)
+        )
+    ]
+    known: set[Ends] = {
+        ends_of(step.frame)
+        for moment in moments
+        for step in moment
+        if step.node == node
+        and step.point.interface.startswith(f"{container} ")
+        and target in ends_of(step.frame)
+    }
+    for _ in range(PASSES):
+        known |= {
+            ends_of(step.frame)
+            for moment in moments
+            if any(ends_of(one.frame) in known for one in moment)
+            for step in moment
+        } - {Ends()}
+    return [step for moment in moments for step in moment if ends_of(step.frame) in known]
+
+
+def before_close(steps: list[Step]) -> list[Step]:
+    """Return the steps before a TCP connection begins to close."""
+    for number, step in enumerate(steps):
+        packet = packet_of(step.frame)
+        is_tcp = packet is not None and packet.protocol == ipv4.PROTOCOL_TCP
+        if packet is not None and is_tcp and tcp.FIN & int.from_bytes(packet.payload[13:14], "big"):
+            return steps[:number]
+    return steps
+
+
+def places_of(steps: Iterable[Step], container: str, target: bytes) -> list[str]:
+    """Return the places that the first packets passed: "probe", "node-1", "tunnel", "node-2", "far"."""
+    places, caller = [container], b""
+    for step in steps:
+        packet = packet_of(step.frame)
+        if packet is None:
+            continue  # ARP questions go everywhere
+        caller = caller or packet.source
+        if packet.source == target != caller:
+            break  # this is the answer
+        here = [step.node]
+        if step.point.stage == "encapsulate":
+            here.append("LAN" if step.point.outer is None else "tunnel")
+        is_delivered = step.point.stage == "deliver" and not step.point.interface.startswith(HOST)
+        if is_delivered:
+            here.append(step.point.interface.rpartition(" ")[0])
+        places += [place for place in here if place not in places]
+        if is_delivered and not is_balancer(step):
+            break
+    return places
+
+
+def is_balancer(step: Step) -> bool:
+    """Return whether this is at a balancer, which sends packets on to a task of a service."""
+    return step.point.interface.startswith((f"{INGRESS_SANDBOX} ", BALANCER_PREFIX))
+
+
+def packet_of(frame: bytes) -> ipv4.Packet | None:
+    """Return the IPv4 packet in a frame, if it is complete."""
+    if frame[12:14] != ethernet.IPV4:
+        return None
+    try:
+        return ipv4.parse(frame[ethernet.HEADER_BYTES :])
+    except Malformed:
+        return None
+
+
+def ends_of(frame: bytes) -> Ends:
+    """Return the addresses of an IPv4 or ARP packet; empty for others."""
+    if frame[12:14] == ethernet.IPV4:
+        return Ends((frame[26:30], frame[30:34]))
+    if frame[12:14] == ethernet.ARP:
+        return Ends((frame[28:32], frame[38:42]))
+    return Ends()

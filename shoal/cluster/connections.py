@@ -1,0 +1,58 @@
+"""Connects the `shoal` command to the nodes and the store of a cluster, with the right certificate."""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+
+from shoal.cluster.live.etcd import EtcdFailed, find_binary
+from shoal.cluster.record import BENCH, RPC_SOCKET, Cluster, ClusterError, is_simulated
+from shoal.kvstore.etcd import EtcdStore
+from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
+from shoal.node.edge.client import TIMEOUT_S, NodeClient
+from shoal.node.edge.credentials import Credentials
+from shoal.node.edge.handshake import refusal
+
+
+def connect_node(config: NodeConfig, timeout_s: float = TIMEOUT_S) -> NodeClient:
+    """Connect to a node over gRPC. Raises Unavailable if the certificate cannot be read."""
+    if is_simulated(config):
+        return NodeClient(f"unix:{config.directory / RPC_SOCKET}", timeout_s)
+    return NodeClient(f"{config.underlay_address}:{config.control_port}", timeout_s, _credentials(config))
+
+
+def connect_store(cluster: Cluster) -> EtcdStore:
+    """Connect to the store of a cluster that has a swarm. Raises Unavailable, as above."""
+    config = cluster.nodes[0].config
+    credentials = _credentials(config)
+    return EtcdStore(cluster.store, credentials=lambda: credentials and credentials.for_calls())
+
+
+def etcdctl(cluster: Cluster) -> tuple[Path, dict[str, str]]:
+    """Return the path of etcdctl, and an environment for this cluster's store. Raises ClusterError."""
+    if not cluster.store:
+        raise ClusterError(f'cluster "{cluster.name}" has no swarm, so it has no store')
+    # The user may have settings for another store.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
+    environment |= {"ETCDCTL_API": "3", "ETCDCTL_ENDPOINTS": ",".join(cluster.store)}
+    if cluster.certificates is not None:
+        held = cluster.certificates / BENCH
+        for name, file in (("CACERT", AUTHORITIES), ("CERT", CERTIFICATE), ("KEY", KEY)):
+            environment[f"ETCDCTL_{name}"] = str(held / file)
+    try:
+        return find_binary("etcdctl"), environment
+    except EtcdFailed as error:
+        raise ClusterError(str(error)) from None
+
+
+async def certificate_problem(config: NodeConfig) -> str:
+    """Return the reason if a node refuses the certificate, else ""."""
+    if (credentials := _credentials(config)) is None:
+        return ""
+    return await refusal(f"{config.underlay_address}:{config.control_port}", credentials, time.time())
+
+
+def _credentials(config: NodeConfig) -> Credentials | None:
+    """Load the certificate of the `shoal` command, which lies beside that of the node."""
+    return None if config.certificates is None else Credentials(config.certificates.parent / BENCH)

@@ -1,0 +1,186 @@
+"""The client of a node's Docker Engine API, over its unix socket.
+
+Calls block. To wait for many answers at once, call it in threads, as shoal/cluster/testbed/testbed.py does. docker-py
+can do the same, but it takes 0.15 s to import, and every `shoal status` would be slower.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import socket
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlencode
+
+from shoal.cluster.record import NodeEntry
+from shoal.node.api.frames import text_of
+
+TIMEOUT_S = 5.0
+LISTING_S = 2.0
+"""How long to wait for a list of containers."""
+
+
+class EngineError(Exception):
+    """The node answers with an error, or not at all. ``status`` is the HTTP status; 0: no answer."""
+
+    def __init__(self, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+class Engine:
+    """Sends requests to the Engine API of one node. Every method but close() raises EngineError."""
+
+    def __init__(self, path: Path, timeout_s: float = TIMEOUT_S, name: str = "") -> None:
+        """``path`` is the node's docker.sock; ``name`` is what errors call the node."""
+        self._path = path
+        self._timeout_s = timeout_s
+        self._name = name or f"the node at {path}"
+        self._open: set[socket.socket] = set()
+        self._is_closed = False
+
+    def close(self) -> None:
+        """End all requests that other threads wait for."""
+        self._is_closed = True
+        for connected in tuple(self._open):
+            with contextlib.suppress(OSError):
+                connected.shutdown(socket.SHUT_RDWR)
+
+    def request(
+        self, method: str, path: str, body: object = None, *, timeout_s: float | None = None
+    ) -> tuple[int, bytes]:
+        """Send one request; return the HTTP status, also of an error, and the body of the answer."""
+        content = None if body is None else json.dumps(body)
+        headers = {"Content-Type": "application/json"} if content else {}
+        connection = http.client.HTTPConnection("localhost")
+        connection.sock = connected = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        self._open.add(connected)
+        try:
+            if self._is_closed:
+                raise ConnectionAbortedError("the client is closed")
+            connected.settimeout(timeout_s or self._timeout_s)
+            connected.connect(str(self._path))
+            connection.request(method, path, content, headers)
+            response = connection.getresponse()
+            return response.status, response.read()
+        except (OSError, http.client.HTTPException) as error:
+            raise EngineError(f"{self._name} does not answer: {error}") from None
+        finally:
+            self._open.discard(connected)
+            connection.close()
+
+    def call(
+        self, method: str, path: str, body: object = None, *, timeout_s: float | None = None, **query: object
+    ) -> Any:
+        """Send one request; return the decoded JSON answer, or None if it is empty."""
+        data = self.raw(method, path, body, timeout_s=timeout_s, **query)
+        return json.loads(data) if data.strip() else None
+
+    def raw(
+        self, method: str, path: str, body: object = None, *, timeout_s: float | None = None, **query: object
+    ) -> bytes:
+        """Send one request; return the body of the answer."""
+        target = path + (f"?{urlencode(query)}" if query else "")
+        status, data = self.request(method, target, body, timeout_s=timeout_s)
+        if status >= 400:
+            raise EngineError(_message(data), status)
+        return data
+
+    def run(
+        self,
+        image: str,
+        command: list[str],
+        *,
+        network: str = "bridge",
+        name: str = "",
+        timeout_s: float = 60.0,
+    ) -> tuple[int, str]:
+        """Do what `docker run --rm` does; return the exit code and the output."""
+        identity = self.create(image, command, network=network, name=name)
+        try:
+            self.call("POST", f"/containers/{identity}/start")
+            ended = self.call("POST", f"/containers/{identity}/wait", timeout_s=timeout_s)
+            return ended["StatusCode"], self.logs(identity)
+        finally:
+            self.call("DELETE", f"/containers/{identity}", force=1)
+
+    def create(
+        self,
+        image: str,
+        command: list[str],
+        *,
+        network: str,
+        name: str = "",
+        ports: Mapping[int, int] | None = None,
+    ) -> str:
+        """Do what `docker create` does; return the container's id.
+
+        ``ports`` maps TCP ports of the host to those of the container.
+        """
+        bindings = {
+            f"{inside}/tcp": [{"HostPort": str(outside)}] for outside, inside in (ports or {}).items()
+        }
+        body = {
+            "Image": image,
+            "HostConfig": {"NetworkMode": network, "PortBindings": bindings},
+            **({"Cmd": command} if command else {}),
+        }
+        query = {"name": name} if name else {}
+        return str(self.call("POST", "/containers/create", body, timeout_s=None, **query)["Id"])
+
+    def logs(self, container: str, **options: int) -> str:
+        """Return what `docker logs` shows. ``options`` are those of the request, such as tail."""
+        return text_of(self.raw("GET", f"/containers/{container}/logs", stdout=1, stderr=1, **options))
+
+    def execute(self, container: str, command: list[str], timeout_s: float = 60.0) -> tuple[int, str]:
+        """Do what `docker exec` does; return the exit code and the output."""
+        body = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
+        identity = self.call("POST", f"/containers/{container}/exec", body)["Id"]
+        text = text_of(self.raw("POST", f"/exec/{identity}/start", {}, timeout_s=timeout_s))
+        return self.call("GET", f"/exec/{identity}/json")["ExitCode"], text
+
+
+def _message(data: bytes) -> str:
+    try:
+        return str(json.loads(data)["message"])
+    except (ValueError, KeyError, TypeError):
+        return data.decode(errors="replace").strip()
+
+
+def containers_of(entry: NodeEntry, *, ended: bool = False) -> list[dict[str, Any]] | None:
+    """Return what the node's Engine API lists, the oldest first; None if it does not answer.
+
+    ``ended``: also containers that do not run.
+    """
+    if entry.state == "elsewhere" or not entry.is_alive or entry.is_paused:
+        return None
+    try:
+        listed = Engine(entry.config.socket_path, LISTING_S).call("GET", "/containers/json", all=int(ended))
+    except EngineError:
+        return None
+    return sorted(listed, key=lambda container: int(container["Created"]))
+
+
+def name_of(container: dict[str, Any]) -> str:
+    """Return the name of a container from this list."""
+    return str(container["Names"][0]).lstrip("/")
+
+
+def task_names(container: dict[str, Any]) -> tuple[str, ...]:
+    """Return what users call a container of a service: its task "web.1", and "web"; () for others."""
+    labels = container["Labels"] or {}
+    service = labels.get("com.docker.swarm.service.name", "")
+    if not service:
+        return ()
+    slot = labels["com.docker.swarm.task.name"].removeprefix(f"{service}.").partition(".")[0]
+    return (f"{service}.{slot}", service) if slot.isdecimal() else (service,)
+
+
+def meant_by(name: str, listed: Sequence[dict[str, Any]]) -> tuple[str, ...]:
+    """Return the names of the containers that a user means, who may name a task or a whole service."""
+    if name in map(name_of, listed):
+        return (name,)
+    return tuple(name_of(one) for one in listed if name in task_names(one)) or (name,)

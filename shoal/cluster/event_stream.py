@@ -1,0 +1,146 @@
+"""Subscribes to the events that nodes publish over MQTT (docs/telemetry.md).
+
+retained: recent events of each node --> sorted --+
+                                                  +--> every event once
+live: events, and nodes that start and end ---------'
+"""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import time
+from collections.abc import AsyncGenerator, AsyncIterator
+from contextlib import asynccontextmanager
+
+import aiomqtt
+import msgspec
+
+from shoal.cluster.record import Cluster, ClusterError
+from shoal.node.edge.mqtt import AT_LEAST_ONCE
+from shoal.node.edge.mqtt_client import check_there, client
+from shoal.node.model.telemetry import NodeState, Recent, TelemetryEvent, topic
+from shoal.node.model.times import stamp
+from shoal.node.settings import EXPECTED, complaint
+
+START_S = 5.0
+"""A broker that has just started answers within this time."""
+RETAINED_S = 3.0
+"""Retained messages arrive within this time, also when the nodes have just connected to the broker."""
+POLL_S = 0.05
+HEARD_MAX = 10_000
+"""Events to remember, to leave out repeated ones. Nodes repeat their last 50."""
+
+
+async def listen(
+    broker: str, cluster: Cluster | None, *, follow: bool
+) -> AsyncGenerator[TelemetryEvent, None]:
+    """Yield recent events sorted by time, and with ``follow`` also live ones. Raises ClusterError.
+
+    Without ``cluster`` these are the events of all clusters that use the broker.
+    """
+    if not EXPECTED["broker"].holds(broker):
+        raise ClusterError(f"--broker: {complaint('broker', str, broker)}")
+    living = {one.config.name for one in cluster.nodes if one.is_alive} if cluster else set()
+    async with connected(broker) as subscriber:
+        subscription = _Subscription(subscriber, cluster.name if cluster else "+")
+        for event in await subscription.recent(living):
+            yield event
+        if not follow:
+            return
+        async for message in subscriber.messages:
+            for event in subscription.sort(message):
+                yield event
+
+
+@asynccontextmanager
+async def connected(broker: str) -> AsyncIterator[aiomqtt.Client]:
+    """Connect to a broker as soon as it answers. Raises ClusterError, also when the connection breaks."""
+    await _wait_for(broker)
+    try:
+        async with client(broker) as connection:
+            yield connection
+    except aiomqtt.MqttError as error:
+        raise ClusterError(f"the connection to the MQTT broker at {broker} is broken: {error}") from None
+
+
+async def _wait_for(broker: str) -> None:
+    """Wait until the broker listens. Raises ClusterError."""
+    deadline = time.monotonic() + START_S
+    while True:
+        try:
+            await check_there(broker, START_S)
+        except (OSError, TimeoutError) as error:
+            if time.monotonic() > deadline:
+                raise ClusterError(f"no MQTT broker answers at {broker}: {error}") from None
+            await asyncio.sleep(POLL_S)
+        else:
+            return
+
+
+class _Subscription:
+    """Subscribes to the events of a cluster, and leaves out repeated ones."""
+
+    def __init__(self, client: aiomqtt.Client, cluster: str) -> None:
+        self._client = client
+        self._cluster = cluster
+        self._heard: dict[tuple[str, str, int], None] = {}
+        """Node, time and number of known events, the oldest first."""
+        self._status: dict[str, str] = {}
+        self._silent: set[str] = set()
+        """Nodes whose recent events have not arrived yet."""
+
+    async def recent(self, living: set[str]) -> list[TelemetryEvent]:
+        """Subscribe, and return the retained events. Wait for those of ``living`` nodes."""
+        self._silent = set(living)
+        marked = False
+        mark = f"shoal-reader/{secrets.token_hex(8)}"
+        for rest in ("state", "recent", "events/+"):
+            await self._client.subscribe(topic(self._cluster, "+", rest), AT_LEAST_ONCE)
+        await self._client.subscribe(mark)
+        await self._client.publish(mark)  # it comes back after all retained messages
+        events: list[TelemetryEvent] = []
+        try:
+            async with asyncio.timeout(RETAINED_S):
+                async for message in self._client.messages:
+                    marked = marked or message.topic.value == mark
+                    events.extend(self.sort(message))
+                    if marked and not self._silent:
+                        break
+        except TimeoutError:
+            pass  # a node is cut off, or we may not publish: use what has arrived
+        return sorted(events, key=lambda event: (event.at, event.node, event.sequence))
+
+    def sort(self, message: aiomqtt.Message) -> list[TelemetryEvent]:
+        """Return the new events in a message; none if it is not a message of Shoal."""
+        _, _, _, kind, *_ = *message.topic.value.split("/"), "", "", ""
+        assert isinstance(message.payload, bytes)
+        try:
+            match kind:
+                case "state":
+                    return self._state_change(msgspec.json.decode(message.payload, type=NodeState))
+                case "recent":
+                    recent = msgspec.json.decode(message.payload, type=Recent)
+                    self._silent.discard(recent.node)
+                    return self._new(recent.events)
+                case "events":
+                    return self._new((msgspec.json.decode(message.payload, type=TelemetryEvent),))
+        except (msgspec.MsgspecError, RecursionError):
+            pass
+        return []
+
+    def _new(self, events: tuple[TelemetryEvent, ...]) -> list[TelemetryEvent]:
+        new = {(event.node, event.at, event.sequence): event for event in events}
+        new = {mark: event for mark, event in new.items() if mark not in self._heard}
+        self._heard.update(dict.fromkeys(new))
+        while len(self._heard) > HEARD_MAX:
+            del self._heard[next(iter(self._heard))]
+        return list(new.values())
+
+    def _state_change(self, state: NodeState) -> list[TelemetryEvent]:
+        """Make an event when a node starts or ends."""
+        before, self._status[state.node] = self._status.get(state.node), state.status
+        if before in (None, state.status):
+            return []
+        at = state.at or stamp(time.time())
+        return [TelemetryEvent(node=state.node, sequence=0, at=at, kind="node", action=state.status)]

@@ -1,0 +1,113 @@
+"""python -m shoal.cluster.in_container: starts a cluster, and relays the published ports until SIGTERM.
+
+NODES           the number of hosts; 0: no cluster
+ENGINE_PORTS    the Engine API of node-1, node-2 ... of the default cluster, with TLS
+SHOAL_WEB_PORTS live pages
+PORTS           ports that containers publish
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import resource
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from functools import partial
+from pathlib import Path
+
+from shoal.cluster.in_container import certificates
+from shoal.cluster.in_container.relay import relay_engine, relay_port
+from shoal.cluster.record import ClusterError, existing
+from shoal.node.edge.strangers import server_context
+from shoal.suggestions import DEFAULT_CLUSTER, SCRIPT
+from shoal.web.address import PORTS_VARIABLE, port_range
+
+READY = Path(tempfile.gettempdir(), "shoal-ready")
+"""The health check looks for this file."""
+
+
+def main() -> int:
+    """Return the exit code."""
+    try:
+        asyncio.run(_serve())
+    except (ClusterError, OSError) as error:
+        print(f"Error: {error}", file=sys.stderr)
+        return 1
+    except subprocess.CalledProcessError as error:
+        return error.returncode  # the command has printed why
+    return 0
+
+
+async def _serve() -> None:
+    stopping = asyncio.Event()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        asyncio.get_running_loop().add_signal_handler(number, stopping.set)
+    _check_folders()
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))  # each connection takes two file descriptors
+    await _open_ports()
+    await _shoal("down", "--all")  # what a container that was killed has left
+    try:
+        if (nodes := os.environ.get("NODES", "3")) != "0":
+            await _shoal("up", "--detach", "--nodes", nodes)
+        await asyncio.to_thread(READY.touch)
+        await stopping.wait()
+    finally:
+        await _shoal("down", "--all")
+
+
+def _check_folders() -> None:
+    """Check that this user can use the mounted folder and the volume. Raises ClusterError."""
+    folder, home = Path.cwd(), Path.home()
+    if not os.access(folder, os.R_OK | os.W_OK | os.X_OK):
+        owner = folder.stat()
+        remedy = (
+            f"start with USER_ID={owner.st_uid} GROUP_ID={owner.st_gid}"
+            if owner.st_uid not in (0, os.getuid())
+            else "set FOLDER to an existing folder that an ordinary user owns and can write"
+        )
+        raise ClusterError(f"user {os.getuid()} cannot write to your folder, which is at {folder}: {remedy}")
+    if (owner_id := home.stat().st_uid) != os.getuid():
+        raise ClusterError(
+            f"the volume at {home} belongs to user {owner_id}, not to {os.getuid()}: "
+            'delete it with "docker compose down --volumes"'
+        )
+
+
+async def _open_ports() -> None:
+    """Start all relays. Raises ClusterError, OSError."""
+    engines, pages, others = (port_range(name) for name in ("ENGINE_PORTS", PORTS_VARIABLE, "PORTS"))
+    if twice := [port for port, count in Counter((*engines, *pages, *others)).items() if count > 1]:
+        raise ClusterError(
+            f"port {twice[0]} is in two of ENGINE_PORTS, {PORTS_VARIABLE} and PORTS: change one"
+        )
+    directory = Path.home() / "certificates"
+    certificates.create_once(directory, time.time())
+    context = server_context(directory / certificates.SERVER.name, verifies_clients=True)
+    # Not 0.0.0.0: the same ports of 127.0.0.1 must stay free for the pages and the simulated hosts.
+    address = socket.gethostbyname(socket.gethostname())
+    for number, port in enumerate(engines, start=1):
+        await relay_engine(address, port, context, partial(_socket_of, f"node-{number}"))
+    for port in (*pages, *others):
+        await relay_port(address, port)
+
+
+def _socket_of(node: str) -> Path:
+    return existing(DEFAULT_CLUSTER).local_node(node).config.socket_path
+
+
+async def _shoal(*arguments: str) -> None:
+    """Run the shoal command. Raises CalledProcessError."""
+    process = await asyncio.create_subprocess_exec(SCRIPT, *arguments)
+    if code := await process.wait():
+        raise subprocess.CalledProcessError(code, SCRIPT)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

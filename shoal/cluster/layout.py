@@ -1,0 +1,213 @@
+"""Chooses the names, addresses and ports of a new cluster, and checks that they are free."""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from shoal.cluster.processes import port_owner, port_problem
+from shoal.cluster.record import (
+    AUTHORITY,
+    BLOCKS_MAX,
+    BROKER_SOCKET,
+    COMMAND_SOCKET,
+    ETCD_CLIENT_PORT,
+    ETCD_PEER_PORT,
+    METRICS_PASSWORD,
+    MQTT_PORT,
+    NODES_MAX,
+    Cluster,
+    ClusterError,
+    NodeEntry,
+    directory_of,
+)
+from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, Neighbor, NodeConfig
+from shoal.suggestions import DEFAULT_CLUSTER, suggested
+
+ETCD_MEMBERS = (1, 3, 5)
+"""Numbers of members. An even number survives no more failures than the odd one below it."""
+
+FROM_ENVIRONMENT = ("internet", "registry_mirror", "insecure_registries", "layer_store")
+"""These settings belong to a machine. So variables such as SHOAL_NODE_INTERNET apply to all its clusters."""
+OPTIONS = {"lease_s": "--lease", "plugin_patience_s": "--plugin-patience", "broker": "--broker"}
+"""Settings that have their own option of `shoal up`."""
+CHOSEN_FOR_EACH = {
+    *("name", "cluster", "role", "directory", "socket"),
+    *("engine_address", "underlay_address", "listen_address", "lan_address"),
+    *(
+        "neighbors",
+        "store_starter",
+        "store",
+        "broker",
+        "certificates",
+        "authority",
+        "join",
+        "join_token",
+        "metrics_password_file",
+    ),
+}
+"""Settings that differ between nodes, so that --set cannot change them."""
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterOptions:
+    """The options of `shoal up`."""
+
+    name: str = DEFAULT_CLUSTER
+    nodes: int = 3
+    managers: int = 3
+    swarm: bool = True
+    lease_s: float = 3.0
+    seed: int | None = None
+    block: int | None = None
+    """None: choose a free one by the name of the cluster."""
+    temporary: bool = False
+    """It is for a single run. It uses the last free block, so that other clusters keep their addresses."""
+    etcd_members: int = 1
+    settings: Mapping[str, str] = field(default_factory=dict)
+    """Further settings of every node (node/config.py), as text."""
+    lan_hairpin: bool = False
+    plugin_patience_s: float = 30.0
+    insecure: bool = False
+    """Use no certificates and passwords: every user of this machine has access."""
+    broker: str | None = None
+    """Address of an MQTT broker; "": none; None: the cluster starts its own."""
+
+
+def node_entries(options: ClusterOptions, block: int) -> list[NodeEntry]:
+    """Check the options, and make the records of all nodes. Raises ClusterError."""
+    if not 1 <= options.nodes <= NODES_MAX:
+        raise ClusterError(f"a cluster cannot have {options.nodes} nodes: use 1 to {NODES_MAX}")
+    if options.etcd_members not in ETCD_MEMBERS:
+        raise ClusterError(f"the store cannot have {options.etcd_members} members: use 1, 3 or 5")
+    if not options.managers >= 1:
+        raise ClusterError("a swarm needs at least one manager")
+    if taken := sorted(CHOSEN_FOR_EACH & set(options.settings)):
+        more = suggested("up --help")
+        raise ClusterError(f'--set cannot change {taken[0]}, which is different for each node: see "{more}"')
+    directory = directory_of(options.name)
+    return [
+        NodeEntry(config=_config(options, directory, block, number)) for number in range(1, options.nodes + 1)
+    ]
+
+
+def layout(options: ClusterOptions, block: int) -> Cluster:
+    """Make the record of a cluster that uses this block of addresses. Raises ClusterError."""
+    cluster = Cluster(
+        name=options.name,
+        directory=directory_of(options.name),
+        block=block,
+        swarm=options.swarm,
+        nodes=node_entries(options, block),
+        tls=not options.insecure,
+        etcd_members=options.etcd_members,
+        own_broker=options.broker is None
+        and (not options.insecure or port_problem(etcd_address(block), MQTT_PORT) is None),
+    )
+    check_ports(cluster)
+    return cluster
+
+
+def _config(options: ClusterOptions, directory: Path, block: int, number: int) -> NodeConfig:
+    name = f"node-{number}"
+    secure = not options.insecure
+    signs = secure and options.swarm and number == 1
+    try:
+        config = NodeConfig(
+            name=name,
+            cluster=options.name,
+            directory=directory / name,
+            underlay_address=_underlay_address(block, number),
+            lan_address=f"{_lan_address(number)}/24",
+            store=_endpoints(options, block, number),
+            role="manager" if number <= options.managers else "worker",
+            seed=options.seed,
+            lan_hairpin=options.lan_hairpin,
+            neighbors=_neighbors(options, block, number),
+            store_starter=directory / COMMAND_SOCKET,
+            certificates=directory / "certificates" / name if secure else None,
+            authority=directory / "certificates" / AUTHORITY if signs else None,
+            metrics_password_file=directory / METRICS_PASSWORD if secure else None,
+        )
+        chosen = {
+            "lease_s": options.lease_s,
+            "plugin_patience_s": options.plugin_patience_s,
+            "broker": _broker(options, directory, block),
+        }
+        variables = {key: f"{ENVIRONMENT_PREFIX}{key.upper()}" for key in FROM_ENVIRONMENT}
+        preset = {key: os.environ[name] for key, name in variables.items() if name in os.environ}
+        config = config.changed(preset, lambda key: variables.get(key, key))
+        return config.changed(chosen, OPTIONS.__getitem__).changed(options.settings)
+    except ConfigError as error:
+        raise ClusterError(str(error)) from None
+
+
+def _underlay_address(block: int, node: int) -> str:
+    return f"127.0.{block}.{node + 1}"
+
+
+def _lan_address(node: int) -> str:
+    return f"192.168.65.{node + 1}"
+
+
+def _neighbors(options: ClusterOptions, block: int, node: int) -> dict[str, Neighbor]:
+    """Return the other hosts on the LAN of a node."""
+    return {
+        f"node-{other}": Neighbor(_underlay_address(block, other), _lan_address(other))
+        for other in range(1, options.nodes + 1)
+        if other != node
+    }
+
+
+def _endpoints(options: ClusterOptions, block: int, node: int) -> tuple[str, ...]:
+    """Order the members of the store. Nodes use the first that answers; each node begins with another one."""
+    count = options.etcd_members if options.swarm else 0
+    members = [(node - 1 + further) % count + 1 for further in range(count)]
+    return tuple(f"{etcd_address(block, member)}:{ETCD_CLIENT_PORT}" for member in members)
+
+
+def _broker(options: ClusterOptions, directory: Path, block: int) -> str:
+    """Return the address of the MQTT broker: a socket for its owner only, or with --insecure a port."""
+    if options.broker is not None:
+        return options.broker
+    return f"{etcd_address(block)}:{MQTT_PORT}" if options.insecure else str(directory / BROKER_SOCKET)
+
+
+def etcd_address(block: int, member: int = 1) -> str:
+    """Return the address of a member of the store: before all nodes for the first, else behind them."""
+    return f"127.0.{block}.{1 if member == 1 else 249 + member}"
+
+
+def check_ports(cluster: Cluster) -> None:
+    """Check that all ports are free. Raises ClusterError, which names the first that is not."""
+    if cluster.swarm:
+        for number in range(1, cluster.etcd_members + 1):
+            for port in (ETCD_CLIENT_PORT, ETCD_PEER_PORT):
+                _check(etcd_address(cluster.block, number), port, "tcp", "etcd")
+    for entry in cluster.nodes:
+        config = entry.config
+        if config.metrics_port:
+            _check(config.underlay_address, config.metrics_port, "tcp", f"{config.name}'s metrics")
+        _check(config.underlay_address, config.control_port, "tcp", f"{config.name}'s gRPC")
+        if config.authority is not None:
+            _check(config.underlay_address, config.join_port, "tcp", f"{config.name}'s port for new nodes")
+        _check(config.underlay_address, config.data_port, "udp", f"{config.name}'s VXLAN")
+        _check(config.underlay_address, config.cable_port, "udp", f"{config.name}'s LAN")
+
+
+def _check(address: str, port: int, kind: str, purpose: str) -> None:
+    if (error := port_problem(address, port, kind)) is None:
+        return
+    if error.errno == errno.EADDRINUSE:
+        other = (int(address.split(".")[2]) + 1) % BLOCKS_MAX
+        raise ClusterError(
+            f"{address} port {port}/{kind} ({purpose}) is in use{port_owner(address, port, kind)}: "
+            f"stop this program, or choose other addresses with --block {other}"
+        )
+    raise ClusterError(
+        f"{address} port {port}/{kind} ({purpose}) cannot be used: {error.strerror}. "
+        "On Linux, all of 127.0.0.0/8 belongs to this machine"
+    )

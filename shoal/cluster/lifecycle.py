@@ -1,0 +1,271 @@
+"""Starts and stops clusters, restarts nodes, and sends commands to the supervisor."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import select
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Literal
+
+from shoal.cluster.address_blocks import claim
+from shoal.cluster.layout import ClusterOptions, layout
+from shoal.cluster.processes import (
+    MARKER,
+    ProcessIdentity,
+    alive,
+    ignore_interrupts,
+    marked_processes,
+    send_signal,
+    wait_gone,
+)
+from shoal.cluster.record import Cluster, ClusterError, NewerCluster, NodeEntry, directory_of, existing, load
+from shoal.suggestions import suggested
+
+START_TIMEOUT_S = 60.0
+STOP_TIMEOUT_S = 15.0
+KILL_TIMEOUT_S = 5.0
+COMMAND_TIMEOUT_S = 15.0
+LOG_LINES = 5
+
+Progress = Callable[[Cluster], None]
+
+_supervisors: list[subprocess.Popen[bytes]] = []
+"""Supervisors that this process has started, and must wait for."""
+
+
+def start(options: ClusterOptions, progress: Progress) -> Cluster:
+    """Start a cluster; return when all nodes are ready. Raises ClusterError; then no process is left."""
+    make_room(options.name)
+    claimed = claim(options.block, name=options.name, last=options.temporary)
+    with claimed.held:
+        cluster = layout(options, claimed.block)
+        cluster.make_directory()
+        return supervise(cluster, "shoal.cluster.live.supervisor", progress, claimed.held.fileno())
+
+
+def make_room(name: str) -> None:
+    """Remove what an ended cluster of this name has left. Raises ClusterError if it still runs."""
+    standing = load(name)
+    if standing is not None:
+        if alive(standing.supervisor) or any(entry.is_alive for entry in standing.nodes):
+            raise ClusterError(
+                f'cluster "{name}" is already running: see "{suggested("status", name)}", '
+                f'stop it with "{suggested("down", name)}", or start another one with --name'
+            )
+        stop(name)
+
+
+def supervise(cluster: Cluster, module: str, progress: Progress, *held: int) -> Cluster:
+    """Start the supervisor in ``module``, which keeps the files ``held`` open. See start()."""
+    cluster.save()
+    supervisor, changes = _spawn(cluster, module, held)
+    _supervisors.append(supervisor)
+    try:
+        return _wait_ready(cluster.name, changes, progress)
+    except BaseException:
+        stop(cluster.name)
+        raise
+    finally:
+        os.close(changes)
+
+
+def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subprocess.Popen[bytes], int]:
+    """Start the supervisor; return it, and a pipe that it writes to when the cluster's record has changed.
+
+    It does not read the machine's certificate authorities, which aiohttp does when it is imported: that
+    takes a tenth of the start. A node reads them at its first pull (node/edge/images/web.py).
+    With -P, it imports nothing from the current folder, which can be a stranger's project.
+    """
+    changes, writer = os.pipe()
+    log = cluster.directory / "supervisor.log"
+    with log.open("ab") as output:
+        supervisor = subprocess.Popen(  # noqa: S603 - our own module, and a checked name
+            [sys.executable, "-P", "-m", module, cluster.name, str(writer)],
+            env={
+                **os.environ,
+                MARKER: str(cluster.directory),
+                "PYTHONPATH": os.pathsep.join(sys.path),
+                "SSL_CERT_FILE": os.devnull,
+                "SHOAL_SSL_CERT_FILE": ssl.get_default_verify_paths().cafile or "",
+            },
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+            pass_fds=(*held, writer),
+        )
+    os.close(writer)
+    return supervisor, changes
+
+
+def _wait_ready(name: str, changes: int, progress: Progress) -> Cluster:
+    """Read the record after each change. The pipe ends with the supervisor, or when all nodes are ready."""
+    deadline = time.monotonic() + START_TIMEOUT_S
+    is_over = False
+    while True:
+        cluster = load(name)
+        assert cluster is not None, "the record was written before the supervisor was started"
+        progress(cluster)
+        if all(entry.state == "ready" for entry in cluster.nodes):
+            return cluster
+        for entry in cluster.nodes:
+            _check_started(entry)
+        if is_over:
+            raise ClusterError(f"the cluster did not start: {_end_of(cluster.directory / 'supervisor.log')}")
+        if not select.select([changes], [], [], max(0.0, deadline - time.monotonic()))[0]:
+            raise ClusterError(f"the cluster was not ready after {START_TIMEOUT_S:g} s, so it was stopped")
+        is_over = not os.read(changes, 4096)
+
+
+def _check_started(entry: NodeEntry) -> None:
+    """Raises ClusterError if a node has ended."""
+    if entry.state == "dead":
+        log = entry.config.directory / "output.log"
+        raise ClusterError(f"{entry.config.name} did not start: {_end_of(log)}")
+
+
+def _end_of(log: Path) -> str:
+    try:
+        lines = log.read_text(errors="replace").strip().splitlines()
+    except OSError:
+        lines = []
+    return " / ".join(lines[-LOG_LINES:]) or "its log is empty"
+
+
+def send_command(cluster: Cluster, *, timeout_s: float = COMMAND_TIMEOUT_S, **words: str) -> Any:
+    """Send a command to the supervisor, and return its answer when it is done. Raises ClusterError."""
+    if cluster.is_remote:
+        raise ClusterError(f'cluster "{cluster.name}" runs on other machines: you can only do this there')
+    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
+        connection.settimeout(timeout_s)
+        try:
+            connection.connect(str(cluster.command_socket))
+            connection.sendall(json.dumps(words).encode())
+            connection.shutdown(socket.SHUT_WR)
+            answer = json.loads(connection.recv(65536) or b"{}")
+        except (OSError, ValueError) as error:
+            raise ClusterError(
+                f'the supervisor of cluster "{cluster.name}" does not answer ({error}): '
+                f'stop the cluster with "{suggested("down", cluster.name)}", '
+                f'and start it again with "{suggested("up -d", cluster.name)}"'
+            ) from None
+    if "error" in answer:
+        raise ClusterError(answer["error"])
+    return answer
+
+
+def restart(name: str, node: str) -> None:
+    """Start a node again, and return when it is ready. Raises ClusterError."""
+    send_command(existing(name), timeout_s=START_TIMEOUT_S, command="restart", node=node)
+    _check_started(existing(name).node(node))
+
+
+def do_to_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "resume"]) -> None:
+    """Freeze, resume or kill a node (node_processes.py). Raises ClusterError if it does not run."""
+    from shoal.cluster.live import node_processes  # slow to import, and `shoal up` does not need it
+
+    cluster = existing(cluster_name)
+    entry = cluster.local_node(node)
+    actions = {"kill": node_processes.kill, "pause": node_processes.freeze, "resume": node_processes.resume}
+    if cluster.is_simulated and entry.is_alive:
+        send_command(cluster, command=verb, node=node)
+    elif cluster.is_simulated or not actions[verb](entry):
+        again = suggested(f"restart {node}", cluster_name)
+        raise ClusterError(f'{node} is not running: start it with "{again}"')
+
+
+def stop(name: str) -> bool:
+    """Stop a cluster, whatever state it is in, and delete its files. Return False if there was nothing.
+
+    Ctrl-C does not interrupt this. It takes at most STOP_TIMEOUT_S and KILL_TIMEOUT_S. Raises ClusterError.
+    """
+    with ignore_interrupts():
+        return _stop(name)
+
+
+def _stop(name: str) -> bool:
+    directory = directory_of(name)
+    try:
+        cluster = load(name)
+    except NewerCluster:
+        raise
+    except ClusterError:
+        cluster = None  # unreadable: the processes are found by their environment
+    found = directory.exists()
+    if cluster is not None and alive(cluster.supervisor) and cluster.supervisor is not None:
+        send_signal(cluster.supervisor, signal.SIGCONT)
+        send_signal(cluster.supervisor, signal.SIGTERM)
+        wait_gone([cluster.supervisor], STOP_TIMEOUT_S)
+    left = _left(cluster, directory)
+    for process in left:
+        send_signal(process, signal.SIGKILL)
+    if remaining := wait_gone(left, KILL_TIMEOUT_S):
+        numbers = ", ".join(str(process.pid) for process in remaining)
+        raise ClusterError(f"these processes do not end: {numbers}")
+    for child in list(_supervisors):
+        if child.poll() is not None:
+            _supervisors.remove(child)
+    delete(directory)
+    return found or bool(left)
+
+
+def _left(cluster: Cluster | None, directory: Path) -> list[ProcessIdentity]:
+    """Return the processes that still run, according to the record or to their environment."""
+    recorded = (
+        []
+        if cluster is None
+        else [*(e.process for e in cluster.nodes), *cluster.etcd, cluster.broker_process, cluster.supervisor]
+    )
+    everything = {process.pid: process for process in recorded if process is not None and alive(process)}
+    everything |= {process.pid: process for process in marked_processes(directory)}
+    return list(everything.values())
+
+
+def delete(directory: Path) -> None:
+    """Delete the directory of a cluster. Raises ClusterError if files are left.
+
+    What www-data has written in a container belongs to an id from /etc/subuid. Only a keeper, which has these
+    ids, can delete it for an ordinary user.
+    """
+    with contextlib.suppress(RecursionError):  # it goes only 1,000 levels deep
+        shutil.rmtree(directory, ignore_errors=True)
+    if not directory.exists():
+        return
+    import asyncio  # slow to import, and needed only here
+
+    reasons: list[str] = []
+    work = threading.Thread(target=lambda: reasons.append(asyncio.run(_delete_by_keeper(directory))))
+    work.start()  # a thread of its own: the caller may have an event loop
+    work.join()
+    if directory.exists():
+        why = f" ({reasons[0]})" if reasons and reasons[0] else ""
+        raise ClusterError(f"files of containers are left{why}: sudo rm -r {directory}")
+
+
+async def _delete_by_keeper(directory: Path) -> str:
+    """Return why it has failed, or ""."""
+    from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
+    from shoal.node.errors import NodeError
+
+    try:
+        keeper = await KeeperClient.start(directory)
+    except (NodeError, OSError) as error:
+        return str(error)
+    try:
+        await keeper.ask("delete", directory=str(directory))
+    except KeeperError as error:
+        return str(error)
+    finally:
+        keeper.close()
+    return ""

@@ -1,0 +1,114 @@
+"""Runs the MQTT broker of a cluster (amqtt) in its own process.
+
+`python -m shoal.cluster.live.broker ADDRESS` serves until a signal ends it. ADDRESS is host:port, or the path of a
+socket that only its owner can open. The broker keeps nothing on disk. It has a low priority, because it only
+carries telemetry.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from shoal.cluster.processes import identify
+from shoal.cluster.record import Cluster
+from shoal.node.edge import unix_socket
+
+KINDNESS = 10
+"""Its priority is this much lower than that of nodes and etcd (nice(1))."""
+
+
+class BrokerProcess:
+    """Starts and ends the broker as a child of the supervisor, and writes it into the cluster's record."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        """Start the broker, unless it is running. Do not wait until it is ready."""
+        if self._process is not None and self._process.poll() is None:
+            return
+        with (self._cluster.directory / "broker.log").open("ab") as log:
+            self._process = subprocess.Popen(  # noqa: S603 - our own module, and an address of our own
+                [sys.executable, "-P", "-m", "shoal.cluster.live.broker", self._cluster.broker],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
+        self._cluster.broker_process = identify(self._process.pid)
+        self._cluster.save()
+
+    def revive(self) -> None:
+        """Start the broker again if it was killed. If it ended by itself, broker.log has the reason."""
+        if self._process is not None and (self._process.poll() or 0) < 0:
+            self.start()
+
+    def kill(self) -> None:
+        """Kill the broker. It has nothing to save."""
+        if self._process is not None:
+            self._process.kill()
+            self._process.wait()
+
+
+async def serve(address: str) -> None:
+    """Serve at host:port, or on a socket, until SIGTERM."""
+    from amqtt.adapters import (  # heavy, and only this process needs it
+        StreamReaderAdapter,
+        StreamWriterAdapter,
+    )
+    from amqtt.broker import Broker
+    from amqtt.session import Session
+
+    class OwnRetained(Broker):  # type: ignore[misc]  # amqtt has no types
+        """Sends a client retained messages of its own subscriptions only. amqtt also sends others."""
+
+        async def _publish_retained_messages_for_subscription(
+            self, subscription: tuple[str, int], session: Session
+        ) -> None:
+            if any(subscriber is session for subscriber, _ in self.subscriptions.get(subscription[0], ())):
+                await super()._publish_retained_messages_for_subscription(subscription, session)
+
+    class SocketWriter(StreamWriterAdapter):  # type: ignore[misc]
+        """Gives clients of the socket an address, because amqtt needs one."""
+
+        def get_peer_info(self) -> tuple[str, int]:
+            return address, 0
+
+    async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await broker.external_connected(StreamReaderAdapter(reader), SocketWriter(writer), "default")
+
+    # Who can connect may use the broker: only its owner can open the socket, and a port is the user's choice.
+    anonymous = {"amqtt.plugins.authentication.AnonymousAuthPlugin": {"allow_anonymous": True}}
+    is_socket = address.startswith("/")
+    listener = {"type": "external" if is_socket else "tcp", "bind": address}
+    broker = OwnRetained({"listeners": {"default": listener}, "plugins": anonymous})
+    await broker.start()
+    if is_socket:
+        await asyncio.start_unix_server(connected, sock=unix_socket.listen(Path(address)))
+    ended = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ended.set)
+    await ended.wait()
+
+
+def _is_error(record: logging.LogRecord) -> bool:
+    """Leave out clients that connect and send nothing: they only check whether the broker is there."""
+    return "No data from" not in record.getMessage()
+
+
+def main() -> None:
+    """python -m shoal.cluster.live.broker ADDRESS"""
+    os.nice(KINDNESS)
+    logging.basicConfig(level=logging.ERROR, format="%(asctime)s %(message)s")
+    logging.getLogger("amqtt.broker").addFilter(_is_error)
+    asyncio.run(serve(sys.argv[1]))
+
+
+if __name__ == "__main__":
+    main()

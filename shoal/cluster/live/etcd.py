@@ -1,0 +1,248 @@
+"""Runs one etcd member as a process on this machine.
+
+EtcdProcess.start ---> wait_ready ---> (pause, resume) ---> stop | kill
+                          |
+                          `- it has ended: report the end of its log
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import ssl
+import subprocess
+import time
+from collections import deque
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.cluster.live.etcd_binary import EtcdFailed, find_binary
+from shoal.cluster.processes import port_problem
+from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
+
+READY_TIMEOUT_S = 15.0
+STOP_TIMEOUT_S = 5.0
+POLL_S = 0.01
+STOP_S = 5.0
+"""How long the threads of a frozen process may take to stop."""
+LOG_LINES_SHOWN = 5
+HEALTH_BYTES_MAX = 4096
+
+HISTORY_REVISIONS = 10_000
+"""Revisions that etcd keeps for watches that reconnect. Every five minutes it deletes older ones."""
+
+
+@dataclass(frozen=True, slots=True)
+class EtcdMember:
+    """The name, directory and addresses of one member. Its data and log remain when its process ends."""
+
+    name: str
+    directory: Path
+    client_port: int
+    peer_port: int
+    address: str = "127.0.0.1"
+    certificates: Path | None = None
+    """A directory with ca.pem, cert.pem and key.pem. With it, clients and members need certificates."""
+
+    @property
+    def endpoint(self) -> str:
+        """host:port for clients."""
+        return f"{self.address}:{self.client_port}"
+
+    @property
+    def peer_url(self) -> str:
+        """URL for the other members."""
+        return f"{self.scheme}://{self.address}:{self.peer_port}"
+
+    @property
+    def scheme(self) -> str:
+        """Scheme of its URLs."""
+        return "http" if self.certificates is None else "https"
+
+    @property
+    def log(self) -> Path:
+        """Path of the log, to which every start appends."""
+        return self.directory / "etcd.log"
+
+
+def command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMember]) -> list[str]:
+    """Return the command line that starts this member, for the first time or again.
+
+    Nothing is synced to disk: the data must survive a crash of etcd, but not of the machine. Elections are
+    quick, because all members are on this machine. Leases need this, too: in etcd, the shortest lease is one
+    and a half election timeouts.
+    """
+    heartbeat_ms, election_ms = (20, 100) if len(cluster) == 1 else (50, 250)
+    client_url = f"{member.scheme}://{member.endpoint}"
+    settings = {
+        "name": member.name,
+        "data-dir": str(member.directory / "data"),
+        "listen-client-urls": client_url,
+        "advertise-client-urls": client_url,
+        "listen-peer-urls": member.peer_url,
+        "initial-advertise-peer-urls": member.peer_url,
+        "initial-cluster": ",".join(f"{other.name}={other.peer_url}" for other in cluster),
+        "heartbeat-interval": str(heartbeat_ms),
+        "election-timeout": str(election_ms),
+        "auto-compaction-mode": "revision",
+        "auto-compaction-retention": str(HISTORY_REVISIONS),
+        "logger": "zap",
+        "log-level": "warn",
+        "log-outputs": "stderr",
+        "unsafe-no-fsync": "true",
+        # Web pages in a browser on this machine must not read or write the store.
+        "enable-grpc-gateway": "false",
+        "cors": client_url,
+        "host-whitelist": member.address,
+        **_tls(member),
+    }
+    return [str(binary), *(f"--{name}={value}" for name, value in settings.items())]
+
+
+def _tls(member: EtcdMember) -> dict[str, str]:
+    """Return settings that refuse clients and members without a certificate of the same authority."""
+    if member.certificates is None:
+        return {}
+    settings: dict[str, str] = {}
+    for side in ("", "peer-"):
+        settings |= {
+            f"{side}trusted-ca-file": str(member.certificates / AUTHORITIES),
+            f"{side}cert-file": str(member.certificates / CERTIFICATE),
+            f"{side}key-file": str(member.certificates / KEY),
+            f"{side}client-cert-auth": "true",
+        }
+    return settings
+
+
+class EtcdProcess:
+    """Starts and ends the process of one member, as often as needed."""
+
+    def __init__(self, member: EtcdMember, cluster: Sequence[EtcdMember] = ()) -> None:
+        """``cluster`` has all members, including this one. By default there is no other."""
+        self.member = member
+        self._cluster = tuple(cluster) or (member,)
+        self._process: subprocess.Popen[bytes] | None = None
+
+    @property
+    def pid(self) -> int | None:
+        """The id of the process while it runs."""
+        return self._process.pid if self._process is not None and self._process.poll() is None else None
+
+    def start(self) -> None:
+        """Start the process in its own session, so that closing a terminal does not end it.
+
+        Raises EtcdFailed if there is no etcd or one of its ports is taken.
+        """
+        assert self.pid is None, f"etcd {self.member.name} runs already"
+        binary = find_binary()
+        for port in (self.member.client_port, self.member.peer_port):
+            check_free(self.member.address, port)
+        self.member.directory.mkdir(parents=True, exist_ok=True)
+        # etcd also reads settings from ETCD_*. The user may have set them for another etcd.
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD_")}
+        with self.member.log.open("ab") as log:
+            self._process = subprocess.Popen(  # noqa: S603 - no shell, and no words of the user's
+                command_line(binary, self.member, self._cluster),
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
+
+    async def wait_ready(self, timeout_s: float = READY_TIMEOUT_S) -> None:
+        """Wait until it can commit. Raises EtcdFailed if it ends or takes too long."""
+        deadline = time.monotonic() + timeout_s
+        while not await answers(self.member):
+            self._check_running()
+            if time.monotonic() > deadline:
+                raise EtcdFailed(f"{self._describe()} did not answer within {timeout_s:g} s{self._log_end()}")
+            await asyncio.sleep(POLL_S)
+        self._check_running()
+
+    async def stop(self, timeout_s: float = STOP_TIMEOUT_S) -> None:
+        """Ask it to end; kill it if this takes longer than ``timeout_s``."""
+        self._signal(signal.SIGCONT)
+        self._signal(signal.SIGTERM)
+        deadline = time.monotonic() + timeout_s
+        while self.pid is not None and time.monotonic() < deadline:  # noqa: ASYNC110 - no event tells
+            await asyncio.sleep(POLL_S)
+        self.kill()
+
+    def kill(self) -> None:
+        """Kill it, as a crash does. Its data stays."""
+        self._signal(signal.SIGKILL)
+        if self._process is not None:
+            self._process.wait()
+
+    def pause(self) -> None:
+        """Freeze it. Its connections stay open, but it answers nothing after this returns."""
+        self._signal(signal.SIGSTOP)
+        deadline = time.monotonic() + STOP_S
+        while self.pid is not None and not _is_stopped(self.pid) and time.monotonic() < deadline:
+            time.sleep(POLL_S)  # a thread may still run on another processor
+
+    def resume(self) -> None:
+        """Resume it after a pause."""
+        self._signal(signal.SIGCONT)
+
+    def _signal(self, number: signal.Signals) -> None:
+        if self.pid is not None:
+            assert self._process is not None
+            self._process.send_signal(number)
+
+    def _check_running(self) -> None:
+        if self.pid is None:
+            raise EtcdFailed(f"{self._describe()} has ended{self._log_end()}")
+
+    def _describe(self) -> str:
+        return f"etcd {self.member.name} at {self.member.endpoint}"
+
+    def _log_end(self) -> str:
+        with self.member.log.open(errors="replace") as log:
+            lines = deque(log, LOG_LINES_SHOWN)
+        return f"; {self.member.log} ends with:\n{''.join(lines)}" if lines else ""
+
+
+def check_free(address: str, port: int) -> None:
+    """Raise EtcdFailed if this port is in use."""
+    if (error := port_problem(address, port)) is not None:
+        raise EtcdFailed(
+            f"etcd cannot listen on {address} port {port}: {error.strerror}; "
+            "stop the program that uses it, or choose another port"
+        )
+
+
+async def answers(member: EtcdMember) -> bool:
+    """Return whether the member reports that it is healthy, which means that it can commit."""
+    try:
+        async with asyncio.timeout(1.0):
+            reader, writer = await asyncio.open_connection(
+                member.address, member.client_port, ssl=_context(member)
+            )
+            try:
+                writer.write(f"GET /health HTTP/1.0\r\nHost: {member.endpoint}\r\n\r\n".encode())
+                return b'"health":"true"' in await reader.read(HEALTH_BYTES_MAX)
+            finally:
+                writer.close()
+    except (OSError, TimeoutError):
+        return False
+
+
+def _context(member: EtcdMember) -> ssl.SSLContext | None:
+    if member.certificates is None:
+        return None
+    context = ssl.create_default_context(cafile=str(member.certificates / AUTHORITIES))
+    context.load_cert_chain(member.certificates / CERTIFICATE, member.certificates / KEY)
+    return context
+
+
+def _is_stopped(pid: int) -> bool:
+    """Return whether every thread of a process is stopped (proc(5))."""
+    try:
+        threads = [path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/stat")]
+    except OSError:
+        return True  # a thread, or all of it, has ended
+    return all(thread.rpartition(")")[2].split()[0] in "TtZX" for thread in threads)

@@ -1,0 +1,54 @@
+"""Starts the process of the fabric (node/edge/fabric), and speaks to it for a node that is frozen."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+from shoal.cluster import processes
+from shoal.node.edge.fabric.process import SOCKET, listen, serve
+from shoal.node.edge.keeper import messages
+from shoal.node.edge.oci.direct import FabricConnection
+
+ANSWER_S = 2.0
+
+
+def fork(directory: Path, in_child: Callable[[], None]) -> int:
+    """Start the fabric of a cluster; return its process id. It calls ``in_child`` first."""
+    listening = listen(directory)
+
+    def work() -> None:
+        signal.set_wakeup_fd(-1)
+        in_child()
+        serve(directory, listening)
+
+    pid = processes.fork(work)
+    listening.close()
+    return pid
+
+
+def try_out(folder: Path) -> str:
+    """Make a fabric in an empty folder, and end it; return what this machine lacks for it, or ""."""
+    pid = fork(folder, lambda: None)
+    try:
+        asyncio.run(FabricConnection.open(folder, "doctor")).close()
+    except OSError as error:
+        return str(error)
+    finally:
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(pid, 0)
+    return ""
+
+
+def set_frozen(cluster: Path, node: str, *, is_frozen: bool) -> None:
+    """End or allow direct traffic of a node: the kernel would answer pings for frozen containers."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as connection, suppress(OSError):
+        connection.settimeout(ANSWER_S)
+        connection.connect(str(cluster / SOCKET))
+        messages.send(connection, {"freeze": node, "on": is_frozen}, ())
+        messages.receive(connection)

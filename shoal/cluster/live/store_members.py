@@ -1,0 +1,100 @@
+"""Runs the store of a cluster: one or more etcd members. It can kill a member, and start it again later.
+
+lose(2, 10 s) --> SIGKILL --> ... --> restore_due --> started again on its own data
+                     |
+the others elect a leader within half a second, if they are more than half
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import time
+
+from shoal.cluster.layout import etcd_address
+from shoal.cluster.live.etcd import EtcdFailed, EtcdMember, EtcdProcess
+from shoal.cluster.processes import identify
+from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError, store_name
+
+LOST_S_MAX = 3600.0
+AGAIN_S = 1.0
+
+
+class StoreMembers:
+    """The etcd members, as child processes of the supervisor. Members count from 1."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        members = [
+            EtcdMember(
+                name=store_name(number),
+                directory=cluster.directory / ("etcd" if number == 1 else f"etcd-{number}"),
+                client_port=ETCD_CLIENT_PORT,
+                peer_port=ETCD_PEER_PORT,
+                address=etcd_address(cluster.block, number),
+                certificates=cluster.certificates and cluster.certificates / store_name(number),
+            )
+            for number in range(1, cluster.etcd_members + 1)
+        ]
+        self._processes = [EtcdProcess(member, members) for member in members]
+        self._due: dict[int, float] = {}
+        """When each killed member starts again, by time.monotonic()."""
+
+    def start(self) -> None:
+        """Start all members. Raises EtcdFailed."""
+        for process in self._processes:
+            process.start()
+        self._note()
+
+    async def wait_ready(self) -> None:
+        """Wait until all members are ready. Raises EtcdFailed."""
+        await asyncio.gather(*(process.wait_ready() for process in self._processes))
+
+    def lose(self, number: int, duration_s: float) -> None:
+        """Kill a member, and start it again after this time. Raises ClusterError."""
+        count = len(self._processes)
+        if count < 2:
+            raise ClusterError("the store of this cluster has only one member")
+        if not 1 <= number <= count:
+            raise ClusterError(f"the store has no member {number}, only 1 to {count}")
+        if not 0 < duration_s <= LOST_S_MAX:
+            raise ClusterError(f"a member can be down for at most {LOST_S_MAX:g} s, not {duration_s:g}")
+        self._processes[number - 1].kill()
+        self._due[number] = time.monotonic() + duration_s
+        self._note()
+
+    def restore(self) -> None:
+        """Start all killed members now."""
+        for number in list(self._due):
+            self._due[number] = 0.0
+        self.restore_due()
+
+    def restore_due(self) -> None:
+        """Start the killed members whose time has come. If one cannot start, try again later."""
+        now = time.monotonic()
+        for number in [number for number, at in self._due.items() if at <= now]:
+            try:
+                self._processes[number - 1].start()
+                del self._due[number]
+            except EtcdFailed as error:
+                print(f"member {number} of the store cannot start: {error}", file=sys.stderr, flush=True)
+                self._due[number] = now + AGAIN_S
+        self._note()
+
+    @property
+    def wait_s(self) -> float | None:
+        """Seconds until restore_due() must be called; None: no member is due."""
+        return max(0.0, min(self._due.values()) - time.monotonic()) if self._due else None
+
+    def kill(self) -> None:
+        """Kill all members. Their data is deleted with the cluster, so nothing must be saved."""
+        for process in self._processes:
+            process.kill()
+
+    def _note(self) -> None:
+        """Write the processes into the record of the cluster."""
+        pids = [process.pid for process in self._processes]
+        self._cluster.etcd = [identify(pid) if pid is not None else None for pid in pids]
+        ahead = time.time() - time.monotonic()
+        self._cluster.lost_members = {number: at + ahead for number, at in self._due.items()}
+        self._cluster.save()

@@ -1,0 +1,269 @@
+"""The process that starts and watches all other processes of a cluster: etcd, the nodes, the MQTT broker.
+
+    certificates --> imports (once) ---+
+              '----> etcd -------------+--> fork node-1, node-2, ... --> ready: the broker --> wait: commands,
+                                                                                          children that end
+
+Nodes are forked after the imports: so each starts in milliseconds, and they share memory. They are forked
+before anything starts threads: this process never opens a gRPC channel, nor an event loop for long.
+When this process dies, the nodes go on; `shoal down` finds them by their records or by their environment.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import gc
+import os
+import selectors
+import signal
+import sys
+import time
+
+from shoal.cluster.live import fast_path, node_processes
+from shoal.cluster.live.broker import BrokerProcess
+from shoal.cluster.live.etcd import EtcdFailed
+from shoal.cluster.live.store_members import StoreMembers
+from shoal.cluster.live.supervisor_commands import Command, CommandServer
+from shoal.cluster.live.swarm_stores import SwarmStores
+from shoal.cluster.log_files import bound_logs
+from shoal.cluster.processes import ProcessIdentity, fork, identify, send_signal, wait_gone
+from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
+
+STOP_S = 5.0
+
+
+class ChangePipe:
+    """Wakes `shoal up` when something has changed, until all nodes are ready."""
+
+    def __init__(self, descriptor: int) -> None:
+        self._descriptor: int | None = descriptor
+
+    def tell(self, cluster: Cluster) -> None:
+        """The record of the cluster has changed."""
+        if self._descriptor is not None:
+            with contextlib.suppress(OSError):  # `shoal up` has ended
+                os.write(self._descriptor, b".")
+            if all(entry.state == "ready" for entry in cluster.nodes):
+                self.close()
+
+    def close(self) -> None:
+        """Let `shoal up` go on; also every child must do so, or it would wait for the child's end."""
+        if self._descriptor is not None:
+            os.close(self._descriptor)
+            self._descriptor = None
+
+
+class Supervisor:
+    """Starts the processes of a cluster, starts them again when asked, and ends them."""
+
+    def __init__(self, cluster: Cluster, changes: int) -> None:
+        """``changes`` is the pipe on which `shoal up` waits, see lifecycle.py."""
+        self.cluster = cluster
+        self.changes = ChangePipe(changes)
+        self.store = StoreMembers(cluster) if cluster.swarm else None
+        self.swarm_stores = SwarmStores(cluster)
+        self.broker = BrokerProcess(cluster) if cluster.own_broker else None
+        self.selector = selectors.DefaultSelector()
+        self.children: dict[int, NodeEntry] = {}
+        self.stopping = False
+
+    # -- starting ---------------------------------------------------------------------------------
+
+    def run(self) -> int:
+        """Start everything, and watch it until a command or signal ends the cluster. Return the exit code."""
+        self.cluster.supervisor = identify(os.getpid())
+        gc.disable()  # imports make hardly any garbage, and looking for it takes a tenth of the start
+        self.log_rotation = bound_logs(self.cluster.directory, self.changes.close)
+        os.umask(0o077)  # only the cluster's user can read its files
+        self._listen()
+        try:
+            if self.cluster.tls:
+                from shoal.cluster.authority import create_credentials
+
+                create_credentials(self.cluster, time.time())
+            if self.store is not None:
+                self.store.start()
+                self.changes.tell(self.cluster)
+            import shoal.node.edge.process  # noqa: F401 - once for all nodes, which are copies of this process
+
+            self.cluster.fabric_process = identify(fast_path.fork(self.cluster.directory, self._leave))
+
+            if self.store is not None:
+                asyncio.run(self.store.wait_ready())
+            gc.freeze()  # what was imported stays shared: the collector never touches it
+            gc.enable()
+            for entry in self.cluster.nodes:
+                self._fork(entry)
+            self._save()
+            self._watch()
+        except (ClusterError, EtcdFailed) as error:
+            print(f"the cluster cannot start: {error}", file=sys.stderr, flush=True)
+            return 1
+        finally:
+            self._stop()
+        return 0
+
+    def _listen(self) -> None:
+        """Take commands on a unix socket, and learn of signals through a pipe."""
+        self.commands = CommandServer(
+            self.cluster.command_socket, self.selector, self._execute, self._is_done
+        )
+        reader, writer = os.pipe()
+        os.set_blocking(reader, False)
+        os.set_blocking(writer, False)
+        self.signals = reader
+        signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
+        for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            signal.signal(number, lambda *_: None)
+        self.selector.register(reader, selectors.EVENT_READ, self._take_signals)
+
+    def _fork(self, entry: NodeEntry) -> None:
+        """Start an agent as a copy of this process."""
+        entry.config.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        reader, writer = os.pipe()
+        pid = fork(lambda: self._be_agent(entry, reader, writer))
+        os.close(writer)
+        entry.process, entry.state = identify(pid), "starting"
+        self.children[pid] = entry
+        self.selector.register(reader, selectors.EVENT_READ, lambda: self._ready(entry, pid, reader))
+
+    def _be_agent(self, entry: NodeEntry, reader: int, ready: int) -> int:
+        """Run the agent in the child process; return its exit code."""
+        from shoal.node.edge.process import run
+
+        os.close(reader)
+        signal.set_wakeup_fd(-1)
+        for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            signal.signal(number, signal.SIG_DFL)
+        self._leave()
+        output = os.open(entry.config.directory / "output.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        os.dup2(output, 1)
+        os.dup2(output, 2)
+        return run(entry.config, ready=lambda: os.close(ready))
+
+    def _leave(self) -> None:
+        """Close in a child what belongs to this process."""
+        self.commands.close()
+        self.selector.close()
+        self.changes.close()
+
+    def _ready(self, entry: NodeEntry, pid: int, reader: int) -> None:
+        """Handle the end of an agent's pipe: it is ready or has ended. Its successor may be starting."""
+        self.selector.unregister(reader)
+        os.close(reader)
+        self._reap()
+        if entry.process is not None and entry.process.pid == pid:
+            entry.state = "ready"
+        self._save()
+        if self.broker is not None and all(one.state == "ready" for one in self.cluster.nodes):
+            self.broker.start()  # not earlier: it would take processor time from the nodes
+
+    # -- waiting ----------------------------------------------------------------------------------
+
+    def _watch(self) -> None:
+        while not self.stopping:
+            for key, _ in self.selector.select(self.store.wait_s if self.store is not None else None):
+                key.data()
+            if self.store is not None and self.store.wait_s == 0.0:
+                self.store.restore_due()
+
+    def _take_signals(self) -> None:
+        for number in os.read(self.signals, 4096):
+            if number in (signal.SIGTERM, signal.SIGINT):
+                self.stopping = True
+        self._reap()
+        if self.broker is not None and not self.stopping:
+            self.broker.revive()
+
+    def _reap(self) -> None:
+        """Update the record after children have ended."""
+        for pid, entry in list(self.children.items()):
+            ended, _ = os.waitpid(pid, os.WNOHANG)
+            if ended:
+                del self.children[pid]
+                if entry.process is not None and entry.process.pid == pid:
+                    entry.process, entry.state = None, "dead"
+                self._save()
+
+    def _save(self) -> None:
+        """Write the record, and tell those who wait for a change of it."""
+        self.cluster.save()
+        self.commands.answer_done()
+        self.changes.tell(self.cluster)
+
+    def _execute(self, command: Command) -> str:
+        """Return the address of a new store, or "". Raises ClusterError, EtcdFailed, OSError."""
+        match command.command:
+            case "start-swarm-store":
+                return self.swarm_stores.start()
+            case "remove-swarm-store":
+                self.swarm_stores.remove(command.store)
+            case "stop":
+                self.stopping = True
+            case "restart":
+                self._restart(self.cluster.node(command.node))
+            case _ if self.store is None:
+                raise ClusterError(f'cluster "{self.cluster.name}" has no swarm, so it has no store')
+            case "lose-store-member":
+                self.store.lose(command.member, command.duration_s)
+            case "restore-store-members":
+                self.store.restore()
+        return ""
+
+    def _is_done(self, command: Command) -> bool:
+        """A node that is started again is ready, or has ended; all other commands are done at once."""
+        return command.command != "restart" or self.cluster.node(command.node).state != "starting"
+
+    def _restart(self, entry: NodeEntry) -> None:
+        """Stop an agent if it is running, and start a new one."""
+        if entry.process is not None:
+            process = entry.process
+            node_processes.resume(entry)
+            send_signal(process, signal.SIGTERM)
+            if self._end([process]):
+                raise ClusterError(f"{entry.config.name} does not stop (process {process.pid}): try again")
+        self._fork(entry)
+        self._save()
+
+    # -- stopping ---------------------------------------------------------------------------------
+
+    def _end(self, processes: list[ProcessIdentity]) -> list[ProcessIdentity]:
+        """Wait for agents to end, and kill those that do not. Return those that are still there."""
+        for process in wait_gone(processes, STOP_S):
+            send_signal(process, signal.SIGKILL)
+        left = wait_gone(processes, STOP_S)
+        self._reap()
+        return left
+
+    def _stop(self) -> None:
+        """Stop all agents, then the store that they use."""
+        for entry in self.cluster.nodes:
+            node_processes.resume(entry)
+            send_signal(entry.process, signal.SIGTERM)
+        running = [entry.process for entry in self.cluster.nodes if entry.process is not None]
+        self._end(running)
+        if self.store is not None:
+            self.store.kill()
+        self.swarm_stores.kill()
+        if self.broker is not None:
+            self.broker.kill()
+        send_signal(self.cluster.fabric_process, signal.SIGKILL)
+        os.kill(self.log_rotation, signal.SIGKILL)
+        os.waitpid(self.log_rotation, 0)
+        with contextlib.suppress(FileNotFoundError):
+            self.cluster.command_socket.unlink()
+
+
+def main() -> int:
+    """python -m shoal.cluster.live.supervisor NAME PIPE"""
+    cluster = load(sys.argv[1])
+    if cluster is None:
+        print(f'there is no record of cluster "{sys.argv[1]}"', file=sys.stderr)
+        return 1
+    os.chdir("/")
+    return Supervisor(cluster, int(sys.argv[2])).run()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

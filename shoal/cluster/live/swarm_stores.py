@@ -1,0 +1,75 @@
+"""Starts an etcd for each swarm that users form with `docker swarm init`, and ends it with the swarm.
+
+It is a child of the supervisor, so it outlives the node that asked for it.
+"""
+
+from __future__ import annotations
+
+import shutil
+import time
+
+from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
+from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError
+from shoal.kvstore.etcd_connection import SERVER_NAME
+
+SWARMS_MAX = 40
+FIRST = 201
+"""The last octet of the first store's address. Nodes are below, further members of one store behind."""
+
+
+class SwarmStores:
+    """The stores of all swarms that the users of one cluster have formed."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._running: dict[str, EtcdProcess] = {}
+        """By address, "127.0.5.201:2379"."""
+
+    def start(self) -> str:
+        """Start an empty store; return its address. Raises ClusterError, EtcdFailed."""
+        for number in range(1, SWARMS_MAX + 1):
+            member = self._member(number)
+            if member.endpoint not in self._running:
+                break
+        else:
+            raise ClusterError(f"a cluster has at most {SWARMS_MAX} swarms: leave one of them first")
+        if member.certificates is not None and not member.certificates.exists():
+            from shoal.cluster.authority import CLOCK_BACK_S, issue
+            from shoal.node.wire.x509 import AUTHORITY_DAYS, Subject
+
+            assert self._cluster.certificates is not None
+            subject = Subject(member.name, "store", (SERVER_NAME,), (member.address, "127.0.0.1"))
+            issue(self._cluster.certificates, subject, time.time() - CLOCK_BACK_S, AUTHORITY_DAYS)
+        process = EtcdProcess(member)
+        process.start()
+        self._running[member.endpoint] = process
+        self._note()
+        return member.endpoint
+
+    def remove(self, address: str) -> None:
+        """End a store, and delete its data. It is no error if there is none."""
+        if (process := self._running.pop(address, None)) is not None:
+            process.kill()
+            shutil.rmtree(process.member.directory, ignore_errors=True)
+            self._note()
+
+    def kill(self) -> None:
+        """End all stores. Their data is deleted with the cluster."""
+        for process in self._running.values():
+            process.kill()
+
+    def _note(self) -> None:
+        """Write the addresses into the record of the cluster."""
+        self._cluster.formed = list(self._running)
+        self._cluster.save()
+
+    def _member(self, number: int) -> EtcdMember:
+        name = f"swarm-{number}"
+        return EtcdMember(
+            name=name,
+            directory=self._cluster.directory / name,
+            client_port=ETCD_CLIENT_PORT,
+            peer_port=ETCD_PEER_PORT,
+            address=f"127.0.{self._cluster.block}.{FIRST + number - 1}",
+            certificates=self._cluster.certificates and self._cluster.certificates / name,
+        )

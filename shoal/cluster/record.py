@@ -1,0 +1,263 @@
+"""The files of a cluster on this machine, and the record of its processes.
+
+~/.local/state/shoal/NAME/
+  cluster.json        the record; every change replaces the file
+  supervisor.sock     takes commands for the supervisor
+  supervisor.log
+  certificates/       authority/, and a directory for each node, member of the store, and the bench
+  metrics-password    the password for the metrics of the nodes
+  mqtt.sock           the MQTT broker
+  etcd/               data and log of the store; etcd-2/ ... are those of its other members
+  swarm-1/ ...        the same for each swarm that was formed with `docker swarm init`
+  broker.log          errors of the MQTT broker
+  node-1/             state.db, docker.sock, node.log, output.log
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+
+from shoal.cluster.processes import ProcessIdentity, alive, is_stopped
+from shoal.node.config import NodeConfig
+from shoal.stored_formats import CLUSTER, UnknownFormat
+from shoal.suggestions import suggested
+
+NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,31}")
+NODES_MAX = 50
+BLOCKS_MAX = 250
+SOCKET_PATH_BYTES_MAX = 107
+"""The longest path of a unix socket on Linux (unix(7))."""
+ETCD_CLIENT_PORT = 2379
+ETCD_PEER_PORT = 2380
+AUTHORITY = "authority"
+"""The directory of the certificate authority."""
+BENCH = "bench"
+"""The name on the certificate of the `shoal` command."""
+MQTT_PORT = 1883
+COMMAND_SOCKET = "supervisor.sock"
+RPC_SOCKET = "rpc.sock"
+SIMULATED_SOCKET = "engine.sock"
+"""The Engine API of a simulated node has this name."""
+RECORDING = "recording.jsonl"
+BROKER_SOCKET = "mqtt.sock"
+METRICS_PASSWORD = "metrics-password"  # noqa: S105 - the name of a file
+
+State = Literal["starting", "ready", "paused", "dead", "elsewhere"]
+"""Elsewhere: the node runs on another machine, and cannot be started or stopped from here. Only simulated
+nodes are recorded as paused: of others, the kernel knows it."""
+
+
+class ClusterError(Exception):
+    """An error for the user: what is wrong, and what to do."""
+
+
+class NewerCluster(ClusterError):
+    """A newer Shoal has started the cluster. Its processes and files must stay as they are."""
+
+
+class NodeEntry(msgspec.Struct, kw_only=True):
+    """A node in the record."""
+
+    config: NodeConfig
+    process: ProcessIdentity | None = None
+    state: State = "starting"
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether it runs, as far as this machine can tell."""
+        return self.state == "elsewhere" or alive(self.process)
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether it runs on this machine, and is frozen."""
+        return self.state == "paused" or (self.process is not None and is_stopped(self.process))
+
+
+class Cluster(msgspec.Struct, kw_only=True):
+    """The record of a cluster. With ``block`` K, its addresses are 127.0.K.0/24."""
+
+    name: str
+    directory: Path
+    block: int
+    swarm: bool
+    nodes: list[NodeEntry]
+    supervisor: ProcessIdentity | None = None
+    tls: bool = False
+    """Nodes, store and the `shoal` command use certificates; not so with `shoal up --insecure`."""
+    etcd_members: int = 1
+    etcd: list[ProcessIdentity | None] = []
+    """By member; None: it is down. Empty until they are started."""
+    formed: list[str] = []
+    """The address of each store that was started for `docker swarm init`."""
+    lost_members: dict[int, float] = {}
+    """When each member that is down starts again, in seconds since 1970."""
+    own_broker: bool = False
+    """The cluster runs its own MQTT broker."""
+    broker_process: ProcessIdentity | None = None
+    fabric_process: ProcessIdentity | None = None
+    """It lets containers exchange frames through the kernel (node/edge/fabric)."""
+
+    def node(self, name: str) -> NodeEntry:
+        """Return a node by name. Raises ClusterError."""
+        for entry in self.nodes:
+            if entry.config.name == name:
+                return entry
+        names = ", ".join(entry.config.name for entry in self.nodes)
+        raise ClusterError(f'cluster "{self.name}" has no node "{name}": it has {names}')
+
+    def local_node(self, name: str) -> NodeEntry:
+        """Return a node by name that runs on this machine. Raises ClusterError."""
+        entry = self.node(name)
+        if entry.state == "elsewhere":
+            raise ClusterError(f"{name} runs on another machine: you can only do this there")
+        return entry
+
+    @property
+    def is_remote(self) -> bool:
+        """Whether it runs on other machines."""
+        return any(entry.state == "elsewhere" for entry in self.nodes)
+
+    @property
+    def is_simulated(self) -> bool:
+        """Whether it runs on virtual time (shoal/cluster/simulated)."""
+        return is_simulated(self.nodes[0].config)
+
+    @property
+    def store(self) -> tuple[str, ...]:
+        """Addresses of the swarm's store: that of the first swarm, if users have formed some."""
+        return self.nodes[0].config.store if self.swarm else tuple(self.formed[:1])
+
+    @property
+    def broker(self) -> str:
+        """Address of the MQTT broker, host:port or a socket; empty: none."""
+        return self.nodes[0].config.broker
+
+    @property
+    def certificates(self) -> Path | None:
+        """Directory of its certificates, if it has any."""
+        return self.directory / "certificates" if self.tls else None
+
+    @property
+    def record_path(self) -> Path:
+        """Path of the record."""
+        return self.directory / "cluster.json"
+
+    @property
+    def command_socket(self) -> Path:
+        """Path of the socket on which the supervisor takes commands."""
+        return self.directory / COMMAND_SOCKET
+
+    def make_directory(self) -> None:
+        """Make its directory. Raises ClusterError."""
+        make_directory(self.directory.parent)
+        make_directory(self.directory)
+
+    def save(self) -> None:
+        """Write the record, whole or not at all."""
+        draft = self.record_path.with_suffix(".new")
+        draft.write_bytes(msgspec.json.format(CLUSTER.marked(msgspec.json.encode(self, enc_hook=str))))
+        draft.replace(self.record_path)
+
+
+def is_simulated(config: NodeConfig) -> bool:
+    """Return whether a node is simulated. Its addresses then mean nothing on this machine."""
+    return config.socket_path.name == SIMULATED_SOCKET
+
+
+def store_name(member: int) -> str:
+    """Return the name of a member of the store; members count from 1."""
+    return f"store-{member}"
+
+
+def home() -> Path:
+    """Return the directory of all clusters: $SHOAL_HOME, or in the user's state directory (XDG)."""
+    if given := os.environ.get("SHOAL_HOME"):
+        return Path(given).absolute()
+    state = os.environ.get("XDG_STATE_HOME") or str(Path.home() / ".local/state")
+    chosen = Path(state) / "shoal"
+    longest = len(os.fsencode(chosen)) + len(f"/{'x' * 32}/node-{NODES_MAX}/docker.sock")
+    if longest <= SOCKET_PATH_BYTES_MAX:
+        return chosen
+    # The paths of unix sockets would be too long: use a directory near the root.
+    runtime = os.environ.get("XDG_RUNTIME_DIR")
+    return Path(runtime) / "shoal" if runtime else Path(f"/tmp/shoal-{os.getuid()}")  # noqa: S108 - owner checked
+
+
+def directory_of(name: str) -> Path:
+    """Return a cluster's directory. Raises ClusterError if the name is not allowed."""
+    if not NAME.fullmatch(name):
+        raise ClusterError(
+            f'"{name}" cannot name a cluster: use at most 32 lower-case letters, digits, - and _'
+        )
+    return home() / name
+
+
+def make_directory(path: Path) -> None:
+    """Make a directory that only the user can open. Raises ClusterError if it belongs to another user."""
+    path.mkdir(mode=0o700, parents=True, exist_ok=True)
+    status = path.stat()
+    if status.st_uid != os.getuid():
+        raise ClusterError(f"{path} belongs to another user: set SHOAL_HOME to a directory of your own")
+    if stat.S_IMODE(status.st_mode) & 0o077:
+        path.chmod(0o700)
+
+
+def load(name: str) -> Cluster | None:
+    """Read the record of a cluster; None if there is none. Raises ClusterError if it cannot be read."""
+    path = directory_of(name) / "cluster.json"
+    try:
+        return msgspec.json.decode(CLUSTER.checked(path.read_bytes(), path), type=Cluster, dec_hook=_path)
+    except UnknownFormat as error:
+        raise NewerCluster(str(error)) from None
+    except FileNotFoundError:
+        return None
+    except (OSError, msgspec.MsgspecError) as error:
+        raise ClusterError(
+            f'the record of cluster "{name}" cannot be read ({error}): "{suggested("down", name)}" removes it'
+        ) from None
+
+
+def _path(kind: type, value: object) -> object:
+    assert kind is Path, f"records hold no {kind}"
+    return Path(str(value))
+
+
+def existing(name: str) -> Cluster:
+    """Return a running cluster. Raises ClusterError if there is none."""
+    cluster = load(name)
+    if cluster is None:
+        raise ClusterError(f'cluster "{name}" is not running: start it with "{suggested("up -d", name)}"')
+    return cluster
+
+
+def live(name: str, needed: str) -> Cluster:
+    """Return a running live cluster. Raises ClusterError: a simulated one lacks what is ``needed``."""
+    cluster = existing(name)
+    if cluster.is_simulated:
+        other = suggested("up -d --name live")
+        raise ClusterError(f'cluster "{name}" is simulated, and has no {needed}: "{other}" starts a live one')
+    return cluster
+
+
+def cluster_names() -> list[str]:
+    """Return the names of all clusters that have a record."""
+    return sorted(path.parent.name for path in home().glob("*/cluster.json"))
+
+
+def used_blocks() -> set[int]:
+    """Return the address blocks of all clusters."""
+    blocks = set()
+    for name in cluster_names():
+        try:
+            cluster = load(name)
+        except ClusterError:
+            continue
+        if cluster is not None:
+            blocks.add(cluster.block)
+    return blocks

@@ -1,0 +1,98 @@
+"""Connects to a swarm on other machines, so that `shoal` can inspect it and inject faults.
+
+etcd: which nodes are alive, and their addresses --> the record of a cluster, and a copy of the certificate
+"""
+
+from __future__ import annotations
+
+import shutil
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, directory_of, load, make_directory
+from shoal.kvstore.errors import StoreError, StoreUnavailable
+from shoal.kvstore.etcd import EtcdStore
+from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
+from shoal.node.edge.credentials import Credentials
+from shoal.node.edge.handshake import check_store
+from shoal.node.errors import NodeError
+from shoal.node.model.member import Member, NodeRecord
+from shoal.node.state import keys
+from shoal.node.state.codec import decode
+
+NO_BLOCK = -1
+"""It uses no addresses of this machine."""
+
+
+async def connect(name: str, endpoints: Sequence[str], certificates: Path | None) -> Cluster:
+    """Write a record with the living nodes of the swarm that uses this store. Raises ClusterError."""
+    directory = directory_of(name)
+    standing = load(name)
+    if standing is not None and not standing.is_remote:
+        raise ClusterError(f'cluster "{name}" runs on this machine: choose another --name')
+    members, records = await _members(endpoints, certificates)
+    make_directory(directory.parent)
+    make_directory(directory)
+    if certificates is not None and certificates != directory / "certificates" / BENCH:
+        _copy_certificate(certificates, directory / "certificates" / BENCH)
+    cluster = Cluster(
+        name=name,
+        directory=directory,
+        block=NO_BLOCK,
+        swarm=True,
+        tls=certificates is not None,
+        nodes=[],
+    )
+    for member in members:
+        config = _config(member, records[member.name].role, cluster, endpoints)
+        cluster.nodes.append(NodeEntry(config=config, state="elsewhere"))
+    cluster.save()
+    return cluster
+
+
+async def _members(
+    endpoints: Sequence[str], certificates: Path | None
+) -> tuple[list[Member], dict[str, NodeRecord]]:
+    """Return the living members, and all node records by name. Raises ClusterError."""
+    try:
+        credentials = Credentials(certificates) if certificates is not None else None
+        store = EtcdStore(endpoints, credentials=lambda: credentials and credentials.for_calls())
+        try:
+            alive, all_nodes = await store.list(keys.MEMBERS), await store.list(keys.NODES)
+        except StoreUnavailable:
+            await check_store(endpoints, credentials, time.time())
+            raise
+        finally:
+            await store.close()
+        records = {node.name: node for node in (decode(item.value, NodeRecord) for item in all_nodes.items)}
+        members = [decode(item.value, Member) for item in alive.items]
+    except (StoreError, NodeError, ValueError) as error:
+        raise ClusterError(str(error)) from None
+    members = [member for member in members if member.name in records]
+    if not members:
+        raise ClusterError(f"the swarm at {endpoints[0]} has no living node")
+    return sorted(members, key=lambda member: (len(member.name), member.name)), records
+
+
+def _config(member: Member, role: str, cluster: Cluster, endpoints: Sequence[str]) -> NodeConfig:
+    """Make the configuration of a node, as far as its records tell it."""
+    return NodeConfig(
+        name=member.name,
+        cluster=cluster.name,
+        directory=cluster.directory / member.name,
+        underlay_address=member.underlay_address,
+        lan_address=f"{member.lan_address}/24",
+        control_port=int(member.control_address.rpartition(":")[2]),
+        store=tuple(endpoints),
+        role=role,
+        certificates=cluster.certificates and cluster.certificates / member.name,
+    )
+
+
+def _copy_certificate(certificates: Path, place: Path) -> None:
+    """Copy the certificate of the `shoal` command."""
+    make_directory(place)
+    for name in (AUTHORITIES, CERTIFICATE, KEY):
+        shutil.copyfile(certificates / name, place / name)
+        (place / name).chmod(0o600)

@@ -1,0 +1,99 @@
+"""Passes the requests of real clients to the Engine API of a simulated node, and its answers back."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator
+from dataclasses import replace
+
+from shoal.cluster.simulated.driver import Driver
+from shoal.cluster.simulated.exchange import Notice, Output
+from shoal.cluster.simulated.recording import Ask, Leave, Read, Send
+from shoal.node.api.http import Answer, Connection, Hijack, Request, Response, Stream, json_response
+
+SECRET_HEADERS = ("x-registry-auth", "x-registry-config")
+"""The passwords of `docker login`. No simulated node needs them, and no recording is to have them."""
+
+
+class SimulatedEngine:
+    """See Application (node/edge/http.py)."""
+
+    def __init__(self, driver: Driver, node: str) -> None:
+        self._driver = driver
+        self._node = node
+
+    def streams(self, request: Request) -> bool:
+        """See Application. Each body comes as a whole, because it is recorded."""
+        return False
+
+    async def handle(self, request: Request) -> Answer:
+        """See Application."""
+        client = _Client(self._driver)
+        headers = {name: value for name, value in request.headers.items() if name not in SECRET_HEADERS}
+        self._driver.apply(
+            Ask(client.number, self._node, request.method, request.path, request.query, headers, request.body)
+        )
+        head = await client.outputs.get()
+        if isinstance(head, Stream):
+            return Stream(client.pieces(), head.headers, client.close)
+        if isinstance(head, Hijack):
+            return replace(head, talk=client.talk, close=client.close)
+        client.close()
+        return head if isinstance(head, Response) else json_response({"message": "the node stops"}, 503)
+
+
+class _Client:
+    """The real end of a Conversation."""
+
+    def __init__(self, driver: Driver) -> None:
+        self._driver = driver
+        self._taken = asyncio.Event()
+        self.number = driver.simulation.last_client + 1
+        self.outputs: asyncio.Queue[Output] = asyncio.Queue()
+        driver.clients[self.number] = self._hear
+
+    def _hear(self, output: Output) -> None:
+        if output is Notice.TAKEN:
+            self._taken.set()
+        else:
+            self.outputs.put_nowait(output)
+
+    def _tell(self, given: Send | Read | Leave) -> None:
+        if self.number in self._driver.clients and self.number in self._driver.simulation.conversations:
+            self._driver.apply(given)
+
+    async def pieces(self) -> AsyncGenerator[bytes, None]:
+        """Yield the output."""
+        while (output := await self.outputs.get()) is not Notice.END:
+            if isinstance(output, bytes):
+                yield output
+            elif output is Notice.FULL:
+                self._tell(Read(self.number))
+
+    async def talk(self, connection: Connection) -> None:
+        """Carry input and output, until the output ends or the client is gone."""
+        work = (self._pass_input(connection), self._pass_output(connection), connection.gone())
+        tasks = [asyncio.create_task(one) for one in work]
+        try:
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            for task in tasks:
+                task.cancel()
+        await asyncio.gather(*done)
+
+    async def _pass_input(self, connection: Connection) -> None:
+        while data := await connection.read():
+            self._taken.clear()
+            self._tell(Send(self.number, data))
+            await self._taken.wait()
+        self._tell(Send(self.number, b""))
+        await connection.gone()
+
+    async def _pass_output(self, connection: Connection) -> None:
+        async for piece in self.pieces():
+            await connection.write(piece)
+
+    def close(self) -> None:
+        """The client is gone."""
+        self._tell(Leave(self.number))
+        self._driver.clients.pop(self.number, None)

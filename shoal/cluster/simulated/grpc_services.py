@@ -1,0 +1,74 @@
+"""Offers the gRPC services of a simulated node on a unix socket: for `shoal chaos`, `trace` and others."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import grpc
+
+from shoal.cluster.simulated.driver import Driver
+from shoal.cluster.simulated.recording import Heal, Inject
+from shoal.node.agent import Agent
+from shoal.node.chaos.faults import Fault, Injection
+from shoal.node.chaos.table import ActiveFault, FaultCount
+from shoal.node.edge.chaos import ChaosService
+from shoal.node.edge.inspection import InspectionService, LogService
+from shoal.node.edge.messages import injection_message
+from shoal.node.edge.rpc_server import CALLS_MAX, OPTIONS
+from shoal.node.edge.telemetry import LogTelemetry
+from shoal.node.model.status import CheckerState
+from shoal.node.rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
+from shoal.node.rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
+from shoal.node.rpc.v1.log_pb2_grpc import add_LogServiceServicer_to_server
+from shoal.simulator.loop import VirtualClock
+
+
+class RecordedFaults:
+    """Changes the faults of a node by inputs. See Faults (node/edge/chaos.py)."""
+
+    is_bypassed = False
+
+    def __init__(self, driver: Driver, agent: Agent) -> None:
+        self._driver = driver
+        self._agent = agent
+
+    def inject(self, injection: Injection, now: float) -> Fault:
+        """See FaultTable."""
+        request = injection_message(injection).SerializeToString()
+        fault: Fault = self._driver.apply(Inject(self._agent.config.name, request))
+        return fault
+
+    def heal(self, ids: Sequence[str], now: float) -> tuple[str, ...]:
+        """See FaultTable."""
+        return tuple(self._driver.apply(Heal(self._agent.config.name, tuple(ids))))
+
+    def list(self, now: float) -> tuple[ActiveFault, ...]:
+        """See FaultTable."""
+        return self._agent.faults.list(now)
+
+    def counts(self, now: float) -> tuple[FaultCount, ...]:
+        """See FaultTable."""
+        return self._agent.faults.counts(now)
+
+
+async def serve(driver: Driver, agent: Agent, log: LogTelemetry, path: Path) -> Any:
+    """Answer calls at ``path``; return the grpc.aio.Server."""
+
+    async def checker_state() -> CheckerState:
+        return agent.checker_state.read()
+
+    # It tells virtual time, but who sleeps by it here sleeps in real time: looking on lets no time pass.
+    clock = VirtualClock(driver.simulation.world.loop)
+    faults = ChaosService(RecordedFaults(driver, agent), clock, agent.telemetry, agent.container_records.all)
+    inspection = InspectionService(
+        agent.status, checker_state, agent.faults, clock, lambda: 0, agent.captures, agent.overview.read
+    )
+    server = grpc.aio.server(options=OPTIONS, maximum_concurrent_rpcs=CALLS_MAX)
+    add_ChaosServiceServicer_to_server(faults, server)
+    add_InspectionServiceServicer_to_server(inspection, server)
+    add_LogServiceServicer_to_server(LogService(log, agent.telemetry), server)
+    server.add_insecure_port(f"unix:{path}")  # only its user can enter the folder
+    await server.start()
+    return server

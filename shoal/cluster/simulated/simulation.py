@@ -1,0 +1,189 @@
+"""A simulated world that takes inputs from outside, and stands still between them.
+
+    apply(input) --> all that follows at this moment --> outputs
+    advance(seconds) --> time passes, until a client has what it waits for --> outputs
+
+It does no I/O. Its methods need a thread in which no other event loop runs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine, Iterable
+from functools import partial
+from typing import Any, TypeVar
+
+from msgspec.structs import replace
+
+from shoal.cluster.simulated import recording
+from shoal.cluster.simulated.exchange import COMMAND_S, Conversation, Demand, Notice, Output
+from shoal.node.api.http import Request, json_response
+from shoal.node.edge.messages import injection
+from shoal.node.errors import Conflict, Failed
+from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
+from shoal.node.seams import HostPort, NoOutside
+from shoal.scenario.load import parse
+from shoal.scenario.sequence import prepare
+from shoal.simulator.loop import SteppedLoop
+from shoal.simulator.testbed import SimStage
+from shoal.simulator.world import World
+
+FORM_S = 1.0
+"""How long the nodes have to find each other."""
+HURRY_S_MAX = 120.0
+"""A request that has no answer after so many virtual seconds may never get one."""
+Result = TypeVar("Result")
+NO_BROWSER = "this cluster is simulated, so your browser does not reach"
+"""How the warning about a published port begins. A grade leaves it out."""
+
+
+class Unpublished(NoOutside):
+    """Tells users that published ports exist only inside the simulation. See Outside (node/seams.py)."""
+
+    def __init__(self, lan_address: str) -> None:
+        self._address = lan_address.partition("/")[0]
+
+    def obstacle(self, port: HostPort) -> str:
+        """See Outside."""
+        address = self._address if port.address in ("0.0.0.0", "::") else port.address  # noqa: S104
+        ask = f"wget -qO- {address}:" if port.protocol == "tcp" else f"nc -u {address} "
+        return (
+            f"{NO_BROWSER} port {port.number}. "
+            f"Ask from a host: docker run --rm --network host alpine {ask}{port.number}"
+        )
+
+
+class Simulation:
+    """See the module. ``outputs`` has what clients get, each with the client's number."""
+
+    def __init__(self, beginning: recording.Beginning, inputs: Iterable[recording.Timed] = ()) -> None:
+        """Begin, and play earlier inputs again. Raises ConfigError, ScenarioError, Failed."""
+        self.outputs: list[tuple[int, Output]] = []
+        self.conversations: dict[int, tuple[Conversation, asyncio.Task[float], float]] = {}
+        """By client: also its task, and when it began."""
+        self.last_client = 0
+        self._loop = SteppedLoop()
+        self._runner = asyncio.Runner(loop_factory=lambda: self._loop)
+        self._settled_at = 0.0
+        try:
+            self.run(self._begin(beginning))
+        except BaseException:
+            self._runner.close()
+            raise
+        for at, given in inputs:
+            self._loop.run_until(at)
+            self.apply(given)
+            self.outputs.clear()
+
+    async def _begin(self, beginning: recording.Beginning) -> None:
+        self.world = world = World(
+            beginning.seed, beginning.nodes, swarm=beginning.swarm, settings=beginning.settings
+        )
+        for number, host in enumerate(world.hosts.values()):
+            host.config = replace(host.config, role="manager" if number < beginning.managers else "worker")
+            host.outside = Unpublished(host.config.lan_address)
+            host.has_python = not beginning.is_sealed
+        self.stage = SimStage(world)
+        await world.__aenter__()
+        await world.clock.sleep(FORM_S)
+        if beginning.set_up and (problem := await prepare(parse(beginning.set_up), self.stage)):
+            await world.end()
+            raise Failed(problem)
+
+    @property
+    def now(self) -> float:
+        """Virtual seconds since the beginning."""
+        return self._loop.time()
+
+    @property
+    def demand(self) -> Demand:
+        """How much the most urgent client needs time to pass."""
+        most = Demand.NONE
+        for conversation, _, begun in self.conversations.values():
+            if not self.world.is_frozen(conversation.agent.config.name):
+                demand = conversation.demand
+                is_late = demand is Demand.ANSWER and self.now > begun + HURRY_S_MAX
+                most = max(most, Demand.PROGRAM if is_late else demand)
+        return most
+
+    def run(self, work: Coroutine[Any, Any, Result]) -> Result:
+        """Run a coroutine in the world, however much virtual time it takes."""
+        task = self._runner.get_loop().create_task(work)
+        self._loop.run_until(float("inf"), task.done)
+        return task.result()
+
+    def advance(self, seconds: float, is_enough: Callable[[], bool] = lambda: False) -> None:
+        """Let so many virtual seconds pass, or fewer if that is enough."""
+        self._loop.run_until(self.now + seconds, is_enough)
+        self._settle()
+
+    def apply(self, given: recording.Input) -> Any:
+        """Take an input. Return the Fault of an Inject, or the ids of a Heal. Raises NodeError."""
+        result = self.run(self._apply(given))
+        self._settle()
+        return result
+
+    def close(self) -> None:
+        """End the world."""
+        self.run(self.world.end())
+        self._runner.close()
+
+    def _settle(self) -> None:
+        while self.now < self._settled_at:
+            self._loop.run_until(self._settled_at)
+
+    async def _apply(self, given: recording.Input) -> Any:
+        match given:
+            case recording.Ask():
+                self._ask(given)
+            case recording.Send() if given.client in self.conversations:
+                self.conversations[given.client][0].give(given.data)
+            case recording.Read() if given.client in self.conversations:
+                self.conversations[given.client][0].make_room()
+            case recording.Leave() if given.client in self.conversations:
+                conversation, task, _ = self.conversations[given.client]
+                conversation.has_left = True
+                if conversation.answer is not None:  # otherwise its work goes on, as in a real engine
+                    task.cancel()
+            case recording.Change():
+                await self._change(given)
+            case recording.Inject():
+                wanted = injection(InjectRequest.FromString(given.request))
+                return self.world.agent(given.node).faults.inject(wanted, self.now)
+            case recording.Heal():
+                return self.world.agent(given.node).faults.heal(given.ids, self.now)
+        return None
+
+    def _ask(self, ask: recording.Ask) -> None:
+        self.last_client = ask.client
+        agent = self.world.hosts[ask.node].agent
+        if agent is None:
+            self.outputs.append((ask.client, Notice.END))
+            return
+        request = Request(ask.method, ask.path, ask.query, ask.headers, ask.body)
+        conversation = Conversation(agent, request, lambda output: self.outputs.append((ask.client, output)))
+        task = self.world.inside(ask.node, conversation.run())
+        self.conversations[ask.client] = conversation, task, self.now
+        task.add_done_callback(partial(self._ended, ask))
+
+    def _ended(self, ask: recording.Ask, task: asyncio.Task[float]) -> None:
+        del self.conversations[ask.client]
+        if not task.cancelled():
+            if (error := task.exception()) is None:
+                self._settled_at = max(self._settled_at, self.now + task.result())
+            else:
+                self.world.log.emit(ask.node, "node.bug", {"task": ask.path, "error": repr(error)})
+                message = f"{ask.method} {ask.path} met a bug in the node: {error!r}"
+                self.outputs.append((ask.client, json_response({"message": message}, 500)))
+        self.outputs.append((ask.client, Notice.END))
+
+    async def _change(self, change: recording.Change) -> None:
+        node, agent = change.node, self.world.hosts[change.node].agent
+        if agent is None and change.verb != "restart":
+            raise Conflict(f"{node} is not running")
+        if change.verb in ("kill", "restart"):
+            for conversation, task, _ in self.conversations.values():
+                if conversation.agent is agent:
+                    task.cancel()
+        await getattr(self.stage, "start" if agent is None else change.verb)(node)
+        self._settled_at = self.now + COMMAND_S

@@ -1,0 +1,203 @@
+"""The one process of a simulated cluster: python -m shoal.cluster.simulated.supervisor NAME PIPE
+
+Its files are those of a live cluster (shoal/cluster/record.py), and these:
+
+    recording.jsonl     all inputs so far
+    saved/NAME.jsonl    the inputs up to `shoal save NAME`
+    node-1/engine.sock  in place of docker.sock
+    node-1/rpc.sock     the node's gRPC services
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import os
+import shutil
+import signal
+import sys
+from contextlib import AsyncExitStack, closing
+from functools import partial
+from typing import Annotated, Literal
+
+import msgspec
+from msgspec.structs import replace
+
+from shoal.cluster.processes import identify
+from shoal.cluster.record import (
+    RECORDING,
+    RPC_SOCKET,
+    SIMULATED_SOCKET,
+    Cluster,
+    ClusterError,
+    NodeEntry,
+    existing,
+)
+from shoal.cluster.simulated import grpc_services, recording
+from shoal.cluster.simulated.driver import Driver
+from shoal.cluster.simulated.engine_sockets import SimulatedEngine
+from shoal.cluster.simulated.lifecycle import SAVED_MAX, START, WAIT_S_MAX, saved_names, saved_path
+from shoal.node.edge import unix_socket
+from shoal.node.edge.http import HttpServer
+from shoal.node.edge.log_output import LogOutput
+from shoal.node.edge.telemetry import LogTelemetry
+from shoal.node.errors import NodeError
+
+COMMAND_BYTES_MAX = 4096
+
+
+class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What the `shoal` command wants (send_command in shoal/cluster/lifecycle.py)."""
+
+    command: Literal["kill", "pause", "resume", "restart", "wait", "save", "rewind"]
+    node: str = ""
+    seconds: Annotated[float, msgspec.Meta(ge=0, le=WAIT_S_MAX)] = 0.0
+    moment: str = ""
+
+
+class Supervisor:
+    """Keeps sockets open for the nodes that run, and takes commands."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._recording = cluster.directory / RECORDING
+        self._engines = {entry.config.name: AsyncExitStack() for entry in cluster.nodes}
+        self._controls = {entry.config.name: AsyncExitStack() for entry in cluster.nodes}
+        self._one_at_a_time = asyncio.Lock()
+        self._stopping = asyncio.Event()
+
+    async def run(self, ready: int) -> None:
+        """Serve until a signal comes. Close the pipe ``ready`` when the nodes answer. Raises NodeError."""
+        for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            asyncio.get_running_loop().add_signal_handler(number, self._stopping.set)
+        self._cluster.supervisor = identify(os.getpid())
+        self._save(START)
+        listening = unix_socket.listen(self._cluster.command_socket)
+        await self._begin()
+        with closing(await asyncio.start_unix_server(self._answer, sock=listening)):
+            os.close(ready)
+            await self._stopping.wait()
+        await self._end()
+
+    async def _begin(self) -> None:
+        """Play the recording, and open the sockets of the world that comes of it."""
+        record = partial(recording.append, self._recording)
+        self._driver = driver = Driver(*recording.read(self._recording), record, hurries=False)
+        world = driver.simulation.world
+        self._logs: dict[str, LogTelemetry] = {}
+        for entry in self._cluster.nodes:
+            name, directory = entry.config.name, entry.config.directory
+            directory.mkdir(exist_ok=True)
+            entry.config = config = replace(
+                world.hosts[name].config,
+                cluster=self._cluster.name,
+                directory=directory,
+                socket=directory / SIMULATED_SOCKET,
+            )
+            config.log_path.unlink(missing_ok=True)
+            output = LogOutput(config.log_path)
+            self._logs[name] = LogTelemetry(name, output, world.clock, config.log_level, config.log_format)
+            entry.state = "dead"
+            await self._open(entry)
+        driver.after_step = self._write_logs
+        self._write_logs()
+        self._driving = asyncio.create_task(driver.run())
+        self._driving.add_done_callback(lambda task: None if task.cancelled() else self._stopping.set())
+        self._cluster.save()
+
+    async def _end(self) -> None:
+        if not self._driving.cancel():
+            self._driving.result()  # a bug has ended it
+        self._driver.hang_up()
+        for sockets in (*self._engines.values(), *self._controls.values()):
+            await sockets.aclose()
+        self._driver.close()
+        for log in self._logs.values():
+            log.close()
+
+    async def _open(self, entry: NodeEntry) -> None:
+        """Give a node the sockets that fit its state: a dead one has none, and a frozen one no gRPC."""
+        config, world = entry.config, self._driver.simulation.world
+        name, agent = config.name, world.hosts[config.name].agent
+        if agent is None:
+            await self._engines[name].aclose()
+        elif entry.state == "dead":
+            engine = HttpServer(SimulatedEngine(self._driver, name), config.socket_path)
+            await engine.start()
+            self._engines[name].push_async_callback(engine.stop)
+        if agent is not None and not world.is_frozen(name):
+            server = await grpc_services.serve(
+                self._driver, agent, self._logs[name], config.directory / RPC_SOCKET
+            )
+            self._controls[name].push_async_callback(server.stop, None)
+        entry.process = None if agent is None else self._cluster.supervisor
+        entry.state = "dead" if agent is None else "paused" if world.is_frozen(name) else "ready"
+
+    def _write_logs(self) -> None:
+        simulation = self._driver.simulation
+        for event in simulation.world.log.events:
+            log = self._logs.get(event.node) or next(iter(self._logs.values()))  # some belong to no node
+            log.emit_earlier(simulation.now - event.at, event.event, dict(event.fields))
+        simulation.world.log.events.clear()
+
+    # -- commands ---------------------------------------------------------------------------------
+
+    async def _answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            try:
+                command = msgspec.json.decode(
+                    await reader.read(COMMAND_BYTES_MAX), type=Command, strict=False
+                )
+                async with self._one_at_a_time:
+                    await self._do(command)
+                writer.write(msgspec.json.encode({"now_s": self._driver.simulation.now}))
+            except (msgspec.DecodeError, ClusterError, NodeError, OSError) as error:
+                writer.write(msgspec.json.encode({"error": str(error)}))
+
+    async def _do(self, command: Command) -> None:
+        match command.command:
+            case "wait":
+                await self._driver.wait(command.seconds)
+            case "save":
+                self._driver.apply(recording.Mark())
+                self._save(command.moment)
+            case "rewind":
+                path = saved_path(self._cluster, command.moment)
+                recording.read(path)  # a moment that cannot be played must not cost the present one
+                saved = path.read_bytes()
+                await self._end()
+                self._recording.write_bytes(saved)
+                await self._begin()
+            case verb:
+                entry = self._cluster.node(command.node)
+                await self._controls[command.node].aclose()
+                self._driver.apply(recording.Change(command.node, verb))
+                await self._open(entry)
+                self._cluster.save()
+
+    def _save(self, moment: str) -> None:
+        path = saved_path(self._cluster, moment)
+        if len(saved_names(self._cluster)) >= SAVED_MAX and not path.exists():
+            raise ClusterError(f"{SAVED_MAX} moments are saved already: use one of their names again")
+        recording.read(self._recording)  # it says if inputs are missing
+        if path.exists():
+            recording.check_version(path)
+        path.parent.mkdir(exist_ok=True)
+        shutil.copyfile(self._recording, path)
+
+
+def main() -> int:
+    """Run the cluster whose record `shoal up` has written. Return the exit code."""
+    os.umask(0o077)
+    os.chdir("/")
+    gc.freeze()
+    try:
+        asyncio.run(Supervisor(existing(sys.argv[1])).run(int(sys.argv[2])))
+    except (ClusterError, NodeError, OSError) as error:
+        print(error, file=sys.stderr)
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,242 @@
+"""Runs the Compose project of a scenario on a live cluster, with the user's own `docker compose`."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import json
+import os
+import re
+import shutil
+import subprocess
+import warnings
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from shoal.cluster.testbed.testbed import LiveStage
+from shoal.scenario.commands import last_line
+from shoal.scenario.project import NAME, Project
+from shoal.scenario.testbed import NotHere
+from shoal.scenario.user import User, complaint, ok
+
+READY_S = 600.0
+"""How long a service may take to become healthy, or to do its one job."""
+RESTARTS_MAX, RESTARTING_S = 5, 20.0
+"""A service is given up after both. Many programs end again and again until their database is ready."""
+STEADY_S = 2.0
+"""How long a container must run after a restart, to count as running."""
+OUTPUT_LINES = 30
+"""How many lines of a failed command are shown."""
+ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\]|WARNING:|!) (.+)')
+"""Compose writes the first form into a pipe, and the others on a terminal and for warnings of the engine."""
+POLL_S = 0.2
+COMPLETED = "service_completed_successfully"
+
+
+Tell = Callable[[str], None]
+
+
+class ComposeWarning(UserWarning):
+    """Docker Compose has warned of something, such as a variable that is not set."""
+
+
+class ComposeOutput:
+    """Passes progress and warnings to ``tell``. Without it, only warnings are passed, as Python warnings."""
+
+    def __init__(self, tell: Tell | None) -> None:
+        self.tell: Tell = tell or (lambda _: None)
+        self._is_silent = tell is None
+        self._warned: set[str] = set()
+
+    def warn(self, warning: str) -> None:
+        """Pass a warning once. Compose repeats it in each command."""
+        if warning not in self._warned:
+            self._warned.add(warning)
+            text = f"Compose warns: {warning}"
+            self.tell(text)
+            if self._is_silent:
+                warnings.warn(text, ComposeWarning, stacklevel=1)
+
+
+@functools.cache
+def _compose() -> tuple[str, ...]:
+    """The command. Raises NotHere."""
+    for command in (("docker", "compose"), ("docker-compose",)):
+        if shutil.which(command[0]) and not _run(*command, "version").returncode:
+            return command
+    raise NotHere("this scenario needs Docker Compose: see https://docs.docker.com/compose/install/")
+
+
+def _run(*command: str, **options: Any) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, capture_output=True, text=True, check=False, **options)  # noqa: S603 - no shell
+
+
+def warnings_in(output: str) -> list[str]:
+    """Return the warnings in the output of Compose."""
+    matches = (WARNING.search(line) for line in ESCAPE.sub("", output).splitlines())
+    return [(found[1] or found[2]).replace('\\"', '"').strip() for found in matches if found]
+
+
+def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapping[str, Any]:
+    """Let Compose read its file, with variables, profiles and includes. Raises NotHere."""
+    done = _run(*_compose(), "--file", str(file), "config", "--format", "json")
+    if done.returncode:
+        raise NotHere(f"Compose cannot read {file}: {last_line(done.stderr)}")
+    for warning in warnings_in(done.stderr):
+        if ": deploy." not in warning:  # Shoal obeys some of these keys, and names the others itself
+            warn(warning)
+    model: Mapping[str, Any] = json.loads(done.stdout)
+    return model
+
+
+def _dockerfile(build: Mapping[str, Any]) -> str:
+    """The text of a Dockerfile; "" if it is not on this machine."""
+    file = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))
+    try:
+        return file.read_text(errors="replace")
+    except OSError:
+        return ""
+
+
+def _status(state: Mapping[str, Any]) -> str:
+    return str(state.get("Health", state)["Status"] if state["Status"] == "running" else state["Status"])
+
+
+def _hopeless(state: Mapping[str, Any], restarts: int, waited_s: float) -> str:
+    """Say why it is useless to wait longer for a container; "" if it is not."""
+    status = _status(state)
+    code = f" with exit code {state['ExitCode']}" if state["ExitCode"] else ""
+    if status == "restarting" and restarts >= RESTARTS_MAX and waited_s > RESTARTING_S:
+        return f"it has ended {restarts} times{code}"
+    return f"it is {status}{code}" if status in ("exited", "unhealthy") or waited_s > READY_S else ""
+
+
+class _Failed(Exception):
+    """The project does not come up. The text says why."""
+
+
+class RunningProject:
+    """Starts a project, and removes it with its volumes. Its images stay.
+
+    ``tell`` gets the progress, and ``warn`` the warnings of Compose.
+    """
+
+    def __init__(
+        self,
+        project: Project,
+        stage: LiveStage,
+        tell: Callable[[str], None],
+        warn: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        self._project, self._stage, self._tell, self._warn = project, stage, tell, warn
+        self._file = json.dumps(project.file())  # it can hold passwords, so it goes through a pipe
+        self._command = (*_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain")
+        self._used: list[str] = []
+        stage.project = NAME
+
+    def _environment(self, node: str) -> dict[str, str]:
+        own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
+        return {
+            **own,
+            "DOCKER_HOST": f"unix://{self._stage.configs[node].socket_path}",
+            "DOCKER_BUILDKIT": "0",
+        }
+
+    async def up(self, user: User) -> str:
+        """Build and start all services, and wait until they are healthy. Return what went wrong, or ""."""
+        project = self._project
+        for warning in project.warnings():
+            self._warn(warning)
+        dockerfiles = {
+            name: _dockerfile(one["build"]) for name, one in project.services.items() if "build" in one
+        }
+        try:
+            for node in dict.fromkeys(map(project.node_of, project.services)):
+                for name in project.builds_on(node, dockerfiles):
+                    self._tell(f"Building {name} on {node}")
+                    await self._do(node, "build", name)
+                self._used.append(node)
+            for name, service in project.services.items():
+                for other, how in service.get("depends_on", {}).items():
+                    if other in project.services and how["condition"] != "service_started":
+                        await self._wait(user, other, ends=how["condition"] == COMPLETED)
+                await self._start(user, name)
+            for name in project.services:
+                await self._wait(user, name, ends=False)
+        except _Failed as error:
+            return str(error)
+        return ""
+
+    async def _do(self, node: str, *arguments: str) -> None:
+        process = await asyncio.create_subprocess_exec(
+            *self._command,
+            *arguments,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env=self._environment(node),
+        )
+        try:
+            output, _ = await process.communicate(self._file.encode())
+        finally:
+            if process.returncode is None:
+                process.terminate()
+                await process.wait()
+        text = ESCAPE.sub("", output.decode(errors="replace"))
+        for warning in warnings_in(text):
+            self._warn(warning)
+        if process.returncode:
+            for line in [line for line in text.splitlines() if line.strip()][-OUTPUT_LINES:]:
+                self._tell(f"  {line}")
+            raise _Failed(
+                f"docker compose {arguments[0]} {arguments[-1]} has failed on {node}: {last_line(text)}"
+            )
+
+    async def _start(self, user: User, service: str) -> None:
+        node = self._project.node_of(service)
+        self._tell(f"Starting {service} on {node}")
+        await self._do(node, "up", "--detach", "--no-deps", "--quiet-pull", service)
+        for number, (name, container) in enumerate(self._project.containers_of(service).items(), start=1):
+            renamed = await self._stage.request(
+                node, "POST", f"/containers/{NAME}-{service}-{number}/rename?name={name}"
+            )
+            if not ok(renamed):
+                raise _Failed(f"the container of {service} cannot get the name {name}: {complaint(renamed)}")
+            user.containers[name] = self._project.placed(service, container)
+
+    async def _wait(self, user: User, service: str, *, ends: bool) -> None:
+        for name in self._project.containers_of(service):
+            begun = changed = self._stage.now()
+            started, told = "", False
+            while True:
+                if not ok(answer := await user.ask(name, "GET", "/json")):
+                    raise _Failed(complaint(answer))
+                shown, now = json.loads(answer.text), self._stage.now()
+                state, restarts = shown["State"], shown["RestartCount"]
+                if state["StartedAt"] != started:
+                    started, changed = state["StartedAt"], now
+                status = _status(state)
+                if status == "exited" and not state["ExitCode"]:
+                    user.containers[name].expected = False
+                    break
+                steady = not restarts or now - changed >= STEADY_S
+                if not ends and (status == "healthy" or (status == "running" and steady)):
+                    break
+                if reason := _hopeless(state, restarts, now - begun):
+                    raise _Failed(f"the service {name} does not come up: {reason}")
+                if not told:
+                    self._tell(f"Waiting for {name}{' to end' if ends else ''}: it is {status}")
+                    told = True
+                await asyncio.sleep(POLL_S)
+
+    async def down(self) -> list[str]:
+        """Remove all that `up` has made. Return a sentence for each host where that has failed."""
+        problems = []
+        for node in self._used:
+            command = (*self._command, "down", "--volumes", "--timeout", "0")
+            done = await asyncio.to_thread(_run, *command, input=self._file, env=self._environment(node))
+            if done.returncode:
+                problems.append(f"the project stays on {node}: {last_line(done.stderr)}")
+        return problems

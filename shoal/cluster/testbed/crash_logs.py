@@ -1,0 +1,41 @@
+"""Finds the crashes in the nodes of a live cluster. Their logs have them, also after a node was killed."""
+
+from __future__ import annotations
+
+import time
+from datetime import datetime
+
+from shoal.cluster.log_files import LogFile
+from shoal.cluster.record import Cluster
+from shoal.judge.verdict import Verdict
+from shoal.node.edge.log_lines import read
+from shoal.scenario.crashes import Crashes
+
+
+class CrashLogs:
+    """Follows the logs of all nodes. Earlier crashes count only if the cluster was started for this run."""
+
+    def __init__(self, cluster: Cluster, *, is_new: bool) -> None:
+        self._logs = {entry.config.name: LogFile(entry.config) for entry in cluster.nodes}
+        self._crashes = Crashes()
+        for log in () if is_new else self._logs.values():
+            log.lines()
+
+    def follow(self) -> None:
+        """Read the new lines. Call it often enough that a log is not rotated twice meanwhile."""
+        offset = time.monotonic() - time.time()
+        for node, log in self._logs.items():
+            for fields in map(read, log.lines()):
+                if fields["timestamp"]:  # without it, a program has printed the line
+                    at = datetime.fromisoformat(fields["timestamp"]).timestamp() + offset
+                    self._crashes.note(at, node, fields["event"], fields)
+
+    def take(self, start: float) -> Verdict:
+        """Return the crashes since the last call. ``start`` is a time of time.monotonic()."""
+        self.follow()
+        return self._crashes.take(start)
+
+    def close(self) -> None:
+        """Close the logs."""
+        for log in self._logs.values():
+            log.close()

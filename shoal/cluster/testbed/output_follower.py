@@ -1,0 +1,204 @@
+"""Follows what the containers of a live cluster print, through a journal on each node.
+
+node/edge/output_journal.py writes the journals. Output that still waits in a pipe would end with its node. So
+before a node is killed or frozen, its programs are stopped, and it empties their pipes. If a node ends in any
+other way, the logs of its running containers have a gap.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import fcntl
+import os
+import secrets
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import msgspec
+
+from shoal.cluster.connections import connect_node
+from shoal.cluster.processes import alive, is_stopped
+from shoal.cluster.record import NodeEntry
+from shoal.node.config import NodeConfig
+from shoal.node.edge.output_journal import FILE_BYTES_MAX, JOURNALS, Closed, Opened, Record, Resumed, append
+from shoal.node.errors import NodeError
+from shoal.node.model.output_events import Named, Wrote
+from shoal.node.seams import Unreachable
+from shoal.scenario.commands import STARTING_S
+from shoal.scenario.transcript import Gap, Printed, Transcript
+
+SYNC_S = 20.0
+"""How long a node may take to empty the pipes of its containers."""
+
+_decode = msgspec.json.Decoder(Record).decode
+
+
+class _Journal:
+    """The journal of one node. Raises OSError if it cannot be created."""
+
+    def __init__(self, node: str, directory: Path, transcript: Transcript) -> None:
+        self._node, self._transcript = node, transcript
+        (directory / JOURNALS).mkdir(mode=0o700, exist_ok=True)
+        self._path = directory / JOURNALS / f"{os.getpid()}-{secrets.token_hex(4)}.jsonl"
+        unlocked = self._path.with_suffix(".new")  # a node deletes a journal that has no lock
+        self._descriptor = os.open(unlocked, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_EXCL, 0o600)
+        fcntl.flock(self._descriptor, fcntl.LOCK_SH)
+        self._file = unlocked.open("rb")
+        unlocked.rename(self._path)
+        self._begun = b""
+        self._resumed = 0.0
+        self.was_opened = False
+        self.is_held = False
+        """The programs of the node are stopped, and all their output is in the journal."""
+        self.earlier: set[str] = set()
+        """The containers that the node had before."""
+
+    @property
+    def is_deleted(self) -> bool:
+        """Whether the node has given up writing it."""
+        return os.fstat(self._descriptor).st_nlink == 0
+
+    def note(self, record: Closed | Resumed) -> None:
+        """Add what the node cannot write itself."""
+        with suppress(OSError):  # without the note, the log counts as incomplete, or its lines as late
+            append(self._descriptor, record)
+
+    def read(self) -> None:
+        """Pass all new records to the transcript."""
+        for piece in self._file:
+            line, self._begun = self._begun + piece, b""
+            if not line.endswith(b"\n"):
+                self._begun = line
+                return
+            if line != b"\n":
+                try:
+                    self._take(_decode(line))
+                except msgspec.MsgspecError:
+                    self._lose(f"a record in the journal of {self._node} is damaged")
+
+    def _take(self, record: Record) -> None:
+        node, transcript = self._node, self._transcript
+        match record:
+            case Wrote():
+                late_s = min(record.late_s, record.at - self._resumed)
+                transcript.add(node, msgspec.structs.replace(record, late_s=late_s))
+            case Opened():
+                self._lose(f"{node} ended before it had read all of it")
+                transcript.node_ended(node, time.monotonic())
+                for container in record.containers:
+                    transcript.add(node, container)
+                transcript.lose(record.running, f"it ran before {node} began to follow it")
+                if not self.was_opened:
+                    self.earlier = {one.container for one in record.containers}
+                self.was_opened = True
+            case Closed():
+                transcript.node_ended(node, record.at)
+            case Resumed():
+                self._resumed = record.at
+            case _:
+                transcript.add(node, record)
+
+    def _lose(self, reason: str) -> None:
+        self._transcript.lose(self._transcript.running(self._node), reason)
+
+    def close(self) -> None:
+        """Delete it. The node notices that."""
+        self._path.unlink(missing_ok=True)
+        self._file.close()
+        os.close(self._descriptor)
+
+
+class OutputFollower:
+    """Follows the containers of all nodes. ``entry`` returns the present record of a node."""
+
+    def __init__(self, configs: Mapping[str, NodeConfig], entry: Callable[[str], NodeEntry]) -> None:
+        self._configs, self._entry = configs, entry
+        self._transcript = Transcript(STARTING_S)
+        self._journals: dict[str, _Journal] = {}
+        self._unfollowed: list[Gap] = []
+
+    async def start(self) -> None:
+        """Begin to follow. A node that is down begins when it starts."""
+        for node, config in self._configs.items():
+            try:
+                self._journals[node] = _Journal(node, config.directory, self._transcript)
+            except OSError as error:
+                self._unfollowed.append(Gap("", f"{node} can have no output journal: {error}"))
+        await asyncio.gather(*map(self._sync, self._journals))
+
+    def close(self) -> None:
+        """Delete the journals."""
+        while self._journals:
+            self._journals.popitem()[1].close()
+
+    def must_hold(self, node: str) -> bool:
+        """Return whether output can be on its way to the journal of a node."""
+        return node in self._journals and not self._journals[node].is_held
+
+    async def hold(self, node: str) -> None:
+        """Let a node empty the pipes of its programs, which the caller has stopped."""
+        self._journals[node].is_held = not await self._sync(node)
+
+    def resuming(self, node: str) -> None:
+        """The programs of a node are about to continue."""
+        if (journal := self._journals.get(node)) is not None and journal.is_held:
+            journal.is_held = False
+            journal.note(Resumed(time.monotonic()))
+
+    def killed(self, node: str) -> None:
+        """A node has been killed."""
+        if (journal := self._journals.get(node)) is not None and journal.is_held:
+            journal.is_held = False
+            journal.note(Closed(time.monotonic()))
+
+    async def read(
+        self, start: float, is_own: Callable[[Named], bool], *, project: str, others: bool
+    ) -> Printed:
+        """Return the output of own containers, and of the new ones of a project, or of all ``others``."""
+        problems = await asyncio.gather(*map(self._sync, self._journals))
+        for journal in self._journals.values():
+            journal.read()
+        earlier = {identity for journal in self._journals.values() for identity in journal.earlier}
+
+        def counts(container: Named) -> bool:
+            is_wanted = others or (bool(project) and container.project == project)
+            return is_own(container) or (is_wanted and container.container not in earlier)
+
+        gaps = [
+            gap
+            for node, problem in zip(self._journals, problems, strict=True)
+            for gap in self._gaps(node, problem, counts)
+        ]
+        printed = self._transcript.read(start, time.monotonic(), counts)
+        return replace(printed, gaps=(*printed.gaps, *gaps, *self._unfollowed))
+
+    def _gaps(self, node: str, problem: str, counts: Callable[[Named], bool]) -> Iterator[Gap]:
+        """Yield what is missing now. ``problem`` is why the node has not emptied its pipes."""
+        journal = self._journals[node]
+        if journal.is_deleted:
+            yield Gap(
+                "", f"the disk of {node} is full, or its journal has reached {FILE_BYTES_MAX >> 30} GiB"
+            )
+        elif problem and not journal.was_opened and self._is_awake(node):
+            yield Gap("", problem)
+        elif problem and not journal.is_held:
+            running = map(self._transcript.name_of, self._transcript.running(node))
+            yield from (Gap(container.name, problem) for container in running if counts(container))
+
+    def _is_awake(self, node: str) -> bool:
+        process = self._entry(node).process
+        return process is not None and alive(process) and not is_stopped(process)
+
+    async def _sync(self, node: str) -> str:
+        """Let a node write all that was printed so far. Return why it has not, or ""."""
+        if not self._is_awake(node):
+            return f"{node} ended or was frozen before it had read all of it"
+        try:
+            async with connect_node(self._configs[node], SYNC_S) as client:
+                await client.sync_output()
+        except (Unreachable, NodeError) as error:
+            return f"{node} does not hand over the output of its containers: {error}"
+        return ""

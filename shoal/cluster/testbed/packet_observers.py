@@ -1,0 +1,81 @@
+"""Observes the packets of a live cluster, to show them when a scenario fails.
+
+Packets of different nodes arrive late and out of order, so they are only shown, not checked. A node buffers
+few of them: if they are not read in time, they are missing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterable
+from typing import Protocol
+
+from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.hop import Hop, ObservationPoint
+from shoal.node.edge.client import NodeClient
+from shoal.node.errors import NodeError
+from shoal.node.model import capture
+from shoal.node.model.capture import CaptureFilter
+from shoal.node.seams import Unreachable
+from shoal.scenario.testbed import StageObserver
+
+AGAIN_S = 0.5
+"""Between two attempts to observe a node that does not answer."""
+FRAME_BYTES = 128
+
+
+class ReachableNodes(Protocol):
+    """Knows which nodes can answer now."""
+
+    def nodes(self) -> tuple[str, ...]:
+        """All nodes."""
+
+    def since_start(self, monotonic: float) -> float:
+        """Convert time.monotonic() to seconds since the start of the scenario."""
+
+    def reachable(self) -> Iterable[tuple[str, NodeClient]]:
+        """The nodes that can answer, each with its client."""
+
+
+class PacketObservers:
+    """Reports the packets of every node to a witness, until it is closed."""
+
+    def __init__(self, hosts: ReachableNodes) -> None:
+        self._hosts = hosts
+        self._tasks: list[asyncio.Task[None]] = []
+
+    def start(self, observer: StageObserver) -> None:
+        """Begin to observe all nodes."""
+        self._tasks += [asyncio.ensure_future(self._observe(node, observer)) for node in self._hosts.nodes()]
+
+    async def close(self) -> None:
+        """Stop observing."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    async def _observe(self, node: str, observer: StageObserver) -> None:
+        while True:
+            client = dict(self._hosts.reachable()).get(node)
+            if client is not None:
+                with contextlib.suppress(Unreachable, NodeError):  # the node may come back
+                    async with client.capture(CaptureFilter(frame_bytes_max=FRAME_BYTES)) as answers:
+                        async for caught, _ in answers:
+                            for at, point, _, frame in caught.rows():
+                                observer.late_hop(node, hop_of(at, point, frame), self._hosts.since_start(at))
+            await asyncio.sleep(AGAIN_S)
+
+
+def hop_of(at: float, point: capture.CapturePoint, frame: bytes) -> Hop:
+    """Make a Hop of a captured frame. Its interface has the name that users know."""
+    outer = point.outer
+    peer = "" if outer is None else outer.destination if point.is_outgoing else outer.source
+    place = ObservationPoint(
+        stage=point.stage,
+        segment=point.interface,
+        peer=peer,
+        vni=outer.vni if outer is not None else 0,
+        drop=Drop(point.verdict) if point.verdict else None,
+    )
+    return Hop(at, place, frame)

@@ -1,0 +1,108 @@
+"""Plays a scenario on a live cluster, in real time. The cluster is running already, or started for it."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
+from pathlib import Path
+
+from shoal.cluster import lifecycle
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, Tell, read_model
+from shoal.cluster.testbed.testbed import LiveStage, impossible, refusal
+from shoal.scenario.chaos import drawn
+from shoal.scenario.director import Director, Emit, ignore
+from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.model import ExpectStep, Scenario, StoreMemberLostStep
+from shoal.scenario.project import Project
+from shoal.scenario.result import Result
+from shoal.scenario.testbed import NotHere
+
+Beside = Callable[[str, LiveStage], AbstractAsyncContextManager[None]]
+"""Gets the name of the cluster. The scenario is played within its context."""
+
+
+def play(
+    scenario: Scenario,
+    name: str = "",
+    *,
+    seed: int = 0,
+    emit: Emit = ignore,
+    progress: lifecycle.Progress = lambda _: None,
+    tell: Tell | None = None,
+    beside: Beside = lambda _name, _stage: nullcontext(),
+) -> Result:
+    """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
+
+    ``seed`` draws the faults of `chaos`. ``progress`` is called while the cluster starts, and ``tell`` while
+    a Compose project does. Without ``tell``, warnings of Compose are Python warnings. In any case, the
+    cluster is as before at the end. Raises NotHere before the start if the cluster cannot play this scenario,
+    and ClusterError.
+    """
+    if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
+        raise NotHere(f"this scenario cannot be played here: {reason}")
+    scenario = drawn(scenario, seed)  # only now: what a cluster lacks is refused for every seed
+    if name:
+        return _run(scenario, seed, name, emit, tell, beside)
+    with own_cluster(scenario, progress) as started:
+        return _run(scenario, seed, started, emit, tell, beside)
+
+
+@contextmanager
+def own_cluster(scenario: Scenario, progress: lifecycle.Progress) -> Iterator[str]:
+    """Run a cluster with the settings of the scenario until the context ends; yield its name."""
+    name = _own_name()
+    loses = any(isinstance(step, StoreMemberLostStep) for step in scenario.timeline)
+    options = ClusterOptions(
+        name=name,
+        nodes=scenario.nodes,
+        settings=scenario.settings,
+        etcd_members=3 if loses else 1,
+        temporary=True,
+        broker="",  # nobody subscribes to it, and it takes a second of processor time to start
+    )
+    lifecycle.start(options, progress)
+    try:
+        yield name
+    finally:
+        lifecycle.stop(name)
+
+
+def _own_name() -> str:
+    return f"play-{os.getpid()}"
+
+
+def _run(scenario: Scenario, seed: int, name: str, emit: Emit, tell: Tell | None, beside: Beside) -> Result:
+    try:
+        return asyncio.run(_play(scenario, seed, name, emit, tell, beside))
+    except asyncio.CancelledError:  # by SIGTERM or SIGHUP
+        raise KeyboardInterrupt from None
+
+
+async def _play(
+    scenario: Scenario, seed: int, name: str, emit: Emit, tell: Tell | None, beside: Beside
+) -> Result:
+    playing = asyncio.current_task()
+    assert playing is not None
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if callable(signal.getsignal(number)):
+            # As asyncio does for Ctrl-C: an exception from a signal handler could end another task.
+            asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
+    measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
+    async with (
+        LiveStage(name, observes=not measures, is_new=name == _own_name()) as stage,
+        beside(name, stage),
+    ):
+        start = None
+        if scenario.compose:
+            output = ComposeOutput(tell)
+            project = Project(read_model(Path(scenario.compose), output.warn), scenario.place)
+            running = RunningProject(project, stage, output.tell, output.warn)
+            stage.undo_first.append(running.down)
+            scenario, start = project.completed(scenario), running.up
+        return await Director(scenario, stage, checkers(scenario.invariants), emit=emit).play(
+            seed, project=start
+        )

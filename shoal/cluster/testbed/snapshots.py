@@ -1,0 +1,125 @@
+"""Takes snapshots of a live cluster for checkers, over gRPC and from etcd.
+
+    etcd: all records --> every node: state, tables, drops, faults --> etcd: still the same revision?
+            ^                                                              |  yes: the snapshot is consistent
+            `---------------- no: once more, a few times ------------------'
+
+A live cluster cannot be stopped while it is read. If it has changed meanwhile, it is read again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+
+from shoal.kvstore.errors import StoreError
+from shoal.kvstore.etcd import EtcdStore
+from shoal.kvstore.store import KeyValue, Listing
+from shoal.node.config import NodeConfig
+from shoal.node.edge.client import NodeClient
+from shoal.node.errors import NodeError
+from shoal.node.model.status import SegmentTables, StoredItem
+from shoal.node.observe.status import TUNNEL
+from shoal.node.seams import Unreachable
+from shoal.node.state import keys
+from shoal.scenario.invariants.records import StoreRecords, combine, fault_snapshot, node_snapshot
+from shoal.scenario.invariants.snapshot import (
+    SWARM,
+    FaultSnapshot,
+    NodeSnapshot,
+    SwarmSnapshot,
+    TablesSnapshot,
+)
+
+TRIES = 3
+EMPTY = Listing(0, ())
+
+
+class ClusterStateReader:
+    """Takes snapshots of one cluster. ``store`` is None without a swarm."""
+
+    def __init__(self, store: EtcdStore | None, configs: Mapping[str, NodeConfig]) -> None:
+        self._store = store
+        self._configs = configs
+        self._last = EMPTY
+
+    async def read(self, at: float, clients: Mapping[str, NodeClient]) -> SwarmSnapshot:
+        """Take a snapshot of the nodes with these clients. ``at`` is the time in seconds since the start."""
+        for _ in range(TRIES):
+            before, reached = await self._listing()
+            answers = await asyncio.gather(*(self._node(name, client) for name, client in clients.items()))
+            after, _ = await self._listing()
+            if before.revision == after.revision:
+                break
+        is_consistent = reached and before.revision == after.revision
+        return self._snapshot(at, before, [one for one in answers if one is not None], is_consistent)
+
+    async def _listing(self) -> tuple[Listing, bool]:
+        """Read the swarm's store. If it does not answer, return its last state, and False."""
+        if self._store is None:
+            return EMPTY, True
+        try:
+            self._last = await self._store.list(keys.ROOT)
+        except StoreError:
+            return self._last, False
+        return self._last, True
+
+    async def _node(self, name: str, client: NodeClient) -> Answer | None:
+        try:
+            state, tables, drops, faults = await asyncio.gather(
+                client.checker_state(), client.tables(), client.drops(), client.faults()
+            )
+        except (Unreachable, NodeError):
+            return None
+        node = node_snapshot(
+            self._configs[name],
+            state,
+            tuple(_tables_snapshot(segment) for segment in tables),
+            ((drop.name, drop.count) for drop in drops),
+        )
+        return node, state.records, tuple(fault_snapshot(name, fault) for fault in faults)
+
+    def _snapshot(
+        self, at: float, listing: Listing, answers: list[Answer], is_consistent: bool
+    ) -> SwarmSnapshot:
+        swarm = StoreRecords(SWARM)
+        swarm.update(listing)
+        stores = [swarm]
+        for node, items, _ in answers:
+            own = StoreRecords(node.name)
+            own.update(Listing(0, tuple(KeyValue(i.key, i.value, i.revision, i.revision) for i in items)))
+            stores.append(own)
+        records = combine(stores)
+        return SwarmSnapshot(
+            at=at,
+            revision=swarm.revision,
+            members=swarm.members,
+            networks=records.networks,
+            endpoints=records.endpoints,
+            addresses=records.addresses,
+            services=records.services,
+            tasks=records.tasks,
+            managers=swarm.managers,
+            secret_readers=swarm.secret_readers,
+            leader=swarm.leader,
+            nodes={node.name: node for node, _, _ in answers},
+            faults=tuple(fault for _, _, faults in answers for fault in faults),
+            is_consistent=is_consistent,
+            keys=swarm.keys if listing.revision else None,
+            lease_s=max(config.lease_s for config in self._configs.values()),
+        )
+
+
+Answer = tuple[NodeSnapshot, tuple[StoredItem, ...], tuple[FaultSnapshot, ...]]
+"""What a node answered: its state, the records of its own store, and its faults."""
+
+
+def _tables_snapshot(segment: SegmentTables) -> TablesSnapshot:
+    static = [row for row in segment.forwarding if row.age_s is None]
+    return TablesSnapshot(
+        network=segment.segment,
+        vni=segment.vni or 0,
+        local=tuple(row.mac for row in static if row.port != TUNNEL),
+        remote={row.mac: row.vtep for row in static if row.port == TUNNEL},
+        neighbors={row.address: row.mac for row in segment.neighbors},
+    )

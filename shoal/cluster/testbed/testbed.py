@@ -1,0 +1,294 @@
+"""Plays scenarios on a live cluster: the Stage of shoal/scenario/testbed.py for real processes.
+
+At the end the cluster is as before: the stage heals its own faults, removes its networks and containers, and
+starts the nodes that it killed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from types import TracebackType
+from urllib.parse import quote
+
+from shoal.cluster.connections import connect_store
+from shoal.cluster.engine_client import Engine, EngineError
+from shoal.cluster.live import node_processes
+from shoal.cluster.processes import alive, ignore_interrupts, is_stopped
+from shoal.cluster.record import NODES_MAX, Cluster, ClusterError, existing, live
+from shoal.cluster.testbed.crash_logs import CrashLogs
+from shoal.cluster.testbed.nodes import DISK, POLL_S, LiveNodes
+from shoal.cluster.testbed.output_follower import OutputFollower
+from shoal.cluster.testbed.packet_observers import PacketObservers
+from shoal.cluster.testbed.snapshots import ClusterStateReader
+from shoal.cluster.testbed.user_changes import UserChanges
+from shoal.judge.verdict import Verdict
+from shoal.node.model.output_events import Named
+from shoal.scenario import model
+from shoal.scenario.commands import COMMAND_S
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.swarm_steps import RemoveNodeStep
+from shoal.scenario.testbed import NotHere, Outcome, StageObserver
+from shoal.scenario.transcript import Printed
+from shoal.suggestions import suggested
+
+SPREAD_TRIES = 40
+"""Checks whether all nodes know of the removal. A fault of another user may prevent it."""
+
+ANSWER_TIMEOUT_S = 60.0
+"""How long a user waits for a node that says nothing."""
+
+REQUESTS_MAX = 200
+"""Requests that may wait for their answers at the same time; each takes a thread."""
+
+
+class _FollowedNodes(LiveNodes):
+    """Kills and freezes nodes without losing what their containers have printed."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self._output = OutputFollower(self.configs, self.entry)
+
+    async def kill(self, node: str) -> None:
+        """See Hosts."""
+        await self._hold(node)
+        await super().kill(node)
+        self._output.killed(node)
+
+    async def start(self, node: str) -> None:
+        """See Hosts."""
+        self._output.resuming(node)  # a frozen node continues, to stop gracefully
+        await super().start(node)
+
+    async def pause(self, node: str) -> None:
+        """See Hosts."""
+        await self._hold(node)
+        await super().pause(node)
+
+    async def resume(self, node: str) -> None:
+        """See Hosts."""
+        self._output.resuming(node)
+        await super().resume(node)
+
+    async def _hold(self, node: str) -> None:
+        if not self._output.must_hold(node):
+            return
+        try:
+            await self._signal(lambda: node_processes.freeze_programs(self.entry(node)))
+            await self._output.hold(node)
+        except asyncio.CancelledError:
+            await self._signal(lambda: node_processes.resume(self.entry(node)))
+            raise
+
+
+class LiveStage(_FollowedNodes):
+    """A live cluster on which a scenario plays. It is an async context manager, which cleans up at the end.
+
+    Raises ClusterError.
+    """
+
+    world = "live"
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        observes: bool = True,
+        keeps: bool = False,
+        follows: bool = True,
+        is_new: bool = False,
+    ) -> None:
+        """With ``observes``, packets are recorded to explain failures. This makes nodes slower.
+
+        With ``keeps``, nothing is undone at the end. Without ``follows``, the stage has no ``output``.
+        ``is_new``: the cluster was started for this run, so crashes at its start count, too.
+        """
+        cluster = live(name, "real time")
+        super().__init__(cluster)
+        self._start = time.monotonic()
+        self._store = connect_store(cluster) if cluster.store else None
+        self._state = ClusterStateReader(self._store, self.configs)
+        self._engines = {
+            node: Engine(config.socket_path, ANSWER_TIMEOUT_S, node) for node, config in self.configs.items()
+        }
+        self._threads = ThreadPoolExecutor(REQUESTS_MAX)
+        self._crashes = CrashLogs(cluster, is_new=is_new)
+        self._keeps = keeps
+        self._follows = follows
+        self._observes = observes
+        self._observers = PacketObservers(self)
+        self._changes = UserChanges(self._send)
+        self.project = ""
+        """The Compose project whose new containers belong to this run."""
+        self.undo_first: list[Callable[[], Awaitable[list[str]]]] = []
+        """They undo what others have made, once all nodes run again, and return their problems."""
+
+    async def __aenter__(self) -> LiveStage:
+        if self._follows:
+            await self._output.start()
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        with ignore_interrupts():
+            tidying = asyncio.create_task(self._tidy_up())
+            while not tidying.done():
+                with suppress(asyncio.CancelledError):  # by a signal that had come already
+                    await asyncio.shield(tidying)
+            problems = tidying.result()
+        if problems:
+            raise ClusterError(f"the cluster is not as it was before: {problems[0]}")
+
+    def begin(self) -> None:
+        """See Stage."""
+        self._start = time.monotonic()
+
+    def now(self) -> float:
+        """See Stage."""
+        return time.monotonic() - self._start
+
+    def since_start(self, monotonic: float) -> float:
+        """Convert time.monotonic(), which all processes of a machine share, to seconds since the start."""
+        return monotonic - self._start
+
+    async def sleep_until(self, at: float) -> None:
+        """See Stage."""
+        await asyncio.sleep(max(0.0, at - self.now()))
+
+    # -- what a user does -------------------------------------------------------------------------
+
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
+        """See Stage."""
+        return await self._changes.send(node, method, path, body)
+
+    async def _send(self, node: str, method: str, path: str, body: object) -> Outcome:
+        return await self._answer(lambda: self._engines[node].request(method, path, body))
+
+    async def execute(
+        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
+    ) -> Outcome:
+        """See Stage."""
+        execute = self._engines[node].execute
+        return await self._answer(lambda: execute(quote(container), list(command), timeout_s))
+
+    async def logs(self, node: str, container: str, lines: int) -> Outcome:
+        """See Stage."""
+        read = self._engines[node].logs
+        return await self._answer(lambda: (0, read(quote(container), tail=lines, timestamps=1)))
+
+    async def output(self, *, others: bool = False) -> Printed:
+        """See Stage."""
+        assert self._follows, "this stage does not follow containers"
+        made = self._changes.made()
+
+        def is_own(container: Named) -> bool:
+            return container.container in made or container.service_id in made
+
+        return await self._output.read(self._start, is_own, others=others, project=self.project)
+
+    async def _answer(self, ask: Callable[[], tuple[int | None, bytes | str]]) -> Outcome:
+        """Wait in a thread for the answer of an Engine API; without one, the outcome is -1 and why."""
+        try:
+            code, said = await asyncio.get_running_loop().run_in_executor(self._threads, ask)
+        except EngineError as error:
+            return Outcome(-1, str(error))
+        text = said if isinstance(said, str) else said.decode(errors="replace")
+        return Outcome(-1 if code is None else code, text)
+
+    async def disturb_disk(self, node: str, step: model.DiskStep) -> Callable[[], int]:
+        """See Stage."""
+        raise NotHere(DISK)
+
+    # -- looking ----------------------------------------------------------------------------------
+
+    async def snapshot(self) -> SwarmSnapshot:
+        """See Stage."""
+        self._crashes.follow()
+        return await self._state.read(self.now(), dict(self.reachable()))
+
+    def take_crashes(self) -> Verdict:
+        """See Stage."""
+        return self._crashes.take(self._start)
+
+    def watch(self, observer: StageObserver, *, closely: bool, each_change: bool = True) -> None:
+        """See Stage. A live cluster reports packets only. For its state, take snapshots."""
+        if closely and self._observes:
+            self._observers.start(observer)
+
+    # -- leaving ----------------------------------------------------------------------------------
+
+    async def _tidy_up(self) -> list[str]:
+        """Undo all changes of the cluster; return a sentence for each that could not be undone."""
+        try:
+            self._output.close()
+            await self._observers.close()
+            steps = () if self._keeps else (self.put_right, *self.undo_first, self._changes.undo)
+            problems = [problem for step in steps for problem in await step()]
+            await _spread(self)
+            return problems
+        finally:
+            self._crashes.close()
+            await self.close_clients()
+            for engine in self._engines.values():
+                engine.close()
+            self._threads.shutdown(wait=False, cancel_futures=True)
+            if self._store is not None:
+                await self._store.close()
+
+
+async def _spread(stage: LiveStage) -> None:
+    """Wait until all nodes know what was removed."""
+    for _ in range(SPREAD_TRIES):
+        snapshot = await stage.snapshot()
+        if all(node.revision >= snapshot.revision for node in snapshot.nodes.values()):
+            return
+        await asyncio.sleep(POLL_S)
+
+
+def impossible(scenario: model.Scenario) -> str:
+    """Return why no live cluster can play this scenario, or ""."""
+    if scenario.nodes > NODES_MAX:
+        simulated = suggested("sim")
+        return (
+            f"{scenario.nodes} nodes are too many for one machine ({NODES_MAX} at most): "
+            f'"{simulated}" plays it in a simulation'
+        )
+    draws_disks = any(kind in ("slow-disk", "full-disk") for chaos in scenario.chaos for kind in chaos.kinds)
+    if draws_disks or any(isinstance(step, model.DiskStep) for step in scenario.timeline):
+        return DISK
+    return ""
+
+
+def refusal(scenario: model.Scenario, cluster: str) -> str:
+    """Return why this running cluster cannot play this scenario, or ""."""
+    entries = existing(cluster).nodes
+    for step in scenario.timeline:
+        if isinstance(step, model.StoreMemberLostStep) and existing(cluster).etcd_members < 2:
+            return (
+                "the store of this cluster has one member. Without --name, Shoal starts a cluster with three"
+            )
+        if isinstance(step, RemoveNodeStep):
+            return f'it removes a node of cluster "{cluster}". Without --name, Shoal starts a new one'
+    if any(network.ingress for network in scenario.networks.values()):
+        return (
+            f'it replaces the ingress network of cluster "{cluster}". Without --name, Shoal starts a new one'
+        )
+    if scenario.settings:
+        return (
+            f'it changes settings, but cluster "{cluster}" is running. Without --name, Shoal starts a new one'
+        )
+    if len(entries) < scenario.nodes:
+        return f'it needs {scenario.nodes} nodes, but cluster "{cluster}" has {len(entries)}'
+    for entry in entries:
+        name = entry.config.name
+        if entry.state == "elsewhere":
+            return "its nodes run on other machines"
+        if not alive(entry.process):
+            return f'{name} is not running: start it with "{suggested(f"restart {name}", cluster)}"'
+        if entry.process is not None and is_stopped(entry.process):
+            return f'{name} is frozen: resume it with "{suggested(f"resume {name}", cluster)}"'
+    return ""

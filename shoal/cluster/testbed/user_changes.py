@@ -1,0 +1,100 @@
+"""Remembers what a scenario creates and changes through the Engine API of a live cluster, and undoes it."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Awaitable, Callable
+
+import msgspec
+
+from shoal.cluster.testbed.nodes import POLL_S
+from shoal.scenario.testbed import Outcome
+
+REMOVE_TRIES = 40
+"""Attempts to remove a network. Its last endpoint must disappear from the store first."""
+STOP_S = 60.0
+"""How long the tasks of a removed service may take to stop."""
+CREATING = {
+    "/services/create": "services",
+    "/secrets/create": "secrets",
+    "/networks/create": "networks",
+    "/containers/create": "containers",
+}
+_NODE_UPDATE = re.compile(r"(/nodes/[^/]+)/update")
+
+Request = Callable[[str, str, str, object], Awaitable[Outcome]]
+"""Sends a request to a node: its name, the method, path and body."""
+
+
+class UserChanges:
+    """Sends the requests of a scenario's user, and can undo what they did."""
+
+    def __init__(self, request: Request) -> None:
+        self._request = request
+        self._made: dict[tuple[str, str, str], None] = {}
+        """Node, one of CREATING, id."""
+        self._specs: dict[str, tuple[str, object]] = {}
+        """By the path of a swarm's node: who was asked to change it, and its spec before."""
+
+    async def send(self, node: str, method: str, path: str, body: object) -> Outcome:
+        """Send a request, and remember what it changes."""
+        route = path.partition("?")[0]
+        if method == "POST" and (update := _NODE_UPDATE.fullmatch(route)) and update[1] not in self._specs:
+            before = await self._request(node, "GET", update[1], None)
+            if before.code == 200:
+                self._specs[update[1]] = node, msgspec.json.decode(before.text)["Spec"]
+        outcome = await self._request(node, method, path, body)
+        if route in CREATING and outcome.code == 201:
+            answer = msgspec.json.decode(outcome.text)
+            self._made[node, CREATING[route], str(answer.get("Id") or answer["ID"])] = None
+        return outcome
+
+    def made(self) -> set[str]:
+        """Return the ids of all that was created."""
+        return {identity for _, _, identity in self._made}
+
+    async def undo(self) -> list[str]:
+        """Return a sentence for each thing that could not be undone."""
+        problems = [problem for path in self._specs if (problem := await self._restore(path))]
+        problems += await self._remove_all("services")
+        await self._services_stopped()
+        for kind in ("secrets", "containers", "networks"):
+            problems += await self._remove_all(kind)
+        return problems
+
+    async def _restore(self, path: str) -> str:
+        """Give a node of the swarm its old role, availability and labels."""
+        manager, spec = self._specs[path]
+        outcome = await self._request(manager, "GET", path, None)
+        if outcome.code == 200:
+            found = msgspec.json.decode(outcome.text)
+            if found["Spec"] == spec:
+                return ""
+            change = f"{path}/update?version={found['Version']['Index']}"
+            outcome = await self._request(manager, "POST", change, spec)
+        return "" if outcome.code == 200 else f"{path} is not as before: {outcome.text.strip()}"
+
+    async def _services_stopped(self) -> None:
+        """Wait until no task of a removed service is left."""
+        removed = {identity: node for node, kind, identity in self._made if kind == "services"}
+        for _ in range(round(STOP_S / POLL_S) if removed else 0):
+            outcome = await self._request(next(iter(removed.values())), "GET", "/tasks", None)
+            if outcome.code != 200:
+                return
+            if not any(task["ServiceID"] in removed for task in msgspec.json.decode(outcome.text)):
+                return
+            await asyncio.sleep(POLL_S)
+
+    async def _remove_all(self, kind: str) -> list[str]:
+        made = [(node, identity) for node, what, identity in self._made if what == kind]
+        return [problem for node, identity in made if (problem := await self._remove(node, kind, identity))]
+
+    async def _remove(self, node: str, kind: str, identity: str) -> str:
+        outcome = Outcome(0, "")
+        for _ in range(REMOVE_TRIES):
+            outcome = await self._request(node, "DELETE", f"/{kind}/{identity}?force=1", None)
+            if outcome.code in (200, 204, 404):
+                return ""
+            await asyncio.sleep(POLL_S)
+        return f"{node} does not remove {identity[:12]} of its {kind}: {outcome.text.strip()}"

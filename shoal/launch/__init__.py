@@ -1,1 +1,0 @@
-"""A real cluster on this machine: etcd and agents as processes."""

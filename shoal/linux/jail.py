@@ -1,0 +1,375 @@
+"""Puts a program into a jail: it sees its container's files, no other process, and no network.
+
+    fork server:  unshare, prepare --> Template: what all programs see of this machine, and what it forbids
+                  fork ---> the child: process 1 of its own numbers
+    the child:    enter(template, jail): files, host name, user without rights, limits
+
+The child becomes the user that owns its root folder, and believes to be root. Sources: namespaces(7),
+user_namespaces(7), pivot_root(2); crun and runc do the same for containers.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any
+
+from . import namespaces, seccomp, syscalls
+from . import rlimits as limits
+from .rlimits import Limits
+
+_fork = os.fork
+"""The real one: this module is imported before the shim replaces it for programs."""
+
+FOLDERS = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32")
+"""Programs and libraries of the machine."""
+SETTINGS = ("/etc/ssl", "/etc/pki", "/etc/ca-certificates", "/etc/ld.so.cache", "/etc/alternatives")
+"""What libraries need to find certificates and each other."""
+DEVICES = ("null", "zero", "full", "random", "urandom")
+DEVICE_LINKS = {"fd": "fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}
+NOBODY = 65534
+PARTS = ("files", "processes", "network", "disk")
+OWN_NAMESPACES = syscalls.NEW_MOUNT | syscalls.NEW_NETWORK | syscalls.NEW_IPC | syscalls.NEW_UTS
+PROC_FLAGS = syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV | syscalls.MOUNT_NOEXEC
+
+
+@dataclass(frozen=True)
+class Mount:
+    """Files that the program sees at a path of its container."""
+
+    source: str
+    """A file or folder of this machine; "" for an empty folder in memory."""
+    target: str
+    is_read_only: bool = False
+    bytes_max: int = 64 << 20
+    """Of a folder in memory."""
+
+
+@dataclass(frozen=True)
+class Jail:
+    """Describes the jail of one program. `dataclasses.asdict` makes plain values of it; see `read`."""
+
+    root: str
+    """The container's folder. The program runs as its owner."""
+    hostname: str = "localhost"
+    mounts: Sequence[Mount] = ()
+    """Those with a shorter path first."""
+    limits: Limits = field(default_factory=Limits)
+    has_locks: bool = True
+    """False: locks on files have no effect, so they tell other jails nothing."""
+
+
+@dataclass(frozen=True)
+class Template:
+    """What the jails of a fork server share."""
+
+    place: str
+    """Where the machine's files are mounted, as "0", "1" ..."""
+    paths: Sequence[str] = ()
+    """Where programs see them."""
+    links: Mapping[str, str] = field(default_factory=dict)
+    """Symbolic links among them, such as /bin."""
+    numbers: int = -1
+    """An open file: the process numbers that the fork server itself has."""
+    missing: Mapping[str, str] = field(default_factory=dict)
+    """What this machine does not permit, and why: all of PARTS, or "proc", or "users"."""
+
+
+def read(values: Mapping[str, Any]) -> Jail:
+    """Read a jail that came as JSON. Raises TypeError for what it does not know."""
+    mounts = tuple(Mount(**mount) for mount in values.get("mounts", ()))
+    return Jail(**{**values, "mounts": mounts, "limits": Limits(**values.get("limits", {}))})
+
+
+# --- once, in the fork server -------------------------------------------------------------------------------
+
+
+def interpreter_paths() -> list[str]:
+    """The folders and files from which this Python imports."""
+    return [sys.base_prefix, sys.prefix, *(path for path in sys.path if os.path.isabs(path))]
+
+
+def unshare() -> None:
+    """Move this process, which must have one thread, into the namespaces that `prepare` needs.
+
+    Root with SYS_ADMIN needs no user namespace for them. Raises OSError, after which it must end.
+    """
+    if os.geteuid() == 0:
+        if namespaces.attempt(_leave_root, _fork):
+            raise OSError(errno.EPERM, "root cannot become another user here", namespaces.IDS_STEP)
+        with suppress(PermissionError):
+            namespaces.unshare(OWN_NAMESPACES)
+            return
+    namespaces.enter_new_user(namespaces.own_ids() if os.geteuid() else namespaces.all_ids())
+    syscalls.set_dumpable()
+    namespaces.unshare(OWN_NAMESPACES)
+
+
+def prepare(place: str, paths: Iterable[str]) -> Template:
+    """Prepare jails for the children of this process, after `unshare`. Raises OSError.
+
+    ``place`` is an empty folder. What is mounted there, only this process and its children see. Programs can
+    read ``paths``. This function returns in a new process, with which all programs end. The old one waits for
+    it, and ends with the same code.
+    """
+    _become_first()
+    syscalls.leave_keys()
+    syscalls.mount("", "/", flags=syscalls.MOUNT_RECURSIVE | syscalls.MOUNT_PRIVATE)
+    syscalls.mount("tmpfs", place, "tmpfs", syscalls.MOUNT_NOSUID, "size=16m,mode=0755")
+    links = {path: os.readlink(path) for path in FOLDERS if os.path.islink(path)}
+    shown = _outermost(path for path in (*FOLDERS, *SETTINGS, *paths) if path not in links)
+    for number, path in enumerate(shown):
+        _show(path, f"{place}/{number}")
+    _make_devices(f"{place}/{len(shown)}")
+    numbers = os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
+    template = Template(place, (*shown, "/dev"), links, numbers)
+    return Template(place, template.paths, links, numbers, _find_missing(template))
+
+
+def _become_first() -> None:
+    """Continue as PID 1 of a new PID namespace: `fork` must return to a namespace that this user owns."""
+    namespaces.unshare(syscalls.NEW_PID)
+    child = _fork()
+    if child == 0:
+        return
+    _close_all_but(())
+    while True:
+        try:
+            status = os.waitpid(child, 0)[1]
+            os._exit(status >> 8 or (status and 128 + status))
+        except KeyboardInterrupt:
+            continue  # the child decides
+
+
+def _leave_root() -> None:
+    os.setresuid(NOBODY, NOBODY, NOBODY)
+
+
+def _outermost(paths: Iterable[str]) -> list[str]:
+    """Those that exist and lie in no other one."""
+    found: list[str] = []
+    for path in sorted({os.path.normpath(path) for path in paths}):
+        if os.path.exists(path) and not any(path.startswith(f"{other}/") for other in found):
+            found.append(path)
+    return found
+
+
+def _show(path: str, target: str) -> None:
+    """Mount a file or folder of this machine, so that it can only be read."""
+    _make_target(target, is_folder=os.path.isdir(path))
+    if path in SETTINGS and os.path.isfile(path):
+        # To install a package replaces ld.so.cache, and a file without a name cannot be mounted again.
+        with open(path, "rb") as original, open(target, "wb") as copy:
+            copy.write(original.read())
+        path = target
+    syscalls.mount(path, target, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
+    _make_read_only(target)
+
+
+def _make_devices(folder: str) -> None:
+    """Make a small /dev."""
+    os.mkdir(folder)
+    for name in DEVICES:
+        _make_target(f"{folder}/{name}", is_folder=False)
+        syscalls.mount(f"/dev/{name}", f"{folder}/{name}", flags=syscalls.MOUNT_BIND)
+    for name, target in DEVICE_LINKS.items():
+        os.symlink(f"/proc/self/{target}", f"{folder}/{name}")
+    syscalls.mount(folder, folder, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
+    _make_read_only(folder)
+
+
+def _find_missing(template: Template) -> dict[str, str]:
+    """Try what some machines forbid although they permit the rest."""
+
+    def mount_proc() -> None:
+        syscalls.unshare(syscalls.NEW_MOUNT)
+        syscalls.mount("proc", "/proc", "proc", PROC_FLAGS)
+
+    def divide_users() -> None:
+        proc = os.open("/proc", syscalls.O_PATH | os.O_CLOEXEC)
+        if os.geteuid() == 0:
+            _change_user(NOBODY, NOBODY)
+        namespaces.enter_new_user(namespaces.own_ids((0, 0)), proc)
+
+    tried = {
+        name: namespaces.attempt(action, lambda: fork(template))
+        for name, action in (("proc", mount_proc), ("users", divide_users))
+    }
+    return {name: os.strerror(number) for name, number in tried.items() if number}
+
+
+def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
+    """Mount an empty disk of limited size at an empty folder. It stays as long as this process.
+
+    Other processes of the same user find it at /proc/PROCESS/root/FOLDER.
+    """
+    options = f"size={bytes_max},nr_inodes={files_max},mode=0755,uid={owner},gid={os.getegid()}"
+    syscalls.mount("tmpfs", folder, "tmpfs", syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV, options)
+
+
+# --- for each program ---------------------------------------------------------------------------------------
+
+
+def fork(template: Template) -> int:
+    """Fork, as os.fork does. The child is process 1, and sees no others."""
+    if template.numbers < 0:
+        return _fork()
+    syscalls.unshare(syscalls.NEW_PID)
+    child = -1
+    try:
+        child = _fork()
+    finally:
+        if child:
+            syscalls.setns(template.numbers, syscalls.NEW_PID)
+    return child
+
+
+def enter(template: Template, jail: Jail, keep: Iterable[int] = ()) -> None:
+    """Put this process, a child of `fork`, into a jail, for ever. Raises OSError, ValueError.
+
+    Of its open files, only 0, 1, 2 and ``keep`` stay open: another one might lead out. It is then in the root
+    folder. Where ``template.missing`` has all of PARTS, only limits remain.
+    """
+    _close_all_but(keep)
+    os.setsid()  # a signal to its process group would reach the programs in other jails
+    if "files" in template.missing:
+        os.chdir(jail.root)
+    else:
+        owner = os.stat(jail.root)
+        if owner.st_uid == 0:
+            raise ValueError(
+                f"{jail.root} belongs to root: give it to another user, as whom the program runs"
+            )
+        syscalls.unshare(OWN_NAMESPACES)
+        syscalls.set_host_name(jail.hostname)
+        proc = os.open("/proc", syscalls.O_PATH | os.O_CLOEXEC)
+        namespaces.write("self/oom_score_adj", "1000", proc)  # a machine without memory ends programs first
+        _change_root(template, jail, (owner.st_uid, owner.st_gid))
+        _become(proc, owner.st_uid, owner.st_gid, is_divided="users" not in template.missing)
+        os.close(proc)
+    # Without a jail, the kernel would count all processes of the user against the limit.
+    limits.apply(jail.limits, counts_processes="files" not in template.missing)
+    syscalls.drop_capabilities()
+    syscalls.forbid_new_privileges()
+    if not jail.has_locks:
+        seccomp.hide_locks()
+
+
+def _close_all_but(keep: Iterable[int]) -> None:
+    first = 3
+    for number in sorted({*keep} - {0, 1, 2}):
+        os.closerange(first, number)
+        first = number + 1
+    os.closerange(first, os.sysconf("SC_OPEN_MAX"))
+
+
+def _change_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None:
+    """Make the container's folder the root, and mount the rest below it.
+
+    The folder may hold links that an earlier program has made. So this process takes what it mounts, and
+    leaves the machine, before it follows any of them: then they lead nowhere else. /proc comes last, because
+    through it a link could lead to the open files of this process.
+    """
+    taken = [
+        (syscalls.open_tree(f"{template.place}/{number}"), path) for number, path in enumerate(template.paths)
+    ]
+    mounts = [
+        (syscalls.open_tree(os.path.realpath(one.source)) if one.source else -1, one) for one in jail.mounts
+    ]
+    if "proc" not in template.missing:
+        syscalls.mount("proc", "/proc", "proc", PROC_FLAGS)
+        mounts.append((syscalls.open_tree("/proc"), Mount("/proc", "/proc")))
+    for number, mount in mounts:
+        if mount.source and mount.is_read_only:
+            syscalls.make_read_only(number)
+    machine = os.open("/", syscalls.O_PATH | os.O_DIRECTORY)
+    syscalls.mount(jail.root, jail.root, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
+    os.chdir(jail.root)
+    syscalls.pivot_root_here()
+    os.fchdir(machine)
+    os.close(machine)
+    syscalls.unmount(".")
+    os.chdir("/")
+    for path, target in template.links.items():
+        _make_link(path, target)
+    for number, path in taken:
+        _put(number, path, owner)
+    for number, mount in mounts:
+        if mount.source:
+            _put(number, mount.target, owner)
+        else:
+            _make_target(mount.target, is_folder=True, owner=owner)
+            options = f"size={mount.bytes_max},mode=1777"
+            syscalls.mount(
+                "tmpfs", mount.target, "tmpfs", syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV, options
+            )
+            if mount.is_read_only:
+                _make_read_only(mount.target)
+
+
+def _put(taken: int, path: str, owner: tuple[int, int]) -> None:
+    """Mount what was taken from the machine, and make a place for it at the first start."""
+    _make_target(path, is_folder=stat.S_ISDIR(os.fstat(taken).st_mode), owner=owner)
+    syscalls.move_mount(taken, path)
+    os.close(taken)
+
+
+def _make_link(path: str, target: str) -> None:
+    """Make a symbolic link, also in place of an empty folder."""
+    if os.path.islink(path):
+        return
+    if os.path.isdir(path) and not os.listdir(path):
+        os.rmdir(path)
+    if not os.path.lexists(path):
+        os.symlink(target, path)
+
+
+def _make_target(path: str, *, is_folder: bool, owner: tuple[int, int] | None = None) -> None:
+    """Make an empty file or folder to mount something on, unless there is one."""
+    if os.path.exists(path):
+        return
+    above = os.path.dirname(path)
+    if above != path:
+        _make_target(above, is_folder=True, owner=owner)
+    if is_folder:
+        os.mkdir(path, 0o755)
+    else:
+        os.close(os.open(path, os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o644))
+    if owner is not None:
+        os.chown(path, *owner)
+
+
+def _become(proc: int, user: int, group: int, *, is_divided: bool) -> None:
+    """Become the owner of the files. Inside, that is root, who has no rights over anything else.
+
+    In a further user namespace, the program would have capabilities again. So it can make none.
+    """
+    if os.geteuid() == 0:
+        _change_user(user, group)
+    syscalls.forbid_new_privileges()
+    if is_divided:
+        namespaces.enter_new_user(namespaces.own_ids((0, 0)), proc)
+        with suppress(OSError):  # Docker mounts /proc/sys read-only
+            namespaces.write("sys/user/max_user_namespaces", "0", proc)
+            return
+    seccomp.forbid_user_namespaces()
+
+
+def _change_user(user: int, group: int) -> None:
+    os.setgroups([])
+    os.setresgid(group, group, group)
+    os.setresuid(user, user, user)
+    syscalls.set_dumpable()
+
+
+def _make_read_only(target: str) -> None:
+    mounted = os.open(target, syscalls.O_PATH | os.O_CLOEXEC)
+    try:
+        syscalls.make_read_only(mounted)
+    finally:
+        os.close(mounted)

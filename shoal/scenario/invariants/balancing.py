@@ -1,0 +1,47 @@
+"""Checks that balancers send connections to running tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker
+from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot
+
+
+class Balanced(AgreementChecker):
+    """Each node balances by itself, from what it knows of the tasks."""
+
+    name = "balanced"
+    sentence = (
+        "Behind the address and the published ports of a service are its running tasks, and nothing else, "
+        f"within {SETTLE_S:g} s."
+    )
+    within_s = SETTLE_S
+
+    def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+        """See AgreementChecker."""
+        running = _running(snapshot)
+        networks = {network.id: network.name for network in snapshot.networks}
+        found = {}
+        for node in nodes:
+            for network, services in node.back_ends.items():
+                where = f"{node.name}, network {networks.get(network, network[:12])}"
+                for service, known in services.items():
+                    right = running.get((network, service), set())
+                    if set(known) != right:
+                        found[f"{where} {service} {sorted(known)} {sorted(right)}"] = (
+                            f"{where}: connections to {service} go to {', '.join(known) or 'no task'} "
+                            f"instead of {', '.join(sorted(right)) or 'no task'}"
+                        )
+        return found
+
+
+def _running(snapshot: SwarmSnapshot) -> dict[tuple[str, str], set[str]]:
+    """Return the addresses of all running tasks on living nodes, by network and name of the service."""
+    tasks = {task.id: task for task in snapshot.tasks if task.state == "running"}
+    found: dict[tuple[str, str], set[str]] = {}
+    for endpoint in snapshot.endpoints:
+        task = tasks.get(endpoint.task)
+        if task is not None and endpoint.node in snapshot.members:
+            found.setdefault((endpoint.network, task.service_name), set()).add(endpoint.address)
+    return found

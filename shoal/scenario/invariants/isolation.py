@@ -1,0 +1,129 @@
+"""Checks that no frame crosses from one network to another.
+
+transmit, answer on (node, segment) --.
+encapsulate on a segment --------------+--> the places where this frame was sent
+                                       |
+deliver on (node, segment) ------------'    must be one of these places
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from shoal.judge.verdict import Finding
+from shoal.node.datapath.hop import Hop
+from shoal.node.model.address import ZERO_IPV4, format_ipv4
+from shoal.node.wire import ethernet
+from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.snapshot import NetworkSnapshot, SwarmSnapshot
+from shoal.scenario.invariants.tables import block_of
+
+FRAMES_MAX = 100_000
+"""The number of frames in one generation. Two generations are kept."""
+ANYWHERE = ""
+"""Stands for the node in the place of a frame that was sent through a tunnel."""
+
+Block = tuple[int, int]
+"""The first address and the mask of an address block, as numbers."""
+
+
+class Apart(Checker):
+    """It remembers where each frame was sent. A frame that no container sent comes from outside the swarm."""
+
+    name = "apart"
+    sentence = (
+        "A frame is delivered only in the network in which it was sent. No frame enters or leaves an "
+        "internal network."
+    )
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._places: dict[int, tuple[tuple[str, str], ...]] = {}
+        """Where each frame was sent, by its hash."""
+        self._older: dict[int, tuple[tuple[str, str], ...]] = {}
+        self._has_forgotten = False
+        self._unchecked = 0
+        self._foreign: dict[tuple[str, str], list[tuple[str, Block]]] = {}
+        """For each bridge network, by node and name: the address blocks of the node's other bridges."""
+        self._made_of: tuple[object, object] = (None, None)
+        self._own: dict[tuple[str, str], list[Block]] = {}
+        """For each internal network, by node and name: the only addresses that may send there."""
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """Read which networks exist."""
+        made_of = snapshot.networks, tuple(snapshot.nodes)
+        if made_of == self._made_of:
+            return ()
+        self._made_of = made_of
+        self._foreign, self._own = {}, {}
+        for node in snapshot.nodes:
+            bridges = [n for n in snapshot.networks if n.driver == "bridge" and n.scope == node]
+            for bridge in bridges:
+                self._foreign[node, bridge.name] = [
+                    (other.name, block)
+                    for other in bridges
+                    if other is not bridge
+                    for block in _blocks(other)
+                ]
+            for network in snapshot.networks:
+                if network.internal and network.scope in ("swarm", node):
+                    self._own[node, network.name] = _blocks(network)
+        return ()
+
+    def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
+        """See Checker."""
+        if hop.stage in ("transmit", "answer"):
+            self._note(hop.frame, (node, hop.segment))
+        elif hop.stage == "encapsulate":
+            self._note(hop.frame, (ANYWHERE, hop.segment))
+        elif hop.stage == "deliver" and (what := self._wrong_delivery(node, hop)):
+            return self._report(hop.at, what)
+        return ()
+
+    def _report(self, at: float, what: str) -> list[Finding]:
+        """Report the same violation only once."""
+        if what in self._reported:
+            return []
+        self._reported[what] = None
+        return [self.violation(at, what)]
+
+    def _note(self, frame: bytes, place: tuple[str, str]) -> None:
+        places = self._sent_in(frame)
+        if len(self._places) >= FRAMES_MAX:
+            self._has_forgotten = bool(self._older)
+            self._places, self._older = {}, self._places
+        self._places[hash(frame)] = places if place in places else (*places, place)
+
+    def _sent_in(self, frame: bytes) -> tuple[tuple[str, str], ...]:
+        return self._places.get(hash(frame)) or self._older.get(hash(frame), ())
+
+    def undecided(self) -> Iterable[str]:
+        """See Checker."""
+        if self._unchecked:
+            yield f"{self._unchecked:,} frames were delivered after it had forgotten where they were sent"
+
+    def _wrong_delivery(self, node: str, hop: Hop) -> str:
+        places = self._sent_in(hop.frame)
+        self._unchecked += self._has_forgotten and not places
+        if places and (node, hop.segment) not in places and (ANYWHERE, hop.segment) not in places:
+            sent = ", ".join(f"{segment} on {where or 'any node'}" for where, segment in places)
+            return f"a frame sent in {sent} was delivered to {hop.port} in {hop.segment} on {node}"
+        frame = hop.frame
+        name = hop.segment.partition("/")[0]
+        if frame[12:14] != ethernet.IPV4 or hop.port.partition("/")[0] == node:
+            return ""  # the host's own firewall decides about these
+        source = frame[26:30]
+        delivered = f"was delivered to {hop.port} on {node} in {name}"
+        number = int.from_bytes(source, "big")
+        for other, (block, mask) in self._foreign.get((node, name), ()):
+            if number & mask == block:
+                return f"a frame from {format_ipv4(source)} (network {other}) {delivered}"
+        own = self._own.get((node, name))
+        if own is not None and source != ZERO_IPV4 and not any(number & mask == block for block, mask in own):
+            return f"a frame from {format_ipv4(source)} {delivered}, which is an internal network"
+        return ""
+
+
+def _blocks(network: NetworkSnapshot) -> list[Block]:
+    blocks = [block_of(subnet) for subnet in network.subnets]
+    return [(int(block.network_address), int(block.netmask)) for block in blocks]

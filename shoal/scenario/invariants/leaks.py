@@ -1,0 +1,75 @@
+"""Checks that nodes release what they do not need any more: addresses, keys, ports, tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from shoal.judge.verdict import Finding
+from shoal.node.state import keys
+from shoal.node.state.transactions import AUXILIARY_HOLDER, GATEWAY_HOLDER
+from shoal.scenario.invariants.checker import SETTLE_S, Checker, undisturbed
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
+
+PER_NETWORK = (keys.ENDPOINTS, keys.ADDRESSES, keys.LAST_ADDRESS)
+
+
+class Leaks(Checker):
+    """Each of them is compared with the networks, endpoints and containers that exist."""
+
+    name = "leaks"
+    sentence = (
+        f"Addresses, keys, published ports and tasks are released within {SETTLE_S:g} s after their last use."
+    )
+    within_s = SETTLE_S
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        problems = dict(_addresses(snapshot))
+        problems.update(_keys(snapshot))
+        problems.update(_ports(snapshot))
+        problems.update(_tasks(snapshot))
+        return self.lasting(snapshot.at, problems)
+
+
+def _addresses(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
+    holders = {(endpoint.network, endpoint.id) for endpoint in snapshot.endpoints}
+    holders |= {(network, service.id) for service in snapshot.services for network in service.addresses}
+    names = {network.id: network.name for network in snapshot.networks}
+    for (network, address), holder in snapshot.addresses.items():
+        if network not in names:
+            yield f"address {network} {address}", f"{address} is still taken, but its network was removed"
+        elif not is_reserved(holder) and (network, holder) not in holders:
+            yield (
+                f"address {network} {address}",
+                f"{address} in network {names[network]} belongs to {holder[:12]}, which does not exist",
+            )
+
+
+def is_reserved(holder: str) -> bool:
+    """Return whether the address is for the gateway of a network, or was reserved by the user."""
+    return holder == GATEWAY_HOLDER or holder.startswith(AUXILIARY_HOLDER)
+
+
+def _keys(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
+    if snapshot.keys is None:
+        return
+    for key in snapshot.keys:
+        for prefix in PER_NETWORK:
+            network = key.removeprefix(prefix).partition("/")[0]
+            if key.startswith(prefix) and keys.NETWORKS + network not in snapshot.keys:
+                yield f"key {key}", f"the store still has {key}, but its network was removed"
+
+
+def _ports(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
+    for node in undisturbed(snapshot):
+        for protocol, port in sorted({*node.ports} - {*node.published}):
+            yield (
+                f"port {node.name} {port}",
+                f"port {port}/{protocol} of {node.name} is taken, but no running container publishes it",
+            )
+
+
+def _tasks(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
+    for node in snapshot.nodes.values():
+        for name in node.leaked_tasks:
+            yield f"task {node.name} {name}", f"task {name} still runs on {node.name}, but nothing needs it"

@@ -1,0 +1,197 @@
+"""Checks that address allocation is linearizable: all operations on an address fit into one order.
+
+transactions -> operations on one address -> those that have ended -> search for an order -> possible owners
+
+An address is free, or it has an owner. Addresses are independent, so each is checked alone.
+shoal/judge/search.py looks for the order.
+
+    free --take(a)--> a --release(a)--> free          nothing else is legal
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Iterable, Iterator
+from dataclasses import dataclass, field, replace
+
+from shoal.judge.history import Operation as Use
+from shoal.judge.history import Outcome
+from shoal.judge.models import IMPOSSIBLE, Model
+from shoal.judge.search import Search, TooManySteps
+from shoal.judge.verdict import Finding
+from shoal.kvstore.store import Delete, Put
+from shoal.node.state import keys
+from shoal.node.state.ledger import CHANGE_TIMEOUT_S
+from shoal.scenario.invariants.checker import Checker, Operation
+from shoal.scenario.invariants.leaks import is_reserved
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
+
+FREE = ""
+OPERATIONS_MAX = 1000
+"""Of one address that are unanswered, or not checked yet. With more, the checker gives up on the address."""
+STEPS_MAX = 100_000
+"""Of one search."""
+NAMED_MAX = 12
+"""How many operations a sentence names."""
+
+States = frozenset[tuple[Hashable, int]]
+"""The possible owners of a register, each with the unanswered operations that have led to it (Search)."""
+AddressKey = tuple[str, str, str]
+"""Store, network id, address."""
+
+
+class Address(Model):
+    """An owner can take it if it is free. A release names the possible owners before it."""
+
+    initial = FREE
+    knows_clients = False
+
+    def step(self, state: Hashable, operation: Use) -> Hashable:
+        """See Model."""
+        if operation.function == "take":
+            return operation.argument if state in (FREE, operation.argument) else IMPOSSIBLE
+        return FREE if state == FREE or state in operation.argument else IMPOSSIBLE
+
+
+@dataclass(slots=True)
+class Known:
+    """Of one address: its possible owners after the last check, and the operations since then."""
+
+    states: States = frozenset({(FREE, 0)})
+    unanswered: list[Use] = field(default_factory=list)
+    """From before the last check. They can still happen, and keep their order."""
+    uses: list[Use] = field(default_factory=list)
+
+
+class Linear(Checker):
+    """Operations are checked some seconds late: one that still runs can explain one that has ended."""
+
+    name = "linear"
+    sentence = "Taking and releasing addresses is linearizable, also during partitions."
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._registers: dict[AddressKey, Known] = {}
+        self._changed: dict[AddressKey, None] = {}
+        self._reserved: dict[AddressKey, str] = {}
+        self._given_up: dict[AddressKey, None] = {}
+        self._names: dict[str, str] = {}
+        self._frozen: dict[str, tuple[float, float]] = {}
+        """Nodes that are frozen, or were until a moment ago: the first and the last snapshot in which they
+        were."""
+
+    def operation(self, operation: Operation) -> Iterable[Finding]:
+        """See Checker."""
+        if operation.succeeded is False:
+            return ()
+        for place, use in self._uses(operation):
+            if place not in self._given_up:
+                register = self._registers.setdefault(place, Known())
+                register.uses.append(use)
+                self._changed[place] = None
+                if len(register.uses) + len(register.unanswered) > OPERATIONS_MAX:
+                    self._give_up(place)
+        return ()
+
+    def _give_up(self, place: AddressKey) -> None:
+        del self._registers[place], self._changed[place]
+        self._given_up[place] = None
+
+    def _uses(self, operation: Operation) -> Iterator[tuple[AddressKey, Use]]:
+        """Yield what a transaction does to addresses. The owner of a released address is the endpoint that
+        the same transaction deletes, or the service that it deletes or changes."""
+
+        def use(function: str, argument: str | frozenset[str]) -> Use:
+            begun = Use(operation.client, function, argument=argument, begin=operation.start)
+            return replace(begun, end=operation.end, outcome=Outcome.OK) if operation.succeeded else begun
+
+        gone = frozenset(
+            act.key.rpartition("/")[2]
+            for act in operation.transaction.operations
+            if act.key.startswith(keys.SERVICES)
+            or (isinstance(act, Delete) and act.key.startswith(keys.ENDPOINTS))
+        )
+        for act in operation.transaction.operations:
+            if not act.key.startswith(keys.ADDRESSES):
+                continue
+            network, _, address = act.key.removeprefix(keys.ADDRESSES).partition("/")
+            place = operation.store, network, address
+            if isinstance(act, Put):
+                holder = act.value.decode()
+                if is_reserved(holder):
+                    self._reserved[place] = holder
+                yield place, use("take", holder)
+            else:
+                reserved = self._reserved.get(place)
+                yield place, use("release", gone | ({reserved} if reserved else set()))
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        for node in snapshot.frozen:
+            self._frozen[node] = self._frozen.get(node, (snapshot.at, snapshot.at))[0], snapshot.at
+        for node, (_, last) in list(self._frozen.items()):
+            if snapshot.at - last > CHANGE_TIMEOUT_S:
+                del self._frozen[node]
+        # Every operation that began before this has ended, or never gets an answer.
+        until = min((snapshot.at, *(since for since, _ in self._frozen.values()))) - CHANGE_TIMEOUT_S
+        self._names = {network.id: network.name for network in snapshot.networks}
+        for place in list(self._changed):
+            register = self._registers[place]
+            try:
+                what = _check(register, until)
+            except TooManySteps:
+                self._give_up(place)
+                continue
+            if not register.uses:
+                del self._changed[place]
+            if what is not None:
+                yield self.violation(snapshot.at, f"{self._named(place)}: {what}")
+
+    def undecided(self) -> Iterable[str]:
+        """See Checker. The last operations are checked here, although a running one could explain them."""
+        for place in self._given_up:
+            yield f"{self._named(place)} has too many operations that overlap or have no answer"
+        for place in self._changed:
+            try:
+                what = _check(replace(self._registers[place]), math.inf)
+            except TooManySteps:
+                what = "the search for an order of its last operations gave up"
+            if what is not None:
+                yield f"{self._named(place)}, just before the end of the run: {what}"
+
+    def _named(self, place: AddressKey) -> str:
+        _, network, address = place
+        return f"{address} in network {self._names.get(network, network[:12])}"
+
+
+def _check(register: Known, until: float) -> str | None:
+    """Check the operations that began before ``until``. Return what is wrong. Raises TooManySteps."""
+    known = sorted((use for use in register.uses if use.begin <= until), key=lambda use: use.begin)
+    if not known:
+        return None
+    ended = [use if use.end <= until else use.unanswered() for use in known]
+    search = Search(Address(), [*register.unanswered, *ended], STEPS_MAX)
+    states = frozenset(search.endings(sorted(register.states)))
+    if states and any(until < use.end < math.inf for use in known):
+        return None  # they are checked again, with these answers
+    register.uses = [use for use in register.uses if use.begin > until]
+    register.unanswered = [
+        *register.unanswered,
+        *(replace(use, begin=-math.inf) for use in known if math.isinf(use.end)),
+    ]
+    register.states = states or frozenset(
+        (use.argument if use.function == "take" else FREE, 0) for use in known
+    )
+    if states:
+        return None
+    more = f", and {len(known) - NAMED_MAX} more" if len(known) > NAMED_MAX else ""
+    return f"no order of these operations is possible: {', '.join(map(_words, known[:NAMED_MAX]))}{more}"
+
+
+def _words(use: Use) -> str:
+    owners = [use.argument] if use.function == "take" else sorted(use.argument) or ["nobody"]
+    act = (
+        f"{'taken' if use.function == 'take' else 'released'} by {', '.join(owner[:12] for owner in owners)}"
+    )
+    end = f"{use.end:.3f} s" if math.isfinite(use.end) else "an unknown time"
+    return f"{act} between {use.begin:.3f} s and {end}"

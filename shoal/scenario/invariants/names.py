@@ -1,0 +1,123 @@
+"""Checks that name servers know the names of all living endpoints."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker
+from shoal.scenario.invariants.snapshot import (
+    SWARM,
+    EndpointSnapshot,
+    NodeSnapshot,
+    ServiceSnapshot,
+    SwarmSnapshot,
+    TaskSnapshot,
+)
+
+Zones = dict[str, dict[str, tuple[str, ...]]]
+"""Network id -> name -> sorted addresses."""
+
+
+class Names(AgreementChecker):
+    """A node fills its DNS zones from the store, as it does with its forwarding tables."""
+
+    name = "names"
+    sentence = (
+        "A name server knows the endpoints of all living nodes in its own network, and no others, "
+        f"within {SETTLE_S:g} s."
+    )
+    within_s = SETTLE_S
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._made_of: tuple[object, ...] = ()
+        self._expected: Zones = {}
+
+    def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+        """See AgreementChecker."""
+        networks = {network.id: network.name for network in snapshot.networks}
+        with_names = [n for n in snapshot.networks if n.scope == SWARM and n.subnets]
+        zones = self._zones(snapshot)
+        found: dict[str, str] = {}
+        for node in nodes:
+            for identity, names in node.names.items():
+                expected = zones.get(identity, {})
+                if names != expected:
+                    where = f"{node.name}, network {networks.get(identity, identity[:12])}"
+                    found.update(_differences(where, names, expected))
+            joined = {endpoint.network for endpoint in node.endpoints}
+            for network in with_names:
+                if network.id in joined and network.id not in node.names:
+                    found[f"{node.name} {network.id}"] = (
+                        f"{node.name} has no names for network {network.name}"
+                    )
+        return found
+
+    def _zones(self, snapshot: SwarmSnapshot) -> Zones:
+        made_of = (
+            snapshot.networks,
+            snapshot.endpoints,
+            snapshot.services,
+            snapshot.tasks,
+            snapshot.members,
+            tuple(snapshot.nodes),
+        )
+        if made_of != self._made_of:
+            self._made_of, self._expected = made_of, _expected(snapshot)
+        return self._expected
+
+
+def _differences(
+    where: str, names: Mapping[str, tuple[str, ...]], expected: Mapping[str, tuple[str, ...]]
+) -> Iterator[tuple[str, str]]:
+    for name in dict.fromkeys((*names, *expected)):
+        answered, right = sorted(names.get(name, ())), sorted(expected.get(name, ()))
+        if answered != right:
+            yield (
+                f"{where} {name} {answered} {right}",
+                f"{where}: {name} resolves to {', '.join(answered) or 'no address'} "
+                f"instead of {', '.join(right) or 'no address'}",
+            )
+
+
+def _expected(snapshot: SwarmSnapshot) -> Zones:
+    """Return the names of all endpoints on living nodes, and of services."""
+    zones: dict[str, dict[str, set[str]]] = {}
+    members = set(snapshot.members)
+    living = members | set(snapshot.nodes)
+    networks = {network.id: network for network in snapshot.networks if network.scope == SWARM}
+    services = {service.id: service for service in snapshot.services}
+    tasks = {task.id: task for task in snapshot.tasks}
+    for endpoint in snapshot.endpoints:
+        network = networks.get(endpoint.network)
+        if not endpoint.address or endpoint.node not in (living if network is None else members):
+            continue
+        names: Iterable[tuple[str, str]] = ((name, endpoint.address) for name in endpoint.names)
+        if endpoint.task and network is not None:
+            task = tasks.get(endpoint.task)
+            is_named = task is not None and task.state == "running" and not network.ingress
+            names = _of_task(endpoint, task, services.get(task.service)) if task and is_named else ()
+        for name, address in names:
+            zones.setdefault(endpoint.network, {}).setdefault(name, set()).add(address)
+    return {
+        identity: {name: tuple(sorted(addresses)) for name, addresses in names.items()}
+        for identity, names in zones.items()
+    }
+
+
+def _of_task(
+    endpoint: EndpointSnapshot, task: TaskSnapshot, service: ServiceSnapshot | None
+) -> Iterator[tuple[str, str]]:
+    """Yield the names that a running task gives itself and its service. One that stops has none any more."""
+    if service is None:
+        return
+    virtual = service.addresses.get(endpoint.network, "")
+    is_stopping = task.desired in ("shutdown", "remove") or task.leaving
+    for name in (task.service_name, *task.aliases.get(endpoint.network, ())):
+        if not is_stopping:
+            yield f"tasks.{name}".lower(), endpoint.address
+        if virtual or not is_stopping:
+            yield name.lower(), virtual or endpoint.address
+    if not is_stopping:
+        for name in endpoint.names:
+            yield name, endpoint.address

@@ -1,0 +1,82 @@
+"""Checks that a partition stops all frames between the nodes that it separates, and no others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from shoal.judge.verdict import Finding
+from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.datapath.hop import Hop
+from shoal.node.swarm.address_book import LAN
+from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.snapshot import FaultSnapshot, SwarmSnapshot
+
+
+class Cuts(Checker):
+    """A frame counts only if the partition was active in the snapshots before and after it."""
+
+    name = "cuts"
+    sentence = "While a partition is active, no frame arrives from the nodes that it cuts off."
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._cuts: dict[str, list[FaultSnapshot]] = {}
+        self._nodes: dict[str, str] = {}
+        self._pending: dict[tuple[FaultSnapshot, str], None] = {}
+        """One entry for each partition, network and sender."""
+
+    def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
+        """See Checker."""
+        if hop.stage == "receive" and node in self._cuts:
+            self._arrived(node, hop)
+        return ()
+
+    def _arrived(self, node: str, hop: Hop) -> None:
+        sender = self._nodes.get(hop.peer, "")
+        on_lan = hop.segment == LAN or hop.segment.startswith(LAN + ".")
+        plane = Plane.CABLE if on_lan else Plane.DATA
+        network = LAN if on_lan else hop.segment.partition("/")[0]
+        for fault in self._cuts[node]:
+            if plane.value not in fault.planes:
+                continue
+            if (not fault.peers or sender in fault.peers) and (
+                not fault.networks or network in fault.networks
+            ):
+                what = (
+                    f"a frame of {network} arrived on {node} from {sender} in spite of partition {fault.id}"
+                )
+                self._pending[fault, what] = None
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        problems = {what: what for fault, what in self._pending if fault in snapshot.faults}
+        self._pending = {}
+        self._cuts = {}
+        for fault in _incoming(snapshot):
+            self._cuts.setdefault(fault.node, []).append(fault)
+        self._nodes = {node.underlay_address: node.name for node in snapshot.nodes.values()}
+        return self.lasting(snapshot.at, problems)
+
+
+def _incoming(snapshot: SwarmSnapshot) -> Iterator[FaultSnapshot]:
+    for fault in snapshot.faults:
+        if fault.kind == Partition.__name__ and fault.whole and fault.incoming:
+            yield fault
+
+
+class Frames(Checker):
+    """Counters must add up: in a node (node/datapath/drops.py, node/chaos/underlay.py) and between nodes."""
+
+    name = "frames"
+    sentence = "Every frame is delivered, still on its way, or counted as dropped with a reason."
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        problems = {
+            node.name: f"{node.unaccounted} frames disappeared in {node.name} without a reason"
+            for node in snapshot.nodes.values()
+            if node.unaccounted
+        }
+        if snapshot.lost_datagrams:
+            problems["wire"] = f"{snapshot.lost_datagrams} datagrams disappeared between the nodes"
+        return self.lasting(snapshot.at, problems)

@@ -1,0 +1,273 @@
+"""Reads the records of stores for snapshots, in the same way for a simulated world and a live cluster.
+
+It does not use the views of the nodes, because a view may be what is wrong.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from shoal.kvstore.store import Listing
+from shoal.node.chaos.faults import Direction
+from shoal.node.chaos.kinds import Flows, Partition
+from shoal.node.chaos.table import ActiveFault as FaultListed
+from shoal.node.config import NodeConfig
+from shoal.node.model.member import NodeRecord
+from shoal.node.model.network import EndpointRecord, NetworkRecord
+from shoal.node.model.service import LeaderRecord, ServiceRecord, TaskRecord, TaskStatusRecord, newest
+from shoal.node.model.status import CheckerState
+from shoal.node.services.constraints import meets
+from shoal.node.services.secret_access import secrets_of
+from shoal.node.state import keys
+from shoal.node.state.codec import Undecodable, decode
+from shoal.scenario.invariants.snapshot import (
+    EndpointSnapshot,
+    FaultSnapshot,
+    NetworkSnapshot,
+    NodeSnapshot,
+    ServiceSnapshot,
+    TablesSnapshot,
+    TaskSnapshot,
+)
+
+
+class StoreRecords:
+    """Decodes the records of one store. An update decodes only what has changed.
+
+    ``scope`` is "swarm", or the name of the node that owns the store. A record that cannot be decoded is left
+    out.
+    """
+
+    def __init__(self, scope: str) -> None:
+        self.revision = 0
+        self.keys: dict[str, int] = {}
+        """Key -> revision of its last change."""
+        self.members: tuple[str, ...] = ()
+        self.networks: dict[str, NetworkSnapshot] = {}
+        self.endpoints: dict[str, EndpointSnapshot] = {}
+        self.addresses: dict[tuple[str, str], str] = {}
+        self.services: dict[str, ServiceSnapshot] = {}
+        self.leader = ""
+        """The id of the manager that leads."""
+        self._nodes: dict[str, NodeRecord] = {}
+        self._tasks: dict[str, TaskRecord] = {}
+        self._said: dict[str, TaskStatusRecord] = {}
+        self._scope = scope
+
+    def update(self, listing: Listing) -> None:
+        """Take over what the store holds now."""
+        before, self.keys = self.keys, {item.key: item.modified for item in listing.items}
+        self.revision = listing.revision
+        for item in listing.items:
+            if before.get(item.key) != item.modified:
+                try:
+                    self._decode(item.key, item.value)
+                except Undecodable:
+                    self._forget(item.key)
+        for key in before.keys() - self.keys.keys():
+            self._forget(key)
+        self.members = tuple(
+            key.removeprefix(keys.MEMBERS) for key in self.keys if key.startswith(keys.MEMBERS)
+        )
+
+    @property
+    def tasks(self) -> Iterator[TaskSnapshot]:
+        """All tasks of services."""
+        nodes = {node.id: node for node in self._nodes.values()}
+        for key, task in self._tasks.items():
+            said = self._said.get(keys.TASK_STATUS + key.removeprefix(keys.TASKS))
+            status = newest(task.assigned, None if said is None else said.status)
+            node, service = nodes.get(task.node), self.services.get(keys.SERVICES + task.service)
+            yield TaskSnapshot(
+                id=task.id,
+                service=task.service,
+                service_name=task.service_name,
+                desired=task.desired,
+                state=status.state,
+                leaving=status.leaving,
+                aliases={attached.target: attached.aliases for attached in task.spec.networks},
+                slot=str(task.slot or task.node),
+                node=node.name if node is not None else "",
+                secrets=secrets_of(task),
+                permitted=not task.node or _permits(node, task, service),
+            )
+
+    @property
+    def managers(self) -> tuple[str, ...]:
+        """The names of all managers."""
+        return tuple(node.name for node in self._nodes.values() if node.role == "manager")
+
+    @property
+    def secret_readers(self) -> dict[str, tuple[str, ...]]:
+        """For each secret the nodes that have a key for it, by name; removed nodes by id."""
+        names = {node.id: node.name for node in self._nodes.values()}
+        readers: dict[str, tuple[str, ...]] = {}
+        for key in self.keys:
+            if key.startswith(keys.SECRET_KEYS):
+                secret, _, node = key.removeprefix(keys.SECRET_KEYS).partition("/")
+                readers[secret] = (*readers.get(secret, ()), names.get(node, node))
+        return readers
+
+    def _decode(self, key: str, value: bytes) -> None:
+        if key.startswith(keys.NETWORKS):
+            self.networks[key] = network_snapshot(decode(value, NetworkRecord), self._scope)
+        elif key.startswith(keys.ENDPOINTS):
+            self.endpoints[key] = endpoint_snapshot(decode(value, EndpointRecord))
+        elif key.startswith(keys.ADDRESSES):
+            self.addresses[_network_and_address(key)] = value.decode(errors="replace")
+        elif key.startswith(keys.NODES):
+            self._nodes[key] = decode(value, NodeRecord)
+        elif key == keys.LEADER:
+            self.leader = decode(value, LeaderRecord).node
+        elif key.startswith(keys.SERVICES):
+            self.services[key] = _service_snapshot(decode(value, ServiceRecord))
+        elif key.startswith(keys.TASKS):
+            self._tasks[key] = decode(value, TaskRecord)
+        elif key.startswith(keys.TASK_STATUS):
+            self._said[key] = decode(value, TaskStatusRecord)
+
+    def _forget(self, key: str) -> None:
+        for records in (
+            self.networks,
+            self.endpoints,
+            self.services,
+            self._tasks,
+            self._said,
+            self._nodes,
+        ):
+            records.pop(key, None)
+        if key == keys.LEADER:
+            self.leader = ""
+        if key.startswith(keys.ADDRESSES):
+            self.addresses.pop(_network_and_address(key), None)
+
+
+@dataclass(frozen=True, slots=True)
+class AllRecords:
+    """The records of several stores together."""
+
+    networks: tuple[NetworkSnapshot, ...]
+    endpoints: tuple[EndpointSnapshot, ...]
+    addresses: Mapping[tuple[str, str], str]
+    services: tuple[ServiceSnapshot, ...]
+    tasks: tuple[TaskSnapshot, ...]
+
+
+def combine(stores: Iterable[StoreRecords]) -> AllRecords:
+    """Put the records of several stores together, in the order of the stores."""
+    stores = tuple(stores)
+    return AllRecords(
+        tuple(network for store in stores for network in store.networks.values()),
+        tuple(endpoint for store in stores for endpoint in store.endpoints.values()),
+        {address: holder for store in stores for address, holder in store.addresses.items()},
+        tuple(service for store in stores for service in store.services.values()),
+        tuple(task for store in stores for task in store.tasks),
+    )
+
+
+def _network_and_address(key: str) -> tuple[str, str]:
+    network, _, address = key.removeprefix(keys.ADDRESSES).partition("/")
+    return network, address
+
+
+def endpoint_snapshot(record: EndpointRecord) -> EndpointSnapshot:
+    """Convert an endpoint's record."""
+    return EndpointSnapshot(
+        id=record.id,
+        network=record.network,
+        node=record.node,
+        name=record.name,
+        address=record.address.partition("/")[0],
+        mac=record.mac,
+        names=tuple(name.lower() for name in record.dns_names),
+        container=record.container,
+        task=record.task,
+    )
+
+
+def _service_snapshot(record: ServiceRecord) -> ServiceSnapshot:
+    replicated, policy = record.spec.mode.replicated, record.spec.task_template.restart_policy
+    is_always_replaced = policy is None or (policy.condition in ("", "any") and not policy.max_attempts)
+    placement = record.spec.task_template.placement
+    return ServiceSnapshot(
+        id=record.id,
+        name=record.spec.name,
+        addresses={network: text.partition("/")[0] for network, text in record.virtual_addresses.items()},
+        replicas=replicated.replicas if replicated is not None and is_always_replaced else None,
+        ports=tuple((p.protocol, p.published_port, p.publish_mode) for p in record.ports if p.published_port),
+        constraints=placement.constraints if placement is not None else (),
+        update=record.update.state if record.update is not None else "",
+    )
+
+
+def _permits(node: NodeRecord | None, task: TaskRecord, service: ServiceSnapshot | None) -> bool:
+    """Return whether a node may have a task. If the constraints are about to change, either will do."""
+    if node is None or node.availability == "drain":
+        return False
+    placement = task.spec.placement
+    constraints = placement.constraints if placement is not None else ()
+    return meets(node, constraints) or (service is not None and meets(node, service.constraints))
+
+
+def network_snapshot(record: NetworkRecord, scope: str) -> NetworkSnapshot:
+    """Convert a network's record; ``scope`` as in NetworkSnapshot."""
+    return NetworkSnapshot(
+        id=record.id,
+        name=record.name,
+        driver=record.driver,
+        scope=scope,
+        vnis=record.vnis,
+        subnets=tuple(subnet.subnet for subnet in record.subnets),
+        reserved=tuple(
+            address
+            for subnet in record.subnets
+            for address in (subnet.gateway, *subnet.auxiliary.values())
+            if address
+        ),
+        internal=record.internal,
+        ingress=record.ingress,
+        lan=record.options.get("parent", "") if record.driver == "macvlan" else "",
+    )
+
+
+def node_snapshot(
+    config: NodeConfig,
+    state: CheckerState,
+    tables: tuple[TablesSnapshot, ...],
+    drops: Iterable[tuple[str, int]],
+) -> NodeSnapshot:
+    """Describe a node. ``drops`` are the reasons and counts of dropped frames."""
+    counts: dict[str, int] = {}
+    for name, count in drops:
+        counts[name] = counts.get(name, 0) + count
+    return NodeSnapshot(
+        name=config.name,
+        underlay_address=config.underlay_address,
+        revision=state.revision,
+        connected=state.store_connected,
+        tables=tables,
+        names=state.zones,
+        back_ends=state.back_ends,
+        running=state.running,
+        endpoints=tuple(endpoint_snapshot(endpoint) for endpoint in state.endpoints),
+        ports=state.taken,
+        published=state.published,
+        drops=counts,
+        unaccounted=state.unaccounted,
+    )
+
+
+def fault_snapshot(node: str, listed: FaultListed) -> FaultSnapshot:
+    """Convert an active fault of a node."""
+    kind, scope = listed.fault.kind, listed.fault.scope
+    return FaultSnapshot(
+        node=node,
+        id=listed.fault.id,
+        kind=type(kind).__name__,
+        peers=scope.peers,
+        incoming=scope.direction is not Direction.OUTGOING,
+        planes=tuple(plane.value for plane in scope.planes),
+        networks=scope.networks,
+        whole=isinstance(kind, Partition) and kind.flows is Flows.ALL and not kind.period_s,
+    )

@@ -1,0 +1,46 @@
+"""Checks that nobody can read a secret who does not need it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from shoal.judge.verdict import Finding
+from shoal.node.model.service import RANK
+from shoal.scenario.invariants.checker import SETTLE_S, Checker, undisturbed
+from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
+
+
+class Secrets(Checker):
+    """It looks at the keys in the store, and in a simulated world also into the memory of nodes."""
+
+    name = "secrets"
+    sentence = (
+        f"Only managers and nodes with a task that has a secret can read it, {SETTLE_S:g} s after a change."
+    )
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        self.within_s = snapshot.lease_s + SETTLE_S
+        problems = {}
+        needed = {
+            (secret, task.node) for task in snapshot.tasks if is_living(task) for secret in task.secrets
+        }
+        can_change = any(node.name in snapshot.managers for node in undisturbed(snapshot))
+        for secret, readers in snapshot.secret_readers.items() if can_change else ():
+            for node in {*readers} - {*snapshot.managers}:
+                if (secret, node) not in needed:
+                    problems[f"{secret} {node}"] = (
+                        f"{node} can read secret {secret}, and has no task that needs it"
+                    )
+        tasks = {task.id: task for task in snapshot.tasks}
+        for holder in undisturbed(snapshot):
+            for identity in holder.has_secrets_of:
+                task = tasks.get(identity)
+                if task is None or RANK[task.state] > RANK["running"]:
+                    problems[f"{identity} memory"] = f"{holder.name} still has secrets of task {identity}"
+        return self.lasting(snapshot.at, problems)
+
+
+def is_living(task: TaskSnapshot) -> bool:
+    """Return whether a task is wanted, and has not ended."""
+    return RANK[task.desired] <= RANK["complete"] and RANK[task.state] <= RANK["running"]

@@ -1,0 +1,89 @@
+"""Checks what the leader of the managers decides about services."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+
+from shoal.judge.verdict import Finding
+from shoal.kvstore.store import Put
+from shoal.node.model.service import RANK
+from shoal.node.state import keys
+from shoal.scenario.invariants.checker import SETTLE_S, Checker, Operation
+from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
+
+
+class Led(Checker):
+    """A manager that was frozen may believe that it still leads. The store refuses what it writes."""
+
+    name = "led"
+    sentence = "Only the manager that leads changes the tasks of services."
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._elected: dict[str, Operation] = {}
+        """The last election of each manager, also those of which nobody knows whether they succeeded."""
+        self._leader: Operation | None = None
+        """The last election that certainly succeeded."""
+
+    def operation(self, operation: Operation) -> Iterable[Finding]:
+        """See Checker."""
+        if operation.succeeded is False:
+            return
+        written = [change.key for change in operation.transaction.operations if isinstance(change, Put)]
+        if keys.LEADER in written:
+            self._elected[operation.client] = operation
+            if operation.succeeded:
+                self._leader = operation
+        leader, changes_tasks = self._leader, any(key.startswith(keys.TASKS) for key in written)
+        if leader is None or not operation.succeeded or not changes_tasks:
+            return
+        own = self._elected.get(operation.client)
+        if leader.end < operation.start and (own is None or own.end < leader.start):
+            yield self.violation(
+                operation.end,
+                f"{operation.client} has changed tasks, but {leader.client} leads since {leader.end:.3f} s",
+            )
+
+
+class Replicas(Checker):
+    """It is checked while all nodes are undisturbed. Some tasks may find no node: they wait, and count."""
+
+    name = "replicas"
+    sentence = (
+        f"Within {SETTLE_S:g} s after a change, a service has as many tasks as it wants, one in each slot, "
+        "and only on nodes that may run them."
+    )
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        self.within_s = snapshot.lease_s + SETTLE_S
+        is_calm = not snapshot.faults and not snapshot.frozen
+        is_calm = is_calm and all(node.connected for node in snapshot.nodes.values())
+        can_decide = is_calm and any(name in snapshot.nodes for name in snapshot.managers)
+        return self.lasting(snapshot.at, _problems(snapshot) if can_decide else {})
+
+
+def _problems(snapshot: SwarmSnapshot) -> Mapping[str, str]:
+    problems = {} if snapshot.leader else {"leader": "no manager leads"}
+    living: dict[str, list[TaskSnapshot]] = {}
+    for task in snapshot.tasks:
+        if RANK[task.desired] <= RANK["complete"] and RANK[task.state] <= RANK["running"]:
+            living.setdefault(task.service, []).append(task)
+            if not task.permitted:
+                problems[f"{task.service} {task.slot} node"] = (
+                    f"a task of {task.service_name}.{task.slot} is on {task.node or 'a removed node'}, "
+                    "which may not run it"
+                )
+    for service in snapshot.services:
+        tasks = living.get(service.id, [])
+        slots = {task.slot for task in tasks}
+        if service.replicas is not None and len(slots) != service.replicas:
+            problems[f"{service.id} {len(slots)}"] = (
+                f"{service.name} has tasks in {len(slots)} slots, and wants {service.replicas}"
+            )
+        running = Counter(task.slot for task in tasks if task.state == "running")
+        for slot, count in running.items():
+            if count > 1:
+                problems[f"{service.id} {slot} twice"] = f"{count} tasks run in slot {slot} of {service.name}"
+    return problems

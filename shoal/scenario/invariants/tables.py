@@ -1,0 +1,150 @@
+"""Checks that nodes forward frames to where the store says that endpoints are."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import lru_cache
+from ipaddress import IPv4Address, IPv4Network
+
+from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker
+from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot, TablesSnapshot
+
+
+@dataclass(slots=True, eq=False)
+class Subnet:
+    """One subnet of an overlay network, with its endpoints on living nodes."""
+
+    network: str
+    macs: dict[str, dict[str, str]] = field(default_factory=dict)
+    """Node -> MAC address -> address."""
+    routed: bool = False
+    """The network has several subnets. Then every node has a router, which is not in the store."""
+
+
+class Tables(AgreementChecker):
+    """A node fills the tables of an overlay network from the store."""
+
+    name = "tables"
+    sentence = (
+        "Forwarding and neighbor tables have an entry for every endpoint of a living node, "
+        f"and no others, within {SETTLE_S:g} s."
+    )
+    within_s = SETTLE_S
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._made_of: tuple[object, object, object] = (None, None, None)
+        self._subnets: dict[int, Subnet] = {}
+        self._vnis: dict[str, list[int]] = {}
+        """The subnets in which a node has endpoints."""
+        self._agreed: dict[tuple[str, str], tuple[TablesSnapshot, Subnet]] = {}
+        """What agreed in the last snapshot. If both are the same objects again, they still agree."""
+
+    def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+        """See AgreementChecker."""
+        self._read(snapshot)
+        underlay = {name: node.underlay_address for name, node in snapshot.nodes.items()}
+        found: dict[str, str] = {}
+        for node in nodes:
+            segments = {tables.vni for tables in node.tables}
+            for vni in self._vnis.get(node.name, ()):
+                if vni not in segments:
+                    network = self._subnets[vni].network
+                    found[f"{node.name} VNI {vni}"] = (
+                        f"{node.name} has endpoints in network {network}, but no segment for it"
+                    )
+            in_use = {_network(tables) for tables in node.tables if tables.local}
+            for tables in node.tables:
+                if tables.vni in self._subnets:
+                    if _network(tables) not in in_use:
+                        found[f"{node.name} {tables.network}"] = (
+                            f"{node.name} has a segment for network {tables.network}, but no endpoint in it"
+                        )
+                    found.update(self._compare(node, tables, underlay))
+        return found
+
+    def _read(self, snapshot: SwarmSnapshot) -> None:
+        made_of = snapshot.networks, snapshot.endpoints, snapshot.members
+        if any(now is not before for now, before in zip(made_of, self._made_of, strict=True)):
+            self._made_of, self._subnets, self._vnis = made_of, _subnets(snapshot), {}
+            for vni, subnet in self._subnets.items():
+                for node in subnet.macs:
+                    self._vnis.setdefault(node, []).append(vni)
+
+    def _compare(
+        self, node: NodeSnapshot, tables: TablesSnapshot, underlay: Mapping[str, str]
+    ) -> dict[str, str]:
+        place, subnet = (node.name, tables.network), self._subnets[tables.vni]
+        agreed = self._agreed.get(place)
+        if agreed is not None and agreed[0] is tables and agreed[1] is subnet:
+            return {}
+        where = f"{node.name}, network {tables.network}"
+        found = {
+            f"{where} {row}": f"{where}: {text}" for row, text in _differences(node, tables, subnet, underlay)
+        }
+        if not found:
+            self._agreed[place] = tables, subnet
+        return found
+
+
+@lru_cache(4096)
+def block_of(subnet: str) -> IPv4Network:
+    """Parse an address block."""
+    return IPv4Network(subnet)
+
+
+def _network(tables: TablesSnapshot) -> str:
+    return tables.network.partition("/")[0]
+
+
+def _subnets(snapshot: SwarmSnapshot) -> dict[int, Subnet]:
+    """Return all subnets of overlay networks by VNI; each subnet has its own."""
+    by_network: dict[str, list[tuple[IPv4Network, Subnet]]] = {}
+    subnets: dict[int, Subnet] = {}
+    for network in snapshot.networks:
+        for vni, block in zip(network.vnis, network.subnets, strict=False):
+            subnets[vni] = Subnet(network.name, routed=len(network.subnets) > 1)
+            by_network.setdefault(network.id, []).append((block_of(block), subnets[vni]))
+    members = set(snapshot.members)
+    for endpoint in snapshot.endpoints:
+        blocks = by_network.get(endpoint.network)
+        if blocks is None or endpoint.node not in members or not endpoint.address:
+            continue
+        for network_block, subnet in blocks:
+            if len(blocks) == 1 or IPv4Address(endpoint.address) in network_block:
+                subnet.macs.setdefault(endpoint.node, {})[endpoint.mac] = endpoint.address
+    return subnets
+
+
+def _differences(
+    node: NodeSnapshot, tables: TablesSnapshot, subnet: Subnet, underlay: Mapping[str, str]
+) -> Iterator[tuple[str, str]]:
+    """Yield each wrong entry of one segment's tables: its address, and a description."""
+    remote = dict(tables.remote)
+    neighbors = dict(tables.neighbors)
+    for owner, macs in subnet.macs.items():
+        if owner == node.name:
+            continue
+        for mac, address in macs.items():
+            vtep = remote.pop(mac, None)
+            if vtep is None:
+                yield mac, f"no forwarding entry for {mac} ({address} on {owner})"
+            elif owner in underlay and vtep != underlay[owner]:
+                yield mac, f"frames for {mac} go to {vtep}, but it is on {owner} ({underlay[owner]})"
+            if (answer := neighbors.pop(address, None)) != mac:
+                yield (
+                    address,
+                    f"ARP for {address} on {owner} is answered with {answer or 'nothing'}, not {mac}",
+                )
+    for mac, vtep in remote.items():
+        yield mac, f"frames for {mac} go to {vtep}, but no living node has an endpoint with this address"
+    for address, mac in neighbors.items():
+        yield address, f"ARP for {address} is answered with {mac}, but no living node has such an endpoint"
+    own = subnet.macs.get(node.name, {})
+    for mac, address in own.items():
+        if mac not in tables.local:
+            yield mac, f"no port for the node's own endpoint {mac} ({address})"
+    for mac in tables.local:
+        if mac not in own and not subnet.routed:
+            yield mac, f"a port for {mac}, which is not in the store"

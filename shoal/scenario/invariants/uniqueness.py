@@ -1,0 +1,86 @@
+"""Checks that addresses, MAC addresses, VNIs and published ports of services are unique."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from shoal.judge.verdict import Finding
+from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.snapshot import (
+    EndpointSnapshot,
+    NetworkSnapshot,
+    ServiceSnapshot,
+    SwarmSnapshot,
+)
+
+
+class GivenOnce(Checker):
+    """Every change of the store is one transaction, so this is true at every revision, without a delay."""
+
+    name = "given-once"
+    sentence = "No address, MAC address, VNI or port of the swarm is in use twice at the same time."
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        networks = {network.id: network for network in snapshot.networks}
+        problems: dict[str, str] = {}
+        owners: dict[tuple[str, str], EndpointSnapshot] = {}
+        for endpoint in snapshot.endpoints:
+            network = networks.get(endpoint.network)
+            if network is None or not endpoint.address:
+                continue
+            for value in (endpoint.address, endpoint.mac):
+                other = owners.setdefault((_domain(network), value), endpoint)
+                if other is not endpoint:
+                    problems[f"{network.name} {value}"] = (
+                        f"{value} in network {network.name} belongs to {_owner(other)} and {_owner(endpoint)}"
+                    )
+            if endpoint.address in network.reserved:
+                problems[f"{network.name} {endpoint.address} reserved"] = (
+                    f"{_owner(endpoint)} has {endpoint.address}, which is reserved in network {network.name}"
+                )
+            holder = snapshot.addresses.get((endpoint.network, endpoint.address))
+            if holder != endpoint.id:
+                problems[f"{network.name} {endpoint.address} {endpoint.id}"] = (
+                    f"{_owner(endpoint)} has {endpoint.address} in network {network.name}, but in the store "
+                    f"this address {'belongs to ' + holder[:12] if holder else 'is free'}"
+                )
+        problems.update(_shared_vnis(snapshot.networks))
+        problems.update(_shared_ports(snapshot.services))
+        return self.lasting(snapshot.at, problems)
+
+
+def _domain(network: NetworkSnapshot) -> str:
+    """Return where an address must be unique: in its network, or on the LAN that several networks share."""
+    return f"LAN {network.lan}" if network.lan else network.id
+
+
+def _shared_vnis(networks: Iterable[NetworkSnapshot]) -> dict[str, str]:
+    owners: dict[int, NetworkSnapshot] = {}
+    problems = {}
+    for network in networks:
+        for vni in network.vnis:
+            other = owners.setdefault(vni, network)
+            if other is not network:
+                problems[f"VNI {vni}"] = f"VNI {vni} belongs to networks {other.name} and {network.name}"
+    return problems
+
+
+def _shared_ports(services: Iterable[ServiceSnapshot]) -> dict[str, str]:
+    """Find ports that every host is to answer for two services."""
+    owners: dict[tuple[str, int], ServiceSnapshot] = {}
+    problems = {}
+    for service in services:
+        for protocol, number, mode in service.ports:
+            if mode != "ingress":
+                continue
+            other = owners.setdefault((protocol, number), service)
+            if other is not service:
+                problems[f"port {number}/{protocol}"] = (
+                    f"port {number}/{protocol} belongs to services {other.name} and {service.name}"
+                )
+    return problems
+
+
+def _owner(endpoint: EndpointSnapshot) -> str:
+    return f"{endpoint.name} on {endpoint.node}"

@@ -1,0 +1,128 @@
+"""Checks that the store and the living nodes agree: on who is a member, and on everything else."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from shoal.judge.verdict import Finding
+from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker, Checker, undisturbed, without_faults
+from shoal.scenario.invariants.snapshot import EndpointSnapshot, NodeSnapshot, SwarmSnapshot
+
+
+class Members(AgreementChecker):
+    """The key of a member has a lease, and the node renews this lease as long as it lives."""
+
+    name = "members"
+    sentence = (
+        f"A living node becomes a member within {SETTLE_S:g} s. A dead node is no member any more "
+        f"{SETTLE_S:g} s after its lease has expired. No lease outlives its node."
+    )
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        self.within_s = snapshot.lease_s + SETTLE_S
+        problems = self.problems(snapshot, undisturbed(snapshot))
+        if snapshot.leases is not None and snapshot.leases > len(snapshot.members):
+            problems["leases"] = f"the store has {snapshot.leases} leases for {len(snapshot.members)} members"
+        return self.lasting(snapshot.at, problems)
+
+    def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+        """See AgreementChecker."""
+        members = set(snapshot.members)
+        found = {
+            f"not {node.name}": f"the store counts {node.name} as dead, but it is alive"
+            for node in nodes
+            if node.name not in members
+        }
+        for name in snapshot.members:
+            if name not in snapshot.nodes:
+                found[name] = f"the store counts {name} as alive, but it is dead"
+        return found
+
+
+class Views(AgreementChecker):
+    """In a simulated world every key is compared, on a live cluster only the revision."""
+
+    name = "views"
+    sentence = f"Every node that reaches the store has the same state as the store within {SETTLE_S:g} s."
+    within_s = SETTLE_S
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker. If no node is connected, the store itself may be down."""
+        is_store_up = any(node.connected for node in snapshot.nodes.values())
+        nodes = without_faults(snapshot) if is_store_up else ()
+        return self.lasting(snapshot.at, self.problems(snapshot, nodes))
+
+    def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+        """See AgreementChecker."""
+        found: dict[str, str] = {}
+        view: Mapping[str, int] | None = None
+        differences: list[tuple[str, str]] = []
+        """Of ``view``. In a simulated world many nodes share one view."""
+        for node in nodes:
+            if not node.connected:
+                found[f"{node.name} disconnected"] = f"{node.name} is not connected to the store"
+                continue
+            if node.revision != snapshot.revision:
+                # The subject has the revision, so that only a node that stands still has a lasting problem.
+                found[f"{node.name} {node.revision}"] = (
+                    f"{node.name} is at revision {node.revision}, and the store at {snapshot.revision}"
+                )
+            if node.keys is None or snapshot.keys is None:
+                continue
+            if node.keys is not view:
+                view, differences = node.keys, _differences(snapshot.keys, node.keys)
+            found.update({f"{node.name} {key}": f"{node.name} has {what}" for key, what in differences})
+        return found
+
+
+def _differences(store: Mapping[str, int], view: Mapping[str, int]) -> list[tuple[str, str]]:
+    """Return each key that differs, and a description with both revisions."""
+    if store == view:
+        return []
+    both = ((key, store.get(key, 0), view.get(key, 0)) for key in dict.fromkeys((*store, *view)))
+    return [
+        (f"{key} {there}", f"{key} {_revision(here)}, and the store has it {_revision(there)}")
+        for key, there, here in both
+        if there != here
+    ]
+
+
+def _revision(revision: int) -> str:
+    return f"at revision {revision}" if revision else "not at all"
+
+
+class Held(Checker):
+    """A node releases an endpoint when its container ends, and not earlier."""
+
+    name = "held"
+    sentence = (
+        "Every endpoint of a running container is in the store, and every endpoint of a living node in the "
+        f"store belongs to a running container or to the node itself, within {SETTLE_S:g} s."
+    )
+    within_s = SETTLE_S
+
+    def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
+        """See Checker."""
+        recorded: dict[str, dict[str, EndpointSnapshot]] = {}
+        for endpoint in snapshot.endpoints:
+            recorded.setdefault(endpoint.node, {})[endpoint.id] = endpoint
+        problems: dict[str, str] = {}
+        for node in undisturbed(snapshot):
+            records = recorded.get(node.name, {})
+            in_use = {endpoint.id: endpoint for endpoint in node.endpoints}
+            for endpoint in in_use.values():
+                record = records.get(endpoint.id)
+                if record != endpoint:
+                    known = (record.address or "no address") if record is not None else "no record"
+                    problems[f"in use {endpoint.id}"] = (
+                        f"{endpoint.name} on {node.name} uses {endpoint.address or 'no address'}, "
+                        f"but the store has {known} for it"
+                    )
+            for endpoint in records.values():
+                if endpoint.id not in in_use:
+                    problems[f"recorded {endpoint.id}"] = (
+                        f"the store has an endpoint of {endpoint.name} on {node.name} "
+                        f"({endpoint.address or 'no address'}), but no running container uses it"
+                    )
+        return self.lasting(snapshot.at, problems)

@@ -1,0 +1,130 @@
+"""Ends, freezes and starts nodes and single containers, and brings back what is to return by itself."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from shoal.node.errors import NodeError
+from shoal.node.tasks import TaskScope
+from shoal.scenario import model
+from shoal.scenario.testbed import Stage
+from shoal.scenario.user import User, complaint, ok
+
+NOT_MODIFIED, CONFLICT = 304, 409
+
+NotReturned = Callable[[model.LifeStep, str], None]
+"""Gets a step with `for`, and why its node or container has not come back."""
+
+
+class Lives:
+    """Does the steps `kill`, `start`, `pause` and `restart`.
+
+    It keeps ``living`` up to date: the names of the nodes that must be alive.
+    """
+
+    def __init__(
+        self, stage: Stage, user: User, living: dict[str, None], tasks: TaskScope, not_returned: NotReturned
+    ) -> None:
+        self._stage = stage
+        self._user = user
+        self._living = living
+        self._tasks = tasks
+        self._not_returned = not_returned
+        self._away: dict[str, model.KillStep | model.PauseStep] = {}
+        """What returns by itself, by the name of the node or container."""
+
+    async def do(self, step: model.LifeStep) -> str:
+        """Do a step. Return why it was refused, or ""."""
+        if not (isinstance(step, model.PauseStep) or (isinstance(step, model.KillStep) and step.lasts)):
+            return await self._change(step)
+        until, earlier = self._stage.now() + step.lasts, self._away.get(step.subject)
+        self._away[step.subject] = step  # before the change: the run can be interrupted during it
+        if refusal := await self._change(step):
+            self._away.pop(step.subject, None)
+            if earlier is not None:
+                self._away[step.subject] = earlier
+            return refusal
+        self._tasks.start(self._return_at(step, until), f"return of {step.subject}")
+        return ""
+
+    async def _change(self, step: model.LifeStep) -> str:
+        try:
+            return await (self._change_container(step) if step.container else self._change_node(step))
+        except NodeError as error:
+            return str(error)
+
+    async def _change_node(self, step: model.LifeStep) -> str:
+        node = step.node
+        if isinstance(step, model.StartStep) == (node in self._living):
+            return f"{node} runs already" if node in self._living else f"{node} is down"
+        match step:
+            case model.KillStep():
+                self._living.pop(node, None)
+                self._user.node_ended(node)
+                await self._stage.kill(node)
+            case model.StartStep():
+                await self._stage.start(node)
+                self._living[node] = None
+            case model.RestartStep():
+                self._user.node_ended(node)
+                await self._stage.restart(node)
+            case model.PauseStep():
+                await self._stage.pause(node)
+        return ""
+
+    async def _change_container(self, step: model.LifeStep) -> str:
+        name = step.container
+        placed = self._user.containers.get(name)
+        if placed is None:
+            return f'there is no container "{name}"'
+        was_expected, placed.expected = placed.expected, not isinstance(step, model.KillStep)
+        match step:
+            case model.KillStep():
+                outcome = await self._user.ask(name, "POST", "/kill")
+            case model.StartStep():
+                outcome = await self._user.ask(name, "POST", "/start")
+            case model.PauseStep():
+                outcome = await self._user.ask(name, "POST", "/pause")
+            case model.RestartStep(loses_files=True):
+                outcome = await self._user.remove(name)
+                if ok(outcome):
+                    outcome = await self._user.run(name, placed.spec)
+                self._user.containers[name] = placed
+            case _:
+                outcome = await self._user.ask(name, "POST", "/restart")
+        if ok(outcome) or outcome.code == NOT_MODIFIED:
+            return ""
+        placed.expected = was_expected
+        return complaint(outcome)
+
+    # -- returning --------------------------------------------------------------------------------
+
+    async def _return_at(self, step: model.KillStep | model.PauseStep, at: float) -> None:
+        await self._stage.sleep_until(at)
+        if self._away.get(step.subject) is step:
+            del self._away[step.subject]
+            await self._return(step)
+
+    async def _return(self, step: model.KillStep | model.PauseStep) -> None:
+        """Bring it back, unless another step has started, ended or removed it meanwhile."""
+        refusal = ""
+        if step.container and step.container not in self._user.containers:
+            return
+        if isinstance(step, model.KillStep):
+            if step.node not in self._living:
+                refusal = await self._change(
+                    model.StartStep(at=step.at, node=step.node, container=step.container)
+                )
+        elif step.node:
+            await self._stage.resume(step.node)
+        elif self._user.containers[step.container].node in self._living:
+            outcome = await self._user.ask(step.container, "POST", "/unpause")
+            is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text
+            refusal = "" if is_over else complaint(outcome)
+        if refusal:
+            self._not_returned(step, f"{step.subject} has not come back: {refusal}")
+
+    async def return_all(self) -> None:
+        """Bring back now what would return later."""
+        while self._away:
+            await self._return(self._away.popitem()[1])

@@ -1,0 +1,277 @@
+"""Does what a script wants on a stage, one thing after the other. Each call blocks until it is done."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sys
+import warnings
+from collections import deque
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, TypeVar
+
+import msgspec
+
+from shoal.judge.verdict import Finding, Verdict
+from shoal.node.errors import NodeError
+from shoal.node.tasks import TaskScope
+from shoal.scenario import model
+from shoal.scenario.actions import Actions, Problem
+from shoal.scenario.checker_runner import CheckerRunner
+from shoal.scenario.containers import Seconds
+from shoal.scenario.descriptions import describe
+from shoal.scenario.fault_counter import Subject
+from shoal.scenario.fault_effects import FaultEffect
+from shoal.scenario.fault_verdict import idle_text, unreached
+from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.load import explain_step, span, with_folders
+from shoal.scenario.model import AnyStep
+from shoal.scenario.start_check import failed_starts
+from shoal.scenario.testbed import NotHere, Stage
+from shoal.scenario.user import User, complaint
+from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
+from shoal.scripting.logs import LogLine, Logs, log_lines
+from shoal.simulator.kernel.runtime import require_jails
+
+__tracebackhide__ = True
+"""pytest shows the line of the test that failed, not the lines of this module."""
+Value = TypeVar("Value")
+POLL_S = 0.1
+"""How often something is looked at again while a script waits for it."""
+SPREAD_S, SPREAD_POLL_S = 1.0, 0.005
+"""How long the news of a network may take to other hosts, and how often they are asked."""
+NEWS_S = 0.25
+"""After this time, undisturbed hosts know where a new container is (shoal/simulator/latencies.py)."""
+MOMENT_S = 1e-9
+"""Less than the difference between the times of two lines."""
+DEEDS_MAX = 1000
+"""How many of the last things that a script did are remembered, for the story of a failure."""
+
+
+class Refused(Exception):
+    """A host refused a request. The text is the Docker engine's own."""
+
+
+class Session:
+    """Runs steps, requests and coroutines on a stage. ``deeds`` are the last ones, in words."""
+
+    def __init__(self, stage: Stage, runner: asyncio.Runner, python: str = sys.executable) -> None:
+        """``python`` is the interpreter of simulated containers."""
+        self.stage = stage
+        self._python = python
+        self.user = User(stage)
+        self.deeds: deque[LogLine] = deque(maxlen=DEEDS_MAX)
+        self._runner = runner
+        self._steps = 0
+        self.known_at = 0.0
+        """When the other hosts know the newest container."""
+        self.logs = Logs(lambda: self.wait_for(stage.output(others=True)))
+        self.unchecked: set[str] = set()
+        """The user's own programs, until the script has looked how they have ended."""
+        self._crashed: BaseException | None = None
+        self._crashes = Verdict()
+        self._refusals: list[Finding] = []
+        """What could not come back by itself. The next call raises Refused."""
+        self._is_closed = False
+        self._tasks = TaskScope(self._remember)
+        self._living = dict.fromkeys(stage.nodes())
+        """Hosts that run; the actions keep it up to date."""
+        self._actions = Actions(stage, self.user, self._living, self._tasks, self._not_returned)
+
+    def wait_for(self, work: Awaitable[Value], *, ignores_crashes: bool = False) -> Value:
+        """Run a coroutine to its end. Raises RuntimeError inside async functions, and after the end.
+
+        It also raises what has failed in the background, unless it ``ignores_crashes``.
+        """
+
+        async def finish() -> Value:
+            return await work
+
+        try:
+            check_no_loop()
+            if self._is_closed:
+                raise RuntimeError("this swarm has ended: use it inside its with block")
+        except RuntimeError:
+            if asyncio.iscoroutine(work):
+                work.close()  # or Python warns that nobody awaited it
+            raise
+        value = self._runner.run(finish())
+        if ignores_crashes:
+            return value
+        if self._crashed is not None:
+            raise self._crashed
+        if self._refusals:
+            raise Refused(self._refusals.pop(0).sentence)
+        return value
+
+    def sleep(self, seconds: float) -> None:
+        """Let time pass."""
+        self.wait_for(self.stage.sleep_until(self.stage.now() + seconds))
+
+    def poll(self, look: Callable[[], Value | None], timeout_s: float, problem: str) -> Value:
+        """Look again and again until there is an answer. Raises TimeoutError, which names the problem."""
+        deadline = self.stage.now() + timeout_s
+        while (answer := look()) is None:
+            if self.stage.now() >= deadline:
+                raise TimeoutError(f"{problem} after {timeout_s:g} s")
+            self.sleep(POLL_S)
+        return answer
+
+    def note(self, deed: str, *, is_step: bool = False) -> None:
+        """Remember what the script does now. A step comes before what it causes at the same moment."""
+        at = round(self.stage.now(), 6) - (MOMENT_S if is_step else 0.0)
+        self.deeds.append(LogLine(max(at, self.deeds[-1].at) if self.deeds else at, "", deed))
+
+    def journal(self) -> list[LogLine]:
+        """Return the lines that are known, with what the script did and what is missing."""
+        printed = self.wait_for(self.stage.output(others=True), ignores_crashes=True)
+        gaps = (LogLine(self.stage.now(), "", str(gap)) for gap in printed.gaps)
+        return sorted([*log_lines(printed.lines), *self.deeds, *gaps], key=lambda line: line.at)
+
+    async def faults(self) -> tuple[FaultEffect, ...]:
+        """Return what each fault has touched so far."""
+        subject = Subject(containers=bool(self.user.containers), services=False)
+        return await self._actions.faults.effects(subject)
+
+    def verdict(self) -> Verdict:
+        """Return what is wrong whatever the script asserts, and what makes its assertions worthless.
+
+        These are crashes, steps that could not end, violated invariants, and programs that never started.
+        """
+        look = partial(self.wait_for, ignores_crashes=True)
+        broken: list[Finding] = []
+        snapshot = look(self.stage.snapshot())
+        if snapshot.members:  # hosts that have formed swarms of their own use other stores
+            CheckerRunner(checkers(), broken.append, self.stage.now).snapshot(snapshot)
+        programs = look(self.stage.output()).programs if self.unchecked else ()
+        self._crashes += self.stage.take_crashes()
+        faults = look(self.faults())
+        # Only a warning: a script can draw its faults at random, and then some are idle.
+        for idle in [fault for fault in faults if fault.idle and not fault.unreached][:1]:
+            warnings.warn(f"the fault {idle_text(idle)}", stacklevel=1)
+        undecided = (*failed_starts(programs, self.unchecked), *unreached(faults))
+        return self._crashes + Verdict((*self._refusals, *broken), undecided)
+
+    # -- steps and requests -----------------------------------------------------------------------
+
+    def do(self, action: str, options: dict[str, Any]) -> str:
+        """Do a step of scenario files. ``options`` are its fields. Raises Refused and ValueError."""
+        try:
+            step = self._checked(_step(action, options))
+            self._steps += 1
+            self.note(describe(step), is_step=True)
+            if name := _started_by(step):
+                self.logs.starts(name)
+            said = self.wait_for(self._actions.do(self._steps, step))
+        except (Problem, NotHere, NodeError) as problem:
+            raise Refused(str(problem)) from None
+        if isinstance(step, model.RunStep) and step.container.files:
+            self.unchecked.add(step.name)
+        return said
+
+    def _checked(self, step: AnyStep) -> AnyStep:
+        """Return a step that is possible now, with absolute paths of its folders."""
+        if isinstance(step, model.ExpectStep):
+            raise ValueError(
+                "expect works only in scenario files: in a script, use for example ping and wait_until"
+            )
+        check_hosts([name for _, name in nodes_of(step)], self.stage.nodes())
+        alone = model.Scenario(title="", timeline=(step,))
+        for _, reason in live_only(alone, "use shoal.live()") if self.stage.world == "simulated" else ():
+            raise Refused(reason)
+        for _, program in all_programs(alone):
+            if not Path(program.files).is_dir():
+                raise ValueError(f'there is no folder "{program.files}" in {Path.cwd()}')
+            if self.stage.world == "simulated" and is_python(program):
+                require_jails(self._python)
+        if isinstance(step, model.StartStep) and step.node in self._living:
+            raise Refused(f"{step.node} runs already")
+        if (
+            isinstance(step, model.KillStep | model.PauseStep | model.RestartStep)
+            and step.node
+            and step.node not in self._living
+        ):
+            raise Refused(f"{step.node} does not run: start it first")
+        return with_folders(alone, Path.cwd()).timeline[0]
+
+    def request(self, host: str, method: str, path: str, body: object = None) -> Any:
+        """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""
+        check_hosts([host], self.stage.nodes())
+        outcome = self.wait_for(self.stage.request(host, method, path, body))
+        if not 200 <= outcome.code < 300:
+            raise Refused(complaint(outcome))
+        return json.loads(outcome.text) if outcome.text.strip() else None
+
+    async def spread(self, network: str) -> None:
+        """Wait until all running hosts know a network, but not for those that are cut off or frozen."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(SPREAD_S):
+                for host in tuple(self._living):
+                    while not await self.user.knows_network(host, network):
+                        await self.stage.sleep_until(self.stage.now() + SPREAD_POLL_S)
+
+    def heal(self) -> None:
+        """End all faults and pauses now."""
+
+        self.note("heal everything")
+        self.wait_for(self._actions.end_all())
+
+    # -- its end ----------------------------------------------------------------------------------
+
+    def _remember(self, name: str, error: BaseException) -> None:
+        self._crashed = error
+        finding = Finding("crash", f"{name} ended with {error!r}", self.stage.now(), subject=name)
+        self._crashes += Verdict((finding,))
+
+    def _not_returned(self, step: model.LifeStep, text: str) -> None:
+        self._refusals.append(Finding("step", text, self.stage.now(), subject=describe(step)))
+
+    async def close(self) -> None:
+        """End what still runs in the background."""
+        self._is_closed = True
+        await self._tasks.close()
+
+
+def check_no_loop() -> None:
+    """Raise RuntimeError in asynchronous code: all calls of a swarm block, and would stop its event loop."""
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return
+    raise RuntimeError(
+        "a swarm does not work inside async functions or notebooks, because its calls block: write a plain "
+        "function with def and, if you need it there, call it with await asyncio.to_thread(function)"
+    )
+
+
+def check_hosts(names: Sequence[str], hosts: Sequence[str]) -> None:
+    """Raise ValueError if one of the names is not the name of a host."""
+    for name in names:
+        if name not in hosts:
+            raise ValueError(f'there is no host "{name}": this swarm has {", ".join(hosts)}')
+
+
+def _started_by(step: AnyStep) -> str:
+    """Return the container that a step starts, or ""."""
+    if isinstance(step, model.RunStep):
+        return step.name
+    return step.container if isinstance(step, model.StartStep | model.RestartStep) else ""
+
+
+def _step(action: str, options: dict[str, Any]) -> AnyStep:
+    """Return the step with these fields. Raises ValueError with the name that the field has in Python."""
+    fields = {"do": action, "at": 0.0, **options}
+    try:
+        step: AnyStep = msgspec.convert(fields, AnyStep, dec_hook=_seconds)
+    except msgspec.ValidationError as error:
+        reason = explain_step(error, fields).replace('"for"', '"seconds"')  # `for` is a keyword of Python
+        raise ValueError(f"{action}: {reason}") from None
+    return step
+
+
+def _seconds(_kind: type[Any], value: object) -> Seconds:
+    """A span of time: a number of seconds, or text with a unit as in scenario files, such as "20ms"."""
+    return Seconds(value) if isinstance(value, int | float) else span(value)

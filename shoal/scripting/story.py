@@ -1,0 +1,57 @@
+"""Tells what happened before a failure: what the script did, and the last lines of each container.
+
+0.013 s  test  docker run --name n1 python
+0.451 s  n1    leader of term 1
+2.310 s  test  docker restart n1
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from itertools import groupby
+
+from shoal.scripting.logs import LogLine
+
+SCRIPT = "test"
+"""Who does what the script does."""
+LINES_MAX = 10
+"""How many lines of each container are told. Of what the script did, the same number."""
+LENGTH_MAX = 160
+"""How many characters of a line are told."""
+
+
+def story(lines: Iterable[LogLine]) -> str:
+    """Write the last lines of everybody. Lines that repeat are written once.
+
+    ``lines`` are in the order in which they happened. What the script did has no container.
+    """
+    counts: Counter[str] = Counter()
+    told: list[tuple[LogLine, int]] = []
+    hidden = 0
+    for line, times in reversed(list(_without_repetition(lines))):
+        if counts[line.container] < LINES_MAX:
+            told.append((line, times))
+        else:
+            hidden += times
+        counts[line.container] += 1
+    width = max((len(name or SCRIPT) for name in counts), default=0)
+    written = [
+        f"{abs(line.at):9.3f} s  {line.container or SCRIPT:{width}}  {_short(line.text, times)}"
+        for line, times in reversed(told)
+    ]
+    if hidden:
+        written.insert(0, f"({hidden} earlier lines are left out: swarm.logs has those of all containers)")
+    return "\n".join(written)
+
+
+def _without_repetition(lines: Iterable[LogLine]) -> Iterable[tuple[LogLine, int]]:
+    """Yield each line with the number of times that it comes in a row."""
+    for _, group in groupby(lines, key=lambda line: (line.container, line.text)):
+        same = list(group)
+        yield same[0], len(same)
+
+
+def _short(text: str, times: int) -> str:
+    shown = text if len(text) <= LENGTH_MAX else f"{text[:LENGTH_MAX]}..."
+    return f"{shown}  ({times} times)" if times > 1 else shown

@@ -1,0 +1,166 @@
+"""The swarm itself: networks, containers, time and faults, as plain calls."""
+
+from __future__ import annotations
+
+import os
+import random
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Any, TypeVar
+
+from shoal.judge.verdict import Verdict
+from shoal.scenario.fault_effects import FaultEffect
+from shoal.scripting.container import Container
+from shoal.scripting.logs import LogLine
+from shoal.scripting.session import NEWS_S, Session
+from shoal.scripting.story import story
+
+__tracebackhide__ = True
+"""pytest shows the line of the test that failed, not the lines of this module."""
+Value = TypeVar("Value")
+
+
+class Swarm:
+    """A swarm of simulated Docker hosts: networks, containers and faults. See ``simulated`` and ``live``."""
+
+    def __init__(self, session: Session, seed: int) -> None:
+        self._session = session
+        self.seed = seed
+        self.random = random.Random(f"{seed}/test")
+        """Random numbers for your script. They depend on the seed only, so a run can be repeated."""
+
+    def __repr__(self) -> str:
+        return f"<Swarm of {len(self.hosts)} {self._session.stage.world} hosts, seed {self.seed}>"
+
+    @property
+    def hosts(self) -> tuple[str, ...]:
+        """The names of all hosts, whether they run or not."""
+        return self._session.stage.nodes()
+
+    @property
+    def is_simulated(self) -> bool:
+        """Whether it runs on virtual time."""
+        return self._session.stage.world == "simulated"
+
+    # -- time -------------------------------------------------------------------------------------
+
+    @property
+    def now(self) -> float:
+        """Seconds since the swarm was ready."""
+        return self._session.stage.now()
+
+    def sleep(self, seconds: float) -> None:
+        """Let time pass. In a simulated world this takes almost none of yours."""
+        self._session.sleep(seconds)
+
+    def wait_until(self, condition: Callable[[], bool], timeout_s: float = 30.0) -> float:
+        """Wait until a condition is true: how many seconds it took. Raises TimeoutError."""
+        begun = self.now
+        self._session.poll(lambda: condition() or None, timeout_s, "the condition was still false")
+        return self.now - begun
+
+    def wait_for(self, work: Awaitable[Value]) -> Value:
+        """Run a coroutine of Shoal's own modules to its end. These modules are not stable."""
+        return self._session.wait_for(work)
+
+    # -- networks and containers ------------------------------------------------------------------
+
+    def create_network(
+        self, name: str, *, driver: str = "overlay", on: str = "node-1", **options: Any
+    ) -> None:
+        """Create a network, and wait until the other hosts know it. Raises Refused.
+
+        ``options``: subnet, range, gateway, internal and options, as in a scenario file.
+        """
+        self.do("create-network", on=on, name=name, network={"driver": driver, **options})
+        if driver == "overlay":
+            self.wait_for(self._session.spread(name))
+
+    def remove_network(self, name: str, *, on: str = "node-1") -> None:
+        """Remove a network that has no containers. Raises Refused."""
+        self.do("remove-network", on=on, name=name)
+
+    def run(self, name: str, *command: str, on: str = "node-1", **options: Any) -> Container:
+        """Start a container in the background, as `docker run -d` does. Raises Refused.
+
+        Each word of the command is an argument of its own: ``run("probe", "sleep", "100")``.
+        ``options``: image, files, environment, user, cap_add, network, networks, address, aliases, publish
+        and restart, as in a scenario file. To run a program of your own, name its folder, which it sees at
+        /app: ``run("kv", "python", "server.py", files="kv")``. The image is then python, otherwise alpine.
+        """
+        if "files" in options:
+            options = {"image": "python", **options, "files": os.fspath(options["files"])}
+        self.do("run", name=name, container={"on": on, "command": command, **options})
+        self._session.known_at = self.now + NEWS_S
+        return Container(self._session, name, on)
+
+    @property
+    def containers(self) -> Mapping[str, Container]:
+        """All containers that ``run`` has started and nobody has removed, by name."""
+        placed = self._session.user.containers
+        return {name: Container(self._session, name, container.node) for name, container in placed.items()}
+
+    @property
+    def logs(self) -> list[LogLine]:
+        """All that the main programs of containers have printed, in the order of time.
+
+        shoal.judge can judge it: ``assert at_most(swarm.logs, r"leader of term (\\d+)")``.
+        Raises Undecided if some output is lost.
+        """
+        return self._session.logs.whole()
+
+    def story(self) -> str:
+        """Tell what your script did and what the containers printed last, for the report of a failure."""
+        return story(self._session.journal())
+
+    def verdict(self) -> Verdict:
+        """Return what Shoal itself has found, such as crashes, and programs that never started."""
+        return self._session.verdict()
+
+    def request(self, host: str, method: str, path: str, body: object = None) -> Any:
+        """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""
+        return self._session.request(host, method, path, body)
+
+    # -- failures ---------------------------------------------------------------------------------
+
+    def partition(self, *groups: Sequence[str], seconds: float) -> None:
+        """Cut groups of hosts off from each other. The partition ends by itself.
+
+        A single group is cut off from all other hosts.
+        """
+        rest = [host for host in self.hosts if host not in groups[0]] if len(groups) == 1 else []
+        self.do("partition", groups=[*groups, rest] if rest else groups, seconds=seconds)
+
+    def do(self, action: str, *, seconds: float | None = None, **options: Any) -> str:
+        """Do any step that a scenario file knows: a fault, or something that a user does.
+
+        Raises Refused, and ValueError if an option or the name of a host is wrong.
+
+        ``action`` and ``options`` are those of docs/scenarios.md; ``seconds`` is how long a fault lasts.
+
+        >>> import shoal
+        >>> with shoal.simulated(nodes=2) as swarm:
+        ...     swarm.do("loss", rate=0.1, on=["node-1"], seconds=5)
+        ''
+        """
+        return self._session.do(action, options | ({} if seconds is None else {"for": seconds}))
+
+    @property
+    def faults(self) -> tuple[FaultEffect, ...]:
+        """What each fault has touched so far: ``assert swarm.faults[0].hits``. ``str`` says it in words."""
+        return self.wait_for(self._session.faults())
+
+    def heal(self) -> None:
+        """End all faults and pauses now."""
+        self._session.heal()
+
+    def kill(self, host: str) -> None:
+        """End a host at once, as a power cut does."""
+        self.do("kill", node=host)
+
+    def start(self, host: str) -> None:
+        """Start a host that was killed."""
+        self.do("start", node=host)
+
+    def pause(self, host: str, *, seconds: float) -> None:
+        """Freeze a host for some seconds."""
+        self.do("pause", node=host, seconds=seconds)

@@ -1,0 +1,29 @@
+"""Plays a scenario with many seeds."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from concurrent.futures import Executor
+from functools import partial
+
+import msgspec
+
+from shoal.process_pool import play_seeds, play_seeds_on
+from shoal.scenario.load import parse, written
+from shoal.scenario.model import Scenario
+from shoal.scenario.result import Result
+from shoal.simulator.play import play
+
+
+def explore(
+    scenario: Scenario, seeds: Iterable[int], processes: int = 0, machines: Executor | None = None
+) -> Iterator[Result]:
+    """Yield the result of each seed: see `play_seeds`. Passed runs have no story."""
+    one = partial(_one, written(scenario))
+    return play_seeds_on(machines, one, seeds) if machines else play_seeds(one, seeds, processes)
+
+
+def _one(text: str, seed: int) -> Result:
+    """Play one seed in a child process."""
+    result = play(parse(text), seed).result
+    return msgspec.structs.replace(result, story=(), samples=()) if result.passed else result

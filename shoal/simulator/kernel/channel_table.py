@@ -1,0 +1,101 @@
+"""All channels of one program, and what the program does not know of them yet."""
+
+from __future__ import annotations
+
+import errno
+import marshal
+from collections.abc import Callable
+from typing import TypeVar
+
+from shoal.node.stack.errors import os_error
+from shoal.simulator.kernel.calls import ANSWER_DATA_BYTES_MAX
+from shoal.simulator.kernel.channels import Answered, Channel, Data
+
+CHANNELS_MAX = 4_096
+LOOKUPS_MAX = 1_024
+"""Beyond those: a lookup cannot be told EMFILE. Each needs a thread, and a jail permits fewer."""
+
+AnyChannel = TypeVar("AnyChannel", bound=Channel)
+News = tuple[int, int, int, Data]
+"""Number, what it is ready for, its room in bytes, and data that have come."""
+
+
+class ChannelTable:
+    """Holds the channels by number. ``wake`` is called when there is news for the program."""
+
+    def __init__(self, wake: Callable[[], None]) -> None:
+        self._wake = wake
+        self._channels: dict[int, Channel] = {}
+        self._changed: dict[int, None] = {}
+
+    def add(self, number: int, channel: AnyChannel) -> AnyChannel:
+        """Add a channel. Raises OSError EMFILE."""
+        most = CHANNELS_MAX + (LOOKUPS_MAX if isinstance(channel, Answered) else 0)
+        if len(self._channels) >= most or number in self._channels:
+            channel.close()
+            raise os_error(errno.EMFILE)
+        self._channels[number] = channel
+        self.changes(number)()
+        return channel
+
+    def get(self, number: int) -> Channel | None:
+        """Return a channel, or None."""
+        return self._channels.get(number)
+
+    def remove(self, number: int) -> Channel | None:
+        """Forget a channel, and return it."""
+        return self._channels.pop(number, None)
+
+    def changes(self, number: int) -> Callable[[], None]:
+        """Return what is called when a channel may have news."""
+
+        def changed() -> None:
+            self._changed[number] = None
+            if self._is_news(number):
+                self._wake()
+
+        return changed
+
+    def look_at(self, number: int) -> None:
+        """The program has used a channel: tell it afterwards how it stands."""
+        self._changed[number] = None
+
+    def _is_news(self, number: int) -> bool:
+        channel = self._channels.get(number)
+        return channel is not None and channel.ready != channel.told
+
+    @property
+    def has_news(self) -> bool:
+        """Whether the program does not know how a channel stands."""
+        return any(self._is_news(number) for number in self._changed)
+
+    def news(self) -> list[News]:
+        """Return what has changed, and give the program the data that have come."""
+        news: dict[int, News] = {}
+        size = 0
+        postponed: dict[int, None] = {}
+        while self._changed:  # taking data can send packets, which may be news for another channel
+            batch, self._changed = self._changed, {}
+            for number in batch:
+                channel = self._channels.get(number)
+                if channel is None:
+                    continue
+                if size >= ANSWER_DATA_BYTES_MAX and not channel.has_receive_call:
+                    postponed[number] = None
+                    continue
+                data: Data = None
+                if channel.is_read and size < ANSWER_DATA_BYTES_MAX and (data := channel.take()):
+                    channel.is_read = False
+                    size += len(data) if isinstance(data, bytes) else len(marshal.dumps(data))
+                if not data and number in news:
+                    data = news[number][3]
+                channel.told = channel.ready
+                news[number] = number, channel.told, channel.room, data
+        self._changed = postponed
+        return list(news.values())
+
+    def close(self) -> None:
+        """The program has ended."""
+        for channel in self._channels.values():
+            channel.close()
+        self._channels.clear()

@@ -1,0 +1,284 @@
+"""What the kernel keeps for one program: its sockets, its input, and its questions about names.
+
+Each is a channel. It says what it is ready for, and gives the data that have come, so that the program can
+read them without a call. It gives more when the program has read those.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+from collections.abc import Callable
+
+from shoal.node.stack.errors import os_error
+from shoal.node.stack.sandbox import Sandbox
+from shoal.node.stack.sockets import UNBOUND, TextAddress, UdpSocket
+from shoal.node.stack.streams import TcpListener, TcpStream
+from shoal.simulator.kernel.calls import DATA_BYTES_MAX, ENDED, FINISHED, READABLE, WRITABLE
+
+Data = bytes | list[tuple[bytes, str, int]] | list[str] | str | int | None
+"""Bytes; datagrams with their senders; addresses; a name; the number of an error."""
+
+
+class Channel:
+    """The common part. ``changed`` is called when there may be news."""
+
+    room = 0
+    """How many bytes the program can send without asking."""
+    has_receive_call = True
+    """Whether the program can ask for data that did not fit into an answer. Otherwise the event waits."""
+
+    def __init__(self, changed: Callable[[], None]) -> None:
+        self.changed = changed
+        self.told = -1
+        """What the program believes that it is ready for."""
+        self.is_read = True
+        """Whether the program has read all that it got."""
+
+    @property
+    def ready(self) -> int:
+        """READABLE, WRITABLE, FINISHED and ENDED."""
+        raise NotImplementedError
+
+    def take(self) -> Data:
+        """Return what has come, for the program to keep."""
+        return None
+
+    def end_was_read(self) -> None:
+        """The program has read that nothing more comes. On a terminal, more can come after it."""
+
+    def close(self, *, aborts: bool = False) -> None:
+        """The program has closed it, or has ended."""
+
+
+class Answered(Channel):
+    """Data that came at once and are all there is: the addresses of a name."""
+
+    has_receive_call = False
+
+    def __init__(self, changed: Callable[[], None]) -> None:
+        super().__init__(changed)
+        self._data: Data = None
+
+    def put(self, data: Data) -> None:
+        """The answer has come."""
+        self._data = data
+        self.changed()
+
+    @property
+    def ready(self) -> int:
+        """See Channel."""
+        return READABLE if self._data is not None else 0
+
+    def take(self) -> Data:
+        """See Channel."""
+        return self._data
+
+
+class Input(Channel):
+    """The program's standard input."""
+
+    has_receive_call = False
+
+    def __init__(self, changed: Callable[[], None]) -> None:
+        super().__init__(changed)
+        self._received = bytearray()
+        self._has_ended = False
+        self.has_room = asyncio.Event()
+        """Set while little input is unread."""
+
+    def put(self, data: bytes) -> None:
+        """More input has come."""
+        self._received += data
+        if len(self._received) >= DATA_BYTES_MAX:
+            self.has_room.clear()
+        else:
+            self.has_room.set()
+        self.changed()
+
+    def end(self) -> None:
+        """No more input will come; on a terminal, not before the program has read this."""
+        self._has_ended = True
+        self.has_room.clear()
+        self.changed()
+
+    def end_was_read(self) -> None:
+        """See Channel."""
+        self._has_ended = False
+        self.has_room.set()
+
+    @property
+    def ready(self) -> int:
+        """See Channel."""
+        return READABLE if self._received else READABLE | FINISHED if self._has_ended else 0
+
+    def take(self) -> Data:
+        """See Channel."""
+        data = bytes(self._received[:DATA_BYTES_MAX])
+        del self._received[: len(data)]
+        if not self._has_ended:
+            self.has_room.set()
+        return data
+
+
+class Datagrams(Channel):
+    """A UDP socket."""
+
+    def __init__(self, changed: Callable[[], None], sandbox: Sandbox) -> None:
+        """Raises OSError EMFILE."""
+        super().__init__(changed)
+        self.socket: UdpSocket = sandbox.udp_socket()
+        self.socket.news = changed
+
+    @property
+    def ready(self) -> int:
+        """See Channel."""
+        return WRITABLE | READABLE if self.socket.is_readable else WRITABLE
+
+    def take(self) -> Data:
+        """See Channel. An error waits for the program's next call."""
+        taken: list[tuple[bytes, str, int]] = []
+        size = 0
+        while (
+            size < DATA_BYTES_MAX
+            and self.socket.has_datagram
+            and (datagram := self.socket.take()) is not None
+        ):
+            data, (host, port) = datagram
+            taken.append((data, host, port))
+            size += len(data)
+        return taken or None
+
+    @property
+    def local(self) -> TextAddress:
+        """See getsockname(2)."""
+        return self.socket.local
+
+    @property
+    def error(self) -> int:
+        """The number of an error that has come, once (SO_ERROR)."""
+        return self.socket.take_error()
+
+    def bind(self, host: str, port: int) -> TextAddress:
+        """See bind(2)."""
+        self.socket.bind(host, port)
+        return self.socket.local
+
+    def connect(self, host: str, port: int) -> TextAddress:
+        """See connect(2)."""
+        self.socket.connect(host, port)
+        return self.socket.local
+
+    def close(self, *, aborts: bool = False) -> None:
+        """See Channel."""
+        self.socket.close()
+
+
+class Stream(Channel):
+    """A TCP socket: new, bound to a port, listening, or connected."""
+
+    def __init__(
+        self, changed: Callable[[], None], sandbox: Sandbox, accepted: TcpStream | None = None
+    ) -> None:
+        super().__init__(changed)
+        self._sandbox = sandbox
+        self._bound: TextAddress | None = None
+        self.listener: TcpListener | None = None
+        self.stream = accepted
+        if accepted is not None:
+            accepted.news = changed
+
+    @property
+    def ready(self) -> int:
+        """See Channel."""
+        if self.listener is not None:
+            return READABLE if self.listener.is_readable else 0
+        stream = self.stream
+        if stream is None or stream.is_connecting:
+            return 0
+        ready = 0 if stream.is_open_to_write else ENDED
+        if stream.is_readable:
+            ready |= READABLE if stream.has_data else READABLE | FINISHED
+        return ready | WRITABLE if stream.room else ready
+
+    @property
+    def room(self) -> int:  # type: ignore[override]
+        """See Channel."""
+        return 0 if self.stream is None else self.stream.room
+
+    @property
+    def local(self) -> TextAddress:
+        """See getsockname(2)."""
+        opened = self.stream or self.listener
+        return opened.local if opened is not None else self._bound or UNBOUND
+
+    @property
+    def error(self) -> int:
+        """Why the connection has failed, as an errno (SO_ERROR); 0 if it has not."""
+        return 0 if self.stream is None else self.stream.error
+
+    def accept(self) -> TcpStream:
+        """See accept(2). Raises OSError EINVAL, EAGAIN, EMFILE."""
+        if self.listener is None:
+            raise os_error(errno.EINVAL)
+        accepted = self.listener.take()
+        if accepted is None:
+            raise os_error(errno.EAGAIN)
+        return accepted
+
+    def connected(self) -> TcpStream:
+        """Return the connection. Raises OSError ENOTCONN."""
+        if self.stream is None:
+            raise os_error(errno.ENOTCONN)
+        return self.stream
+
+    def take(self) -> Data:
+        """See Channel."""
+        return self.stream.take(DATA_BYTES_MAX) if self.stream is not None and self.stream.has_data else None
+
+    def bind(self, host: str, port: int) -> TextAddress:
+        """See bind(2). Raises OSError EADDRINUSE, EADDRNOTAVAIL, EINVAL."""
+        if self._bound is not None or self.stream is not None or self.listener is not None:
+            raise os_error(errno.EINVAL)
+        self._bound = self._sandbox.bind_tcp(host, port)
+        return self._bound
+
+    def _unbind(self) -> TextAddress:
+        """Give the port back, to listen or to connect with it."""
+        bound, self._bound = self._bound, None
+        if bound is not None:
+            self._sandbox.unbind_tcp(bound)
+        return bound or UNBOUND
+
+    def listen(self, backlog: int) -> TextAddress:
+        """See listen(2). Raises OSError EADDRINUSE, EINVAL."""
+        if self.stream is not None:
+            raise os_error(errno.EINVAL)
+        if self.listener is None:
+            self.listener = self._sandbox.listen_tcp(*self._unbind(), backlog)
+            self.listener.news = self.changed
+        return self.listener.local
+
+    def connect(self, host: str, port: int) -> TextAddress:
+        """Begin to connect. Raises OSError EISCONN, EALREADY, ENETUNREACH ..."""
+        if self.stream is not None and self.stream.error:
+            self.stream.close()  # the last try has failed, and the socket can try again
+            self.stream = None
+        if self.stream is not None:
+            raise os_error(errno.EALREADY if self.stream.is_connecting else errno.EISCONN)
+        if self.listener is not None:
+            raise os_error(errno.EISCONN)
+        remote = ("127.0.0.1" if host == UNBOUND[0] else host, port)
+        self.stream = self._sandbox.begin_tcp(remote, self._unbind())
+        self.stream.news = self.changed
+        return self.stream.local
+
+    def close(self, *, aborts: bool = False) -> None:
+        """See Channel."""
+        self._unbind()
+        if self.listener is not None:
+            self.listener.close()
+        if self.stream is not None and aborts:
+            self.stream.abort()
+        elif self.stream is not None:
+            self.stream.close()

@@ -1,0 +1,316 @@
+"""Keeps the files of containers in real folders, where users' programs find them.
+
+    Files (node/programs/files.py)          what `docker cp`, `docker diff` and simulated programs see
+      '-- FolderChanges, a mapping          by path: what differs from the image
+            '-- HOST/containers/ID          the root folder of the program; volumes have folders of their own
+
+A container begins in memory, as all simulated ones. `HostFolders.lay_out` moves its files when its first real
+program starts. The folders outlive a crash of the host, but for what was not synced.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import random
+import shutil
+import stat
+from collections.abc import Callable, Collection, Iterator, Mapping, MutableMapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import quote
+
+from shoal.linux import syscalls
+from shoal.node.model.mount import MountPoint
+from shoal.node.programs.files import Files, Special
+from shoal.simulator.kernel.durable_folder import DurableFolder
+from shoal.simulator.kernel.folders import give_to_programs
+from shoal.simulator.kernel.opened_inside import OpenedInside
+
+FOLDER_BYTES_MAX = 64 << 20
+"""The most that simulated programs write into a container whose real ones have written, too."""
+
+
+class FolderChanges(MutableMapping[str, bytes | Special]):
+    """What differs in a folder from an image. No link in it leads out of it."""
+
+    def __init__(self, folder: Path, hidden: Collection[str] = ()) -> None:
+        """``hidden`` are paths that belong to the machine, and are no changes."""
+        self.folder = folder
+        self._owner = folder.stat().st_uid, folder.stat().st_gid
+        self._hidden = frozenset(hidden)
+        self._unchanged: dict[str, bytes | Special] = {}
+        self.record: DurableFolder | None = None
+        """What of it is on the simulated disk; None for a folder of the user."""
+        self.wall: Callable[[], float] | None = None
+        """Gives what is written its time; None: the machine does."""
+        self._syncing: set[str] = set()
+
+    def fill(self, unchanged: Mapping[str, bytes | Special]) -> None:
+        """Write the files of an image into the empty folder. No program has made a link there yet."""
+        self._unchanged = dict(unchanged)
+        with self._opened("/", syscalls.O_PATH | os.O_DIRECTORY) as folder:
+            for path, content in sorted(unchanged.items()):
+                if content is Special.DIRECTORY and path != "/":
+                    self._make_directory(path.lstrip("/"), folder)
+                else:
+                    self._put(path, content)
+            for path in [path for path, content in unchanged.items() if content is Special.DIRECTORY]:
+                self._stamp(path.lstrip("/") or ".", folder)
+
+    def lay(self, unchanged: Mapping[str, bytes | Special]) -> None:
+        """Write the files of an image and of the engine, except where a program has changed them."""
+        for path in self._unchanged.keys() - unchanged.keys():
+            if path not in self:
+                self._put(path, Special.NOTHING)
+            del self._unchanged[path]
+        new = {path for path, content in unchanged.items() if self._unchanged.get(path) != content}
+        for path in sorted(new):
+            is_changed = path in self
+            self._unchanged[path] = unchanged[path]
+            if not is_changed:
+                self._put(path, unchanged[path])
+                if self.record is not None:
+                    self.record.synced(path)
+
+    def clear(self) -> None:
+        """Remove the folder: nobody needs it any more."""
+        shutil.rmtree(self.folder)
+
+    def syncs_itself(self, path: str) -> None:
+        """From now on, all that is written to a file is on the disk, and to those with a longer name."""
+        self._syncing.add(path)
+
+    def power_failed(self, chance: random.Random) -> None:
+        """Take away what was not synced."""
+        if self.record is None:
+            return
+        for path in sorted(self._syncing):
+            above, name = os.path.split(path)
+            with suppress(OSError), self._opened(above, os.O_RDONLY | os.O_DIRECTORY) as directory:
+                for found in sorted(os.listdir(directory)):
+                    if found.startswith(name):
+                        self.record.synced(f"{above}/{found}")
+        self.record.power_failed(chance)
+
+    def __getitem__(self, path: str) -> bytes | Special:
+        """What is at a path now. Raises KeyError if it is as in the image."""
+        found = self._read(path)
+        if found == self._unchanged.get(path, Special.NOTHING) or path in self._hidden:
+            raise KeyError(path)
+        return found
+
+    def __setitem__(self, path: str, content: bytes | Special) -> None:
+        """Change it. Raises OSError."""
+        self._put(path, content)
+        if self.record is not None:
+            self.record.synced(path if content is not Special.NOTHING else os.path.dirname(path))
+
+    def __delitem__(self, path: str) -> None:
+        """Make it as in the image again."""
+        self[path] = self._unchanged.get(path, Special.NOTHING)
+
+    def __iter__(self) -> Iterator[str]:
+        """The paths of all changes."""
+        known = {*self._unchanged, *self._paths()}
+        return iter(sorted(path for path in known if path in self))
+
+    def __len__(self) -> int:
+        """How many there are."""
+        return sum(1 for _ in self)
+
+    def _paths(self) -> Iterator[str]:
+        if not self.folder.is_dir():
+            yield "/"
+            return
+        for above, directories, files, _ in os.fwalk(self.folder):
+            for name in (*directories, *files):
+                yield f"/{os.path.relpath(os.path.join(above, name), self.folder)}"
+
+    def _read(self, path: str) -> bytes | Special:
+        try:
+            with self._opened(path, os.O_RDONLY | os.O_NONBLOCK) as opened:
+                mode = os.fstat(opened).st_mode
+                if stat.S_ISDIR(mode):
+                    return Special.DIRECTORY
+                if not stat.S_ISREG(mode):
+                    return b""
+                with open(opened, "rb", closefd=False) as file:
+                    return file.read()
+        except OSError as error:
+            return b"" if error.errno in (errno.EACCES, errno.ENXIO) else Special.NOTHING
+
+    def _put(self, path: str, content: bytes | Special) -> None:
+        above, name = os.path.split(path)
+        if not name:
+            return  # the folder itself
+        with self._opened(above, syscalls.O_PATH | os.O_DIRECTORY) as directory:
+            if content is Special.NOTHING:
+                _remove(name, directory)
+                self._stamp(".", directory)
+                return
+            if content is Special.DIRECTORY:
+                with suppress(FileExistsError):
+                    self._make_directory(name, directory)
+                    self._stamp(name, directory)
+                    self._stamp(".", directory)
+                return
+        assert isinstance(content, bytes)
+        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NONBLOCK
+        with self._opened(path, flags) as opened, open(opened, "wb", closefd=False) as file:
+            file.write(content)
+            if os.geteuid() == 0:
+                os.fchown(opened, *self._owner)
+            if self.wall is not None:
+                file.flush()
+                os.utime(opened, (self.wall(), self.wall()))
+
+    def _stamp(self, name: str, directory: int) -> None:
+        if self.wall is not None:
+            os.utime(name, (self.wall(), self.wall()), dir_fd=directory, follow_symlinks=False)
+
+    def _make_directory(self, name: str, above: int) -> None:
+        os.mkdir(name, 0o755, dir_fd=above)
+        if os.geteuid() == 0:
+            os.chown(name, *self._owner, dir_fd=above, follow_symlinks=False)
+
+    def _opened(self, path: str, flags: int) -> OpenedInside:
+        return OpenedInside(self.folder, path, flags)
+
+
+def _remove(name: str, directory: int) -> None:
+    """Remove a file or a directory with all that is in it, if it is there."""
+    try:
+        os.unlink(name, dir_fd=directory)
+    except FileNotFoundError:
+        return
+    except IsADirectoryError:
+        shutil.rmtree(name, dir_fd=directory)
+
+
+@dataclass(frozen=True, slots=True)
+class Shown:
+    """A folder or file that a program sees at a path of its container."""
+
+    source: str
+    target: str
+    is_read_only: bool
+
+
+class HostFolders:
+    """The folders of one simulated host. ``folder`` is best in memory (/dev/shm)."""
+
+    def __init__(self, folder: Path, hidden: Collection[str] = ()) -> None:
+        """``hidden`` are the paths at which programs see this machine's files."""
+        self._folder = folder
+        self._hidden = hidden
+        self._wall: Callable[[], float] | None = None
+        self._known: dict[str, FolderChanges] = {}
+
+    def has(self, identity: str) -> bool:
+        """Whether a real program has ever run in the container of this id."""
+        return f"containers/{identity}" in self._known
+
+    def lay_out(
+        self,
+        identity: str,
+        mounts: Sequence[MountPoint],
+        files: Files,
+        wall: Callable[[], float] | None = None,
+    ) -> tuple[Path, list[Shown]]:
+        """Keep a container's files in folders from now on; return its root folder, and what else it mounts.
+
+        Call it before each start of a program, too: it writes the engine's files, such as /etc/hosts, anew.
+        ``wall`` gives them their times.
+        """
+        self._wall = wall
+        shown = []
+        for number, (mount, mounted) in enumerate(zip(mounts, files.mounted, strict=True)):
+            if mount.type == "bind":
+                source = mount.source
+            else:
+                name = f"volumes/{quote(mount.name, '')}" if mount.name else f"tmpfs/{identity}.{number}"
+                source = str(self._keep(name, mounted.files, is_new=mount.type == "tmpfs").folder)
+            shown.append(Shown(source, mount.destination, mounted.is_read_only))
+        return self._keep(f"containers/{identity}", files).folder, shown
+
+    def _keep(self, name: str, files: Files, *, is_new: bool = False) -> FolderChanges:
+        """Keep files in the folder of this name. What that has already is newer than what is in memory."""
+        folder = self._folder / name
+        if is_new and files.storage is not self._known.get(name):
+            self.remove(name)
+        changes = self._known.get(name)
+        if changes is None or not folder.is_dir():
+            folder.mkdir(parents=True)
+            give_to_programs(folder)
+            changes = self._known[name] = FolderChanges(folder, self._hidden)
+            changes.wall = self._wall
+            changes.fill(files.unchanged)
+            changes.update(sorted(files.storage.items()))
+            changes.record = DurableFolder(folder)
+        else:
+            changes.wall = self._wall
+            changes.lay(files.unchanged)
+        if files.storage is not changes:
+            files.keep_in(changes, FOLDER_BYTES_MAX)
+        return changes
+
+    def remove(self, name: str) -> None:
+        """Delete the folder "containers/ID" or "volumes/NAME". Harmless if there is none."""
+        if (changes := self._known.pop(name, None)) is not None:
+            shutil.rmtree(changes.folder)
+
+    def power_failed(self, chance: random.Random) -> None:
+        """The host has died: take away what was not synced, and what was in memory."""
+        for name, changes in sorted(self._known.items()):
+            if name.startswith("tmpfs/"):
+                self.remove(name)
+            else:
+                changes.power_failed(chance)
+
+
+def of_machine(source: Path) -> Files:
+    """The files of a folder or file of this machine, for a bind mount."""
+    files = Files(directories=())
+    files.keep_in(FolderChanges(source), FOLDER_BYTES_MAX)
+    return files
+
+
+def _folder_of(files: Files, path: str) -> tuple[FolderChanges | None, str]:
+    """Return the folder that a path of a container lies in, and its path there; None if it is in memory."""
+    there, place, _ = files.locate(path)
+    return (there.storage if isinstance(there.storage, FolderChanges) else None), place
+
+
+def synced(files: Files, path: str) -> None:
+    """A program has called fsync for a file, or sync for all (without a path)."""
+    if path:
+        changes, place = _folder_of(files, path)
+        if changes is not None and changes.record is not None:
+            changes.record.synced(place)
+        return
+    for each in (files, *(mounted.files for mounted in files.mounted)):
+        if isinstance(each.storage, FolderChanges) and each.storage.record is not None:
+            each.storage.record.all_synced()
+
+
+def emptied(files: Files, path: str) -> None:
+    """A program has truncated a file to nothing."""
+    changes, place = _folder_of(files, path)
+    if changes is not None and changes.record is not None:
+        changes.record.emptied(place)
+
+
+def unlinked(files: Files, path: str) -> None:
+    """A program has removed a file, and that is on the disk."""
+    changes, place = _folder_of(files, path)
+    if changes is not None and changes.record is not None:
+        changes.record.unlinked(place)
+
+
+def syncs_itself(files: Files, path: str) -> None:
+    """A program syncs a file after each write, as SQLite does."""
+    changes, place = _folder_of(files, path)
+    if changes is not None:
+        changes.syncs_itself(place)

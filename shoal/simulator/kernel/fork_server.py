@@ -1,0 +1,232 @@
+"""Starts users' programs as processes: a warm Python forks one for each (shoal/simulator/shim/fork_server.py)."""
+
+from __future__ import annotations
+
+import atexit
+import os
+import select
+import signal
+import socket
+import struct
+import sys
+import tempfile
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from shoal.linux import syscalls
+from shoal.node.errors import Failed
+from shoal.simulator.kernel import fork_server_start
+from shoal.simulator.kernel.folders import new_folder, remove
+
+END_S_MAX = 10
+"""How long a killed process may take to end."""
+BUFFER_BYTES = 1 << 20
+ERRORS_BYTES_MAX = 65_536
+UNSENT_BYTES_MAX = 1 << 18
+"""See shoal/simulator/shim/unsent_output.py."""
+PRELOADED = (
+    "ssl",
+    "socketserver",
+    "uuid",
+    "argparse",
+    "dataclasses",
+    "typing",
+    "pathlib",
+    "concurrent.futures.thread",
+)
+"""Modules that many programs import. They cost nothing when a program starts."""
+
+WITHOUT_JAIL = "shoal: programs run without jails, and can reach your files, processes and network"
+
+
+class Description(msgspec.Struct, frozen=True, kw_only=True):
+    """What the process of a program must know before it begins."""
+
+    arguments: Sequence[str]
+    """What follows "python"."""
+    environment: dict[str, str]
+    directory: str
+    """Where it starts."""
+    hostname: str
+    seed: str
+    now: float
+    wall: float
+    jail: Mapping[str, object]
+    """See Jail in shoal/linux/jail.py."""
+    is_terminal: bool = False
+    """Whether its standard streams are a terminal (`docker run -t`)."""
+    is_disk_full: bool = False
+
+
+class Execution(msgspec.Struct, frozen=True, kw_only=True):
+    """A program of any language, which runs in a jail without the shim (shoal/simulator/shim/executable.py)."""
+
+    command: Sequence[str]
+    """It begins with an absolute path in the jail."""
+    environment: Mapping[str, str]
+    directory: str
+    numbers: Sequence[int]
+    """The descriptors that the program has, such as 0, 1 and 2."""
+    jail: Mapping[str, object]
+
+
+class ProgramProcess:
+    """One process. It stands still until it gets the answer to its last message."""
+
+    def __init__(self, connection: socket.socket, errors: int, pidfd: int, unsent: int) -> None:
+        self.connection = connection
+        self._errors = errors
+        self._pidfd = pidfd
+        self._unsent = unsent
+
+    def signal(self, number: int) -> None:
+        """Send a real signal. Harmless if the process has ended."""
+        with suppress(ProcessLookupError):
+            syscalls.pidfd_send_signal(self._pidfd, number)
+
+    def signal_group(self, number: int) -> None:
+        """Send a real signal to the process and its children. Harmless if it has ended."""
+        pid = int(Path(f"/proc/self/fdinfo/{self._pidfd}").read_text().partition("Pid:")[2].split()[0])
+        if pid > 0:
+            with suppress(ProcessLookupError):
+                os.killpg(pid, number)
+
+    def errors(self, within_s: float = 0.0) -> str:
+        """What C code has written to standard error, or a crash: up to ERRORS_BYTES_MAX.
+
+        If there is nothing, it waits up to ``within_s`` seconds.
+        """
+        _wait(self._errors, within_s)
+        with suppress(BlockingIOError):
+            return os.read(self._errors, ERRORS_BYTES_MAX).decode(errors="replace")
+        return ""
+
+    def unsent_output(self) -> list[bytes]:
+        """Return the calls with output that a Python program has not sent yet, as JSON."""
+        return os.pread(self._unsent, UNSENT_BYTES_MAX, 0).partition(b"\0")[0].split(b"\n")[:-1]
+
+    def end(self) -> None:
+        """Kill the process, if it has not ended. Afterwards, nothing changes its files any more."""
+        self.signal(signal.SIGKILL)
+        _wait(self._pidfd, END_S_MAX)
+        self.connection.close()
+        os.close(self._errors)
+        os.close(self._pidfd)
+        os.close(self._unsent)
+
+
+def _wait(opened: int, timeout_s: float) -> None:
+    """Wait until an open file can be read; a process, until it has ended."""
+    ready = select.poll()
+    ready.register(opened, select.POLLIN)
+    ready.poll(timeout_s * 1000)
+
+
+class ForkServer:
+    """The warm Python. ``python`` is the user's own interpreter."""
+
+    def __init__(
+        self, python: str = sys.executable, preloaded: Sequence[str] = PRELOADED, *, debugs: bool = False
+    ) -> None:
+        """Raises Failed if it does not begin.
+
+        With ``debugs``, `breakpoint()` in a program opens a debugger on this terminal.
+        """
+        self._debugs = debugs
+        self._has_warned = False
+        self._folder = new_folder()
+        try:
+            started = fork_server_start.start(python, self._folder, preloaded, debugs=debugs)
+        except BaseException:
+            remove(self._folder)
+            raise
+        self._link, self._process = started.link, started.process
+        self.missing: Mapping[str, str] = started.missing
+        """What this machine does not permit, with the reasons (shoal/linux/jail.py)."""
+        self.hidden: Sequence[str] = started.hidden
+        """Paths at which programs see files of this machine."""
+        self._view = f"/proc/{started.pid}/root" if "files" not in self.missing else ""
+        """Where this process finds the files that the warm Python finds at the root."""
+        self.disk = Path(f"{self._view}{self._folder}/disk")
+        """For the files of all programs. It has a limited size, and ends with the warm Python."""
+
+    def start(
+        self, description: Description | Execution, patience_s: float, files: Sequence[int] = ()
+    ) -> ProgramProcess:
+        """Start a program. Its connection waits up to ``patience_s`` seconds for each message. Raises Failed.
+
+        ``files`` are the open files for the numbers of an Execution.
+        """
+        if "files" in self.missing and not self._has_warned:
+            self._has_warned = True
+            print(f"{WITHOUT_JAIL}: {self.missing['files']}", file=sys.stderr)
+        ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        errors, its_errors = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
+        unsent = syscalls.memfd_create("unsent-output")
+        try:
+            if isinstance(description, Description):
+                os.ftruncate(unsent, UNSENT_BYTES_MAX)
+                files = [unsent]
+            for end in (ours, theirs):
+                end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
+            # Not by settimeout, which would make each receive a poll and a read.
+            microseconds = 0 if self._debugs else round(patience_s * 1_000_000)  # 0: for ever
+            patience = struct.pack("ll", *divmod(microseconds, 1_000_000))
+            ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, patience)
+            ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, patience)
+            socket.send_fds(
+                self._link, [msgspec.json.encode(description)], [theirs.fileno(), its_errors, *files]
+            )
+            _, passed, _, _ = socket.recv_fds(self._link, 64, 1)
+            if not passed:
+                raise Failed("the process that starts programs has ended")
+            return ProgramProcess(ours, errors, passed[0], unsent)
+        except BaseException:
+            ours.close()
+            os.close(errors)
+            os.close(unsent)
+            raise
+        finally:
+            theirs.close()
+            os.close(its_errors)
+
+    def new_folder(self) -> Path:
+        """Make an empty folder on the disk, through which programs can reach theirs."""
+        folder = Path(tempfile.mkdtemp(dir=self.disk))
+        folder.chmod(0o711)
+        return folder
+
+    def inside(self, path: str | Path) -> str:
+        """Return where the processes of programs find a file that is at this path here."""
+        return str(path).removeprefix(self._view)
+
+    def close(self) -> None:
+        """End the warm Python, and all programs that still run. Their files are removed."""
+        self._link.close()
+        self._process.wait()
+        remove(self._folder)
+
+
+_fork_servers: dict[str, ForkServer] = {}
+
+
+def fork_server(python: str) -> ForkServer:
+    """Return the fork server of an interpreter. All worlds of this process share it. Raises Failed."""
+    if python not in _fork_servers:
+        _fork_servers[python] = ForkServer(python)
+    return _fork_servers[python]
+
+
+def lend_terminal(python: str) -> None:
+    """Let `breakpoint()` in programs of this interpreter open a debugger on this terminal. Raises Failed."""
+    _fork_servers[python] = ForkServer(python, debugs=True)
+
+
+@atexit.register
+def end_fork_servers() -> None:
+    """End all fork servers of this process."""
+    while _fork_servers:
+        _fork_servers.popitem()[1].close()

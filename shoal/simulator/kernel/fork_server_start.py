@@ -1,0 +1,137 @@
+"""Starts the process of a fork server, with jails if this machine permits them.
+
+    1. it makes its namespaces itself     most systems
+    2. the same, started by crun          Ubuntu 24.04 (shoal/linux/crun.py)
+    3. without jails                      its users decide whether a program may run so
+
+Each attempt is a new process: one that AppArmor has restricted stays so.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+import struct
+import subprocess
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import IO, Literal
+
+import msgspec
+
+from shoal.linux import crun, namespaces
+from shoal.node.errors import Failed
+
+START = Path(__file__).parents[1] / "shim" / "start.py"
+TIMEOUT_S = 60
+"""How long the imports may take."""
+GREETING_BYTES_MAX = 65_536
+_CREDENTIALS = struct.Struct("iII")
+"""struct ucred of unix(7): pid, uid, gid."""
+
+
+@dataclass(frozen=True, slots=True)
+class Started:
+    """A running fork server. It ends when ``link`` is closed."""
+
+    link: socket.socket
+    process: subprocess.Popen[bytes]
+    """It ends with the fork server."""
+    pid: int
+    """Of the fork server itself."""
+    missing: Mapping[str, str]
+    hidden: Sequence[str]
+
+
+class _Greeting(msgspec.Struct, frozen=True):
+    """The first message of a fork server (shoal/simulator/shim/fork_server.py)."""
+
+    refusal: str = ""
+    """Why it cannot make jails. It has ended then."""
+    missing: dict[str, str] = {}
+    hidden: list[str] = []
+
+
+class _Refused(Exception):
+    """This attempt gives no jails. The text says why."""
+
+
+def start(python: str, folder: Path, preloaded: Sequence[str], *, debugs: bool) -> Started:
+    """Start a fork server that has this empty folder. Raises Failed if the interpreter does not start."""
+    python = os.path.abspath(python) if "/" in python else python  # crun starts it in another directory
+    for name in ("template", "disk"):
+        (folder / name).mkdir()
+    errors = []
+    ways: tuple[Literal["itself", "crun"], ...] = ("itself", "crun")
+    for way in ways:
+        try:
+            return _attempt(way, python, folder, preloaded, debugs=debugs)
+        except _Refused as refusal:
+            errors.append(str(refusal))
+    plain = _attempt("plain", python, folder, preloaded, debugs=debugs)
+    return replace(plain, missing=dict.fromkeys(plain.missing, namespaces.why_forbidden(*errors)))
+
+
+def _attempt(
+    way: Literal["itself", "crun", "plain"],
+    python: str,
+    folder: Path,
+    preloaded: Sequence[str],
+    *,
+    debugs: bool,
+) -> Started:
+    """Start a fork server in one way. Raises _Refused, Failed."""
+    link, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    link.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)  # the kernel then adds the sender's PID
+    # Arguments have the same length in each run: it decides which addresses objects get.
+    arguments = [f"{theirs.fileno():07}", str(folder), "plain" if way == "plain" else "jails", *preloaded]
+    command = [python, "-S", "-s", str(START), *arguments]
+    environment = {"PATH": os.environ.get("PATH", ""), "PYTHONHASHSEED": "0", "PYTHONDONTWRITEBYTECODE": "1"}
+    process, reason = None, "is it Python 3.9 or newer?"
+    log = folder / "crun.log"
+    try:
+        with theirs, log.open("wb") as errors:
+            if way == "crun":
+                command = crun.as_user(folder / "bundle", command, environment, theirs.fileno())
+            process = _spawn(command, environment, theirs.fileno(), errors if way == "crun" else None, debugs)
+        link.settimeout(TIMEOUT_S)
+        message, control, _, _ = link.recvmsg(GREETING_BYTES_MAX, socket.CMSG_SPACE(_CREDENTIALS.size))
+        if message:
+            greeting = msgspec.json.decode(message, type=_Greeting)
+            if greeting.refusal:
+                raise _Refused(greeting.refusal)
+            link.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 0)
+            pid = _CREDENTIALS.unpack(control[0][2])[0]
+            return Started(link, process, pid, greeting.missing, greeting.hidden)
+        if way == "crun":
+            process.wait(TIMEOUT_S)
+            reason = crun.error_message(log.read_bytes())
+    except (OSError, subprocess.TimeoutExpired) as error:
+        reason = getattr(error, "strerror", "") or f"it takes more than {TIMEOUT_S} s"
+    except BaseException:
+        _end(link, process)
+        raise
+    _end(link, process)
+    raise _Refused(reason) if way == "crun" else Failed(f"{python} does not begin: {reason}")
+
+
+def _spawn(
+    command: Sequence[str], environment: Mapping[str, str], link: int, errors: IO[bytes] | None, debugs: bool
+) -> subprocess.Popen[bytes]:
+    return subprocess.Popen(  # noqa: S603 - the interpreter is the user's choice, and the rest ours
+        command,
+        pass_fds=[link],
+        env=environment,
+        stdin=None if debugs else subprocess.DEVNULL,
+        stderr=errors,
+        # Ctrl-C is for the simulation; this process ends with the link. A debugger shares the terminal.
+        process_group=None if debugs else 0,
+    )
+
+
+def _end(link: socket.socket, process: subprocess.Popen[bytes] | None) -> None:
+    link.close()
+    if process is not None:
+        process.kill()
+        process.wait()

@@ -1,0 +1,251 @@
+"""Runs one guest, a user's program: takes its calls, and lets virtual time go on while it waits.
+
+process --[calls]--> decode --> each call is carried out --> wait: the simulation goes on
+   ^                                                               |
+   '----------- time, data that have come, signals <-- news -------'
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import marshal
+import os
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+import msgspec
+
+from shoal.node.programs.files import Files
+from shoal.node.programs.process import Process
+from shoal.node.programs.resolve import NoAddress, addresses_of, name_of
+from shoal.simulator.kernel import calls, container_files, hang
+from shoal.simulator.kernel.calls import MESSAGE_BYTES_MAX, AnyCall
+from shoal.simulator.kernel.channel_table import ChannelTable
+from shoal.simulator.kernel.channels import Answered, Data, Input
+from shoal.simulator.kernel.disk import HEALTHY, DiskFault
+from shoal.simulator.kernel.fork_server import ProgramProcess
+from shoal.simulator.kernel.guest_output import GuestOutput
+from shoal.simulator.kernel.inodes import Inodes
+from shoal.simulator.kernel.socket_calls import CarryOut, SocketCalls
+
+STILL_MESSAGES_MAX = 100_000
+"""Messages without virtual time passing. A program with more waits for nothing."""
+STILL_OUTPUT_BYTES_MAX = 64 << 20
+"""Output without virtual time passing."""
+KILLED_CODE = 137
+NO_NAME, NO_ANSWER = -2, -3
+"""EAI_NONAME and EAI_AGAIN of getaddrinfo(3)."""
+
+
+class Guest:
+    """One run of a program. ``process`` is what it can use of its container."""
+
+    def __init__(
+        self,
+        process: Process,
+        running: ProgramProcess,
+        inodes: Inodes,
+        disk_fault: Callable[[], DiskFault] = lambda: HEALTHY,
+    ) -> None:
+        """``disk_fault`` says whether its disk is slow or full now."""
+        self.aborted = ""
+        """Why the program has ended, if it has neither exited nor been stopped."""
+        self._disk_fault = disk_fault
+        self._process = process
+        self._running = running
+        self._channels = ChannelTable(self._wake)
+        self._signals: list[int] = []
+        self._waiting: asyncio.Future[None] | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._still_since, self._still_messages, self._still_bytes = -1.0, 0, 0
+        self._streams = GuestOutput(process, running)
+        self._carry_out: dict[type[Any], CarryOut] = {
+            calls.Nothing: lambda call: None,
+            calls.Output: self._output,
+            calls.Handles: self._handles,
+            calls.Taken: self._taken,
+            calls.Synced: self._on_file(container_files.synced),
+            calls.Emptied: self._on_file(container_files.emptied),
+            calls.Unlinked: self._on_file(container_files.unlinked),
+            calls.SyncsItself: self._on_file(container_files.syncs_itself),
+            calls.Inode: lambda call: inodes.number(call.number),
+            calls.WritesRefused: lambda call: self._disk_fault().count(call.count),
+            calls.Resolve: lambda call: self._look_up(call, addresses_of, call.name),
+            calls.NameOf: lambda call: self._look_up(call, name_of, call.address),
+            **SocketCalls(self._channels, process.sandbox).table(),
+        }
+
+    async def run(self) -> int:
+        """Run it to its end; return its exit code."""
+        received = self._channels.add(0, Input(self._channels.changes(0)))
+        self._start(lambda: self._read_input(received))
+        try:
+            return await self._converse()
+        finally:
+            for task in self._tasks:
+                task.cancel()
+            self._running.end()
+            self._channels.close()
+
+    def _start(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        task = self._process.start(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _converse(self) -> int:
+        """Take messages and answer them until the program ends."""
+        connection = self._running.connection
+        buffer = bytearray(MESSAGE_BYTES_MAX + 1)
+        view = memoryview(buffer)
+        while True:
+            try:
+                size = connection.recv_into(buffer)
+            except BlockingIOError:
+                self._streams.rescue()
+                return self._fail(hang.describe(self._running))
+            except ConnectionResetError:
+                size = 0
+            if not size:
+                self._streams.rescue()
+                self.aborted = "its process has died, by a crash in C code or at its limit of memory"
+                return KILLED_CODE
+            try:
+                message = calls.decode(view[:size])
+            except msgspec.DecodeError as error:
+                return self._fail(f"the program speaks to the simulation by itself: {error}")
+            for earlier in message.earlier:
+                self._answer(earlier)  # nobody waits for the outcome
+            call, number, result = message.call, 0, None
+            if type(call) is calls.Exit:
+                self._streams.take_from_c()
+                self.aborted = self._streams.refusal() if call.code else ""
+                return call.code & 255
+            if type(call) is calls.Wait:
+                self._streams.take_from_c()
+                await self._process.stdout.drain()
+                await self._wait(call.until)
+            elif type(call) is calls.Synced and self._disk_fault().is_full:
+                self._disk_fault().count()
+                number = errno.ENOSPC
+            else:
+                if type(call) is calls.Synced and (delay_s := self._disk_fault().delay_s):
+                    self._disk_fault().count()
+                    await self._process.clock.sleep(delay_s)
+                number, result = self._answer(call)
+            now = self._process.clock.now()
+            if reason := self._never_waits(now):
+                return self._fail(reason)
+            signals, self._signals = self._signals, []
+            wall = self._process.clock.wall()
+            answer: Any = (
+                number,
+                result,
+                now,
+                wall,
+                self._channels.news(),
+                signals,
+                self._disk_fault().is_full,
+            )
+            try:
+                connection.send(marshal.dumps(answer))
+            except BlockingIOError:
+                return self._fail("the program speaks to the simulation by itself, and does not listen")
+            except ConnectionError:
+                continue  # it has ended, as the next look shows
+
+    def _answer(self, call: AnyCall) -> tuple[int, object]:
+        """Carry out a call; return the number of its error, or 0 and its result."""
+        try:
+            return 0, self._carry_out[type(call)](call)
+        except OSError as error:
+            return error.errno or errno.EIO, None
+
+    def _never_waits(self, now: float) -> str:
+        """Why the program must end that has let no time pass for so long; "" if it need not."""
+        if now != self._still_since:
+            self._still_since, self._still_messages, self._still_bytes = now, 0, 0
+        self._still_messages += 1
+        if self._still_messages > STILL_MESSAGES_MAX:
+            return "the program calls and calls without waiting for anything"
+        if self._still_bytes > STILL_OUTPUT_BYTES_MAX:
+            return f"the program has written {self._still_bytes >> 20} MiB without waiting for anything"
+        return ""
+
+    def _fail(self, reason: str) -> int:
+        """End the program, and tell why and when."""
+        self.aborted = reason
+        self._streams.say(f"{reason}, at {self._process.clock.now():.6f} s")
+        return KILLED_CODE
+
+    # -- waiting ----------------------------------------------------------------------------------
+
+    async def _wait(self, until: float | None) -> None:
+        """Wait until there is news, or until this time on the host's clock."""
+        if self._signals or self._channels.has_news:
+            return
+        self._waiting = asyncio.get_running_loop().create_future()
+        timer = None if until is None else self._process.clock.call_at(until, self._wake)
+        try:
+            await self._waiting
+        finally:
+            self._waiting = None
+            if timer is not None:
+                timer.cancel()
+
+    def _wake(self) -> None:
+        if self._waiting is not None and not self._waiting.done():
+            self._waiting.set_result(None)
+
+    # -- calls ------------------------------------------------------------------------------------
+
+    def _on_file(self, act: Callable[[Files, str], None]) -> CarryOut:
+        return lambda call: act(self._process.userland.files, os.fsdecode(call.path.encode("latin-1")))
+
+    def _output(self, call: calls.Output) -> None:
+        self._still_bytes += len(call.data)
+        self._streams.write(call)
+
+    def _handles(self, call: calls.Handles) -> None:
+        def arrive() -> None:
+            self._signals.append(call.signal)
+            self._wake()
+
+        if call.is_handled:
+            self._process.signals.on(call.signal, arrive)
+        else:
+            self._process.signals.off(call.signal)
+
+    def _taken(self, call: calls.Taken) -> None:
+        if (channel := self._channels.get(call.channel)) is not None:
+            if channel.is_read:
+                channel.end_was_read()
+            channel.is_read = True
+            self._channels.look_at(call.channel)
+
+    def _look_up(
+        self, call: calls.ChannelCall, look: Callable[[Process, str], Coroutine[Any, Any, Data]], about: str
+    ) -> None:
+        """Ask for a name or an address. The answer is news of a channel."""
+        channel = self._channels.add(call.channel, Answered(self._channels.changes(call.channel)))
+
+        async def ask() -> None:
+            try:
+                channel.put(await look(self._process, about))
+            except NoAddress as error:
+                channel.put(NO_ANSWER if error.is_temporary else NO_NAME)
+            except OSError:  # the container has no socket left
+                channel.put(NO_ANSWER)
+
+        self._start(ask)
+
+    async def _read_input(self, channel: Input) -> None:
+        """Pass standard input on, as far as the program reads it."""
+        while True:
+            if data := await self._process.stdin.read(calls.DATA_BYTES_MAX):
+                channel.put(data)
+            else:
+                channel.end()
+                if not self._process.tty:
+                    return
+            await channel.has_room.wait()

@@ -1,0 +1,32 @@
+"""Finds out where a program computes that does not wait for anything."""
+
+from __future__ import annotations
+
+import re
+import signal
+import time
+
+from shoal.simulator.kernel.fork_server import ProgramProcess
+
+ANSWER_S_MAX = 1.0
+"""How long the process has to say where it is."""
+_FRAME = re.compile(r'File "(?P<file>[^"]+)", line (?P<line>\d+) in (?P<function>.+)\n')
+_OWN = "/shim/"
+_WAITS = " in _take_turn\n"
+"""Is in the stack of each thread but the one that runs."""
+
+
+def describe(running: ProgramProcess) -> str:
+    """Return a sentence with the line of the program. It registers USR2 for this (faulthandler)."""
+    running.signal(signal.SIGUSR2)
+    text, end = "", time.monotonic() + ANSWER_S_MAX
+    while (left := end - time.monotonic()) > 0:
+        text += running.errors(left)
+        running_threads = [stack for stack in text.split("\n\n") if _WAITS not in stack]
+        for frame in _FRAME.finditer("\n\n".join(running_threads)):
+            if _OWN not in frame["file"]:
+                return (
+                    "the program has computed for too long without waiting for anything: it is in "
+                    f"{frame['function']}, {frame['file']} line {frame['line']}"
+                )
+    return "the program has computed for too long without waiting for anything"

@@ -1,0 +1,124 @@
+"""Lets a program read the private files of its own folder, such as a key with the mode 600.
+
+An ordinary user's programs run as that user. Root's run as a user without rights, who gets copies.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import stat
+from collections.abc import Callable, Iterator
+from itertools import islice
+from pathlib import Path
+
+from shoal.node.errors import InvalidParameter
+from shoal.simulator.kernel.container_files import Shown
+from shoal.simulator.kernel.folders import give_to_programs
+
+PROGRAM_FOLDER = "/app"
+MOUNTS_MAX, COPY_BYTES_MAX = 256, 128 << 20
+FILE_BYTES = 4096
+"""What an empty file counts."""
+
+
+def _private_paths(folder: Path) -> Iterator[Path]:
+    """Yield the outermost files and folders that only root could read. It follows no link."""
+    if os.geteuid() != 0:
+        return
+    places = [folder]
+    for place in places:
+        try:
+            mode = (place.stat() if place is folder else place.lstat()).st_mode
+        except FileNotFoundError:
+            continue  # somebody works in the folder
+        if stat.S_ISREG(mode) and not mode & stat.S_IROTH:
+            yield place
+        elif stat.S_ISDIR(mode) and (place is folder or not _is_of_tools(place)):
+            if mode & 5 == 5:
+                places += sorted(place.iterdir())
+            else:
+                yield place
+
+
+def _is_of_tools(folder: Path) -> bool:
+    """Whether a folder is no part of the program: .git, .ssh, a virtual environment."""
+    name = folder.name
+    return name.startswith(".") or name in ("node_modules", "__pycache__") or (folder / "pyvenv.cfg").exists()
+
+
+def _contents_within(private: Path, room: int) -> tuple[list[tuple[Path, os.stat_result]], int]:
+    """Return a file, or a folder and all that is in it, and the size; nothing if it needs more ``room``."""
+    places, size = [(private, private.stat())], 0
+    for place, status in places:
+        if (size := size + status.st_size + FILE_BYTES) > room:
+            return [], 0
+        if stat.S_ISDIR(status.st_mode):
+            inside = [(path, path.lstat()) for path in sorted(place.iterdir())]
+            places += [one for one in inside if not (stat.S_ISDIR(one[1].st_mode) and _is_of_tools(one[0]))]
+    return places, size
+
+
+class PrivateFiles:
+    """The copies of one host."""
+
+    def __init__(self) -> None:
+        self._mounts: dict[str, list[Shown]] = {}
+        self._versions: dict[str, list[tuple[Path, int, int]]] = {}
+
+    def copy(self, source: str, new_folder: Callable[[], Path]) -> None:
+        """Copy what is private in a program's folder, unless it is as at the last call.
+
+        What does not fit stays private. Raises InvalidParameter if that is the whole folder, and OSError.
+        """
+        folder, room = Path(source), COPY_BYTES_MAX
+        found: dict[Path, list[tuple[Path, os.stat_result]]] = {}
+        for private in islice(_private_paths(folder), MOUNTS_MAX):
+            contents, size = _contents_within(private, room)
+            if contents:
+                found[private], room = contents, room - size
+            elif private is folder:
+                raise InvalidParameter(
+                    f"you are root, but programs in a simulation are not, and cannot read {source}. "
+                    f"It is too large to give them a copy: chmod o+rX {source}"
+                )
+        version = [(place, one.st_ctime_ns, one.st_size) for each in found.values() for place, one in each]
+        if version == self._versions.get(source, []):
+            return
+        copies, mounts = new_folder(), []
+        for number, (private, contents) in enumerate(found.items()):
+            for place, status in contents:
+                _copy(place, status.st_mode, copies / str(number) / place.relative_to(private))
+            target = str(PROGRAM_FOLDER / private.relative_to(folder))
+            mounts.append(Shown(str(copies / str(number)), target, is_read_only=True))
+        self._mounts[source], self._versions[source] = mounts, version
+
+    def has(self, source: str) -> bool:
+        """Whether there are copies of a folder's files."""
+        return bool(self._mounts.get(source))
+
+    def mounts(self, shown: Shown) -> list[Shown]:
+        """Return a mount, and the copies that lie over it."""
+        copies = (
+            self._mounts.get(shown.source, []) if is_program_folder(shown.target, shown.is_read_only) else []
+        )
+        return copies if copies and copies[0].target == shown.target else [shown, *copies]
+
+
+def is_program_folder(target: str, is_read_only: bool) -> bool:
+    """Whether a bind mount is the folder `files` of a container. Others keep their rights."""
+    return is_read_only and target == PROGRAM_FOLDER
+
+
+def _copy(place: Path, mode: int, target: Path) -> None:
+    if stat.S_ISLNK(mode):
+        target.symlink_to(place.readlink())
+        return
+    if stat.S_ISDIR(mode):
+        target.mkdir()
+    elif stat.S_ISREG(mode):
+        shutil.copyfile(place, target)
+    else:
+        return  # a socket or device would lead out of the jail
+    target.chmod(mode & 0o777)
+    give_to_programs(target)

@@ -1,0 +1,159 @@
+"""Runs the programs of simulated containers: the small simulated ones, and users' Python on virtual time."""
+
+from __future__ import annotations
+
+import os
+import random
+import stat
+import sys
+from collections import Counter
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+from weakref import WeakKeyDictionary
+
+from shoal.node.datapath.counters import Counters
+from shoal.node.errors import InvalidParameter, Unavailable
+from shoal.node.model.container import ContainerRecord
+from shoal.node.model.mount import MountPoint
+from shoal.node.programs.archive import SimulatedFiles
+from shoal.node.programs.files import Files
+from shoal.node.programs.process import Process
+from shoal.node.programs.simulated_runtime import SimulatedRuntime
+from shoal.node.runtime.catalogue import Image
+from shoal.node.seams import Clock
+from shoal.simulator.kernel.container_files import of_machine
+from shoal.simulator.kernel.disk import Disk
+from shoal.simulator.kernel.fork_server import Description, fork_server
+from shoal.simulator.kernel.guest import Guest
+from shoal.simulator.kernel.private_files import is_program_folder
+
+PATIENCE_S = 20.0
+"""How long a program may compute without waiting, in real seconds."""
+IMAGE = "python"
+NOT_STARTED_CODE = 126
+
+
+class VirtualTimeRuntime(SimulatedRuntime):
+    """Gives containers of the image python the user's Python. See Runtime (node/runtime/runtime.py)."""
+
+    def __init__(
+        self,
+        clock: Clock,
+        rng: random.Random,
+        counters: Counters,
+        bug: Callable[[str, Exception], None],
+        *,
+        disk: Disk,
+        python: Path | None = None,
+        aborted: Callable[[str, str], None] = lambda _container, _reason: None,
+    ) -> None:
+        """``python`` is the interpreter; None for the one that runs the simulation.
+
+        ``aborted`` gets the id of a container whose own program has ended at a limit or crashed, and why.
+        """
+        self._aborted = aborted
+        super().__init__(clock, rng, counters, bug, {"python": self._python, "python3": self._python})
+        self._interpreter = str(python or sys.executable)
+        self._disk = disk
+        self._seed = rng.getrandbits(64)
+        self._starts: Counter[str] = Counter()
+        self._containers: WeakKeyDictionary[Files, ContainerRecord] = WeakKeyDictionary()
+
+    async def obstacle(self, image: Image, mounts: Sequence[MountPoint]) -> str:
+        """See Runtime."""
+        if image.name != IMAGE:
+            return await super().obstacle(image, mounts)
+        require_jails(self._interpreter)
+        _check_sources(mounts)
+        for mount in mounts:
+            if mount.type == "bind" and is_program_folder(mount.destination, mount.read_only):
+                self._disk.share(mount.source, fork_server(self._interpreter))
+        return ""
+
+    def files(self, container: ContainerRecord, image: Image) -> SimulatedFiles:
+        """See Runtime."""
+        files = super().files(container, image)
+        self._containers[files] = container
+        if self._disk.has(container):
+            self._disk.lay_out(container, files, fork_server(self._interpreter), self._clock.wall)
+        return files
+
+    def mounted(self, mount: MountPoint) -> Files:
+        """See SimulatedRuntime."""
+        return of_machine(Path(mount.source)) if mount.type == "bind" else super().mounted(mount)
+
+    def _seed_of(self, process: Process) -> str:
+        """Return the seed of one run of a program.
+
+        It stays the same if other containers, or faults before it, are left out: so what fails can be made
+        smaller.
+        """
+        moment = round(process.clock.now(), 1)
+        name = f"{self._containers[process.userland.files].name}/{' '.join(process.arguments)}/{moment:g}"
+        self._starts[name] += 1
+        return f"{self._seed}/{name}/{self._starts[name]}"
+
+    async def _python(self, process: Process) -> int:
+        """python [OPTION ...] FILE | -m MODULE | -c CODE [ARGUMENT ...]"""
+        server, files = fork_server(self._interpreter), process.userland.files
+        try:
+            for mount in self._containers[files].mounts:
+                if self._disk.has_copies(mount.source):  # the originals may have changed
+                    self._disk.share(mount.source, server)
+        except InvalidParameter as refusal:
+            process.stderr.write(f"shoal: {refusal}\n")
+            return NOT_STARTED_CODE
+        root, shown = self._disk.lay_out(self._containers[files], files, server, self._clock.wall)
+        disk_fault = partial(self._disk.fault_of, self._containers[files].name)
+        description = Description(
+            arguments=process.arguments[1:],
+            environment=dict(process.environment),
+            directory=process.working_directory,
+            hostname=process.userland.hostname,
+            seed=self._seed_of(process),
+            now=process.clock.now(),
+            wall=process.clock.wall(),
+            jail={"root": root, "hostname": process.userland.hostname, "mounts": shown},
+            is_terminal=process.tty,
+            is_disk_full=disk_fault().is_full,
+        )
+        guest = Guest(process, server.start(description, PATIENCE_S), self._disk.inodes, disk_fault)
+        code = await guest.run()
+        if guest.aborted and not _is_exec(process):  # whoever runs a command sees its exit code
+            self._aborted(self._containers[files].id, guest.aborted)
+        return code
+
+
+def _is_exec(process: Process) -> bool:
+    """Return whether `docker exec` or a health check has started it, and not the container's process 1."""
+    entry = process.userland.processes.get(process.pid)
+    while entry is not None and entry.parent:
+        entry = process.userland.processes.get(entry.parent)
+    return entry is not None and entry.pid != 1
+
+
+def require_jails(python: str) -> None:
+    """Raise Unavailable if this machine permits no jails, and Failed if the interpreter does not start.
+
+    Without a jail, a program would read and write the machine's files in place of its container's.
+    """
+    if reason := fork_server(python).missing.get("files"):
+        raise Unavailable(
+            f"Python programs in a simulation need jails, and this machine permits none: {reason}"
+        )
+
+
+def _check_sources(mounts: Sequence[MountPoint]) -> None:
+    """Raise InvalidParameter for a file or folder of this machine that does not exist or cannot be read."""
+    for mount in [mount for mount in mounts if mount.type == "bind"]:
+        source, is_copied = Path(mount.source), is_program_folder(mount.destination, mount.read_only)
+        if not source.exists():
+            raise InvalidParameter(
+                f'invalid mount config for type "bind": bind source path does not exist: {source}'
+            )
+        if os.geteuid() == 0 and not is_copied and not source.stat().st_mode & stat.S_IROTH:
+            raise InvalidParameter(
+                f"you are root, but programs in a simulation are not, and cannot read {source}: "
+                f"chmod o+rX {source}"
+            )

@@ -1,0 +1,105 @@
+"""Carries out the calls about sockets (calls.py). They raise the OSError that the program gets."""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Callable
+from typing import Any
+
+from shoal.node.stack.errors import os_error
+from shoal.node.stack.sandbox import Sandbox
+from shoal.node.stack.sockets import TextAddress
+from shoal.simulator.kernel import calls
+from shoal.simulator.kernel.channel_table import ChannelTable
+from shoal.simulator.kernel.channels import Datagrams, Stream
+
+CarryOut = Callable[[Any], object]
+
+
+class SocketCalls:
+    """The sockets of one program, in the network of its container."""
+
+    def __init__(self, channels: ChannelTable, sandbox: Sandbox) -> None:
+        self._channels = channels
+        self._sandbox = sandbox
+
+    def table(self) -> dict[type[Any], CarryOut]:
+        """Return what carries out each kind of call."""
+        return {
+            calls.OpenSocket: self._open,
+            calls.Bind: lambda call: self._socket(call).bind(call.host, call.port),
+            calls.Listen: lambda call: self._stream(call).listen(call.backlog),
+            calls.Accept: self._accept,
+            calls.Connect: lambda call: self._socket(call).connect(call.host, call.port),
+            calls.Send: self._send,
+            calls.SendTo: lambda call: self._datagrams(call).socket.send(call.data, (call.host, call.port)),
+            calls.Receive: self._receive,
+            calls.ReceiveFrom: self._receive_from,
+            calls.SocketError: lambda call: self._socket(call).error,
+            calls.Shutdown: self._shutdown,
+            calls.LocalAddress: lambda call: self._socket(call).local,
+            calls.Close: self._close,
+        }
+
+    def _socket(self, call: calls.ChannelCall) -> Stream | Datagrams:
+        channel = self._channels.get(call.channel)
+        if not isinstance(channel, Stream | Datagrams):
+            raise os_error(errno.EBADF)
+        self._channels.look_at(call.channel)
+        return channel
+
+    def _stream(self, call: calls.ChannelCall) -> Stream:
+        channel = self._socket(call)
+        if not isinstance(channel, Stream):
+            raise os_error(errno.EOPNOTSUPP)
+        return channel
+
+    def _datagrams(self, call: calls.ChannelCall) -> Datagrams:
+        channel = self._socket(call)
+        if not isinstance(channel, Datagrams):
+            raise os_error(errno.EISCONN)
+        return channel
+
+    def _open(self, call: calls.OpenSocket) -> None:
+        changes = self._channels.changes(call.channel)
+        kind = Stream if call.kind == calls.STREAM else Datagrams
+        self._channels.add(call.channel, kind(changes, self._sandbox))
+
+    def _accept(self, call: calls.Accept) -> tuple[TextAddress, TextAddress]:
+        accepted = self._stream(call).accept()
+        changes = self._channels.changes(call.connection)
+        self._channels.add(call.connection, Stream(changes, self._sandbox, accepted))
+        return accepted.remote, accepted.local
+
+    def _send(self, call: calls.Send) -> int:
+        channel = self._socket(call)
+        if isinstance(channel, Datagrams):
+            channel.socket.send(call.data)
+            return len(call.data)
+        taken = channel.connected().give(call.data)
+        if not taken and call.data:
+            raise os_error(errno.EAGAIN)
+        return taken
+
+    def _receive(self, call: calls.Receive) -> bytes:
+        data = self._stream(call).connected().take(calls.DATA_BYTES_MAX)
+        if data is None:
+            raise os_error(errno.EAGAIN)
+        return data
+
+    def _receive_from(self, call: calls.ReceiveFrom) -> tuple[bytes, str, int]:
+        datagram = self._datagrams(call).socket.take()
+        if datagram is None:
+            raise os_error(errno.EAGAIN)
+        data, (host, port) = datagram
+        return data, host, port
+
+    def _shutdown(self, call: calls.Shutdown) -> None:
+        stream = self._stream(call).connected()
+        if call.how != calls.SHUT_READING:
+            stream.finish()
+
+    def _close(self, call: calls.Close) -> None:
+        channel = self._channels.remove(call.channel)
+        if channel is not None:
+            channel.close(aborts=call.aborts)

@@ -1,0 +1,54 @@
+"""Chooses the latencies of a simulated world from its seed.
+
+With seed 0, latencies are fixed, and the steps of a scenario happen exactly at the times in its file. Every
+other seed has its own latencies. So things that happen at nearly the same time happen in another order, and
+this is where bugs hide.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+from dataclasses import dataclass
+
+from shoal.simulator.transport import Latency
+
+STORE = Latency(0.001, 0.0)
+"""The latency of an operation on the swarm's store with seed 0."""
+INSTANT = Latency(0.0, 0.0)
+
+
+@dataclass(frozen=True, slots=True)
+class Timing:
+    """The latencies of one world."""
+
+    fabric: Latency = Latency()  # noqa: RUF009 - a frozen value
+    store: Latency = STORE
+    """The round trip of each operation on the swarm's store."""
+    news: Latency = INSTANT
+    """The time from a change of the store to each watch that sees it."""
+    steps_s: float = 0.0
+    """The maximum delay of a step of a scenario."""
+
+
+def timing_of(seed: int) -> Timing:
+    """Choose the latencies for a seed."""
+    if seed == 0:
+        return Timing()
+    rng = random.Random(f"{seed}/timing")
+    return Timing(
+        fabric=_drawn(rng, 0.000_02, 0.005),
+        store=_drawn(rng, 0.000_2, 0.02),
+        news=_drawn(rng, 0.000_05, 0.05),
+        steps_s=_logarithmic(rng, 0.001, 0.1),
+    )
+
+
+def _drawn(rng: random.Random, least_s: float, most_s: float) -> Latency:
+    floor_s = _logarithmic(rng, least_s, most_s)
+    return Latency(floor_s, floor_s * rng.uniform(0.0, 4.0))
+
+
+def _logarithmic(rng: random.Random, least: float, most: float) -> float:
+    """Draw a number with a logarithmic distribution. It is rounded, because exp differs between machines."""
+    return round(math.exp(rng.uniform(math.log(least), math.log(most))), 7)

@@ -1,0 +1,246 @@
+"""Runs asyncio code on virtual time: when nothing is ready, the clock jumps to the next timer.
+
+    ready callbacks? --yes--> run them                       (time stands still)
+          | no
+    a timer pending? --yes--> now = its time, run it         (no waiting)
+          | no
+    Deadlock: every task waits for another
+
+The calls of a frozen node (task_owner.py) are kept until the node continues.
+
+It runs ordinary asyncio code that does no real I/O. There are two similar packages on PyPI. looptime needs 42
+empty rounds for each step, and waits in real time when nothing is left to do. async-solipsism has the GPL.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import math
+import selectors
+from collections import deque
+from collections.abc import Callable, Coroutine, Mapping
+from contextvars import Context
+from heapq import heappop, heappush
+from typing import Any, TypeVar, TypeVarTuple
+
+from shoal.node.seams import Timer
+from shoal.simulator.task_owner import TaskOwner, owner_of
+
+Result = TypeVar("Result")
+Arguments = TypeVarTuple("Arguments")
+
+EPOCH_S = 1_767_225_600.0
+"""The date at virtual time 0: 2026-01-01T00:00:00Z, the same in every run."""
+GARBAGE_THRESHOLDS = (100_000, 50, 100)
+"""Thresholds for gc.set_threshold. Collections are rare, because worlds are large and have little garbage."""
+
+
+class Deadlock(RuntimeError):
+    """No callback is ready and no timer is set, so the simulation would wait for ever."""
+
+
+class _NoFiles(selectors.BaseSelector):
+    """Replaces the selector of the event loop. There are no files to wait for."""
+
+    def __init__(self) -> None:
+        self._registered: dict[Any, selectors.SelectorKey] = {}
+
+    def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        key = self._registered[fileobj] = selectors.SelectorKey(fileobj, 0, events, data)
+        return key
+
+    def unregister(self, fileobj: Any) -> selectors.SelectorKey:
+        return self._registered.pop(fileobj)
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        return []
+
+    def get_map(self) -> Mapping[Any, selectors.SelectorKey]:
+        return self._registered
+
+
+class VirtualLoop(asyncio.SelectorEventLoop):
+    """An event loop on virtual time. ``time()`` starts at 0. When a timer fires, it is exactly the timer's
+    own time.
+
+    It uses two private names of asyncio: ``_ready``, the callbacks to run, and ``_run_once``, one round.
+    """
+
+    _ready: deque[asyncio.Handle]
+
+    def __init__(self) -> None:
+        self._virtual_now = 0.0
+        self._frozen: dict[TaskOwner, list[asyncio.Handle]] = {}
+        self._timers: list[tuple[float, int, asyncio.TimerHandle]] = []
+        """A heap. Timers for the same time are in the order in which they were set."""
+        self._timers_set = 0
+        super().__init__(_NoFiles())
+
+    def time(self) -> float:
+        """Return the virtual seconds since the start of the loop."""
+        return self._virtual_now
+
+    def call_at(
+        self,
+        when: float,
+        callback: Callable[[*Arguments], object],
+        *args: *Arguments,
+        context: Context | None = None,
+    ) -> asyncio.TimerHandle:
+        """As in asyncio."""
+        timer = asyncio.TimerHandle(when, callback, args, self, context)
+        self._timers_set += 1
+        heappush(self._timers, (when, self._timers_set, timer))
+        return timer
+
+    def _run_once(self) -> None:
+        """Run the callbacks that are ready, or the next timers. New callbacks wait for the next round."""
+        ready, timers = self._ready, self._timers
+        if not ready:
+            while timers and timers[0][2].cancelled():
+                heappop(timers)
+            if not timers:
+                raise Deadlock("every task waits, and no timer is set")
+            self._virtual_now = max(self._virtual_now, timers[0][0])
+        while timers and timers[0][0] <= self._virtual_now:
+            ready.append(heappop(timers)[2])
+        for _ in range(len(ready)):
+            handle = ready.popleft()
+            if not handle.cancelled():
+                handle._run()
+
+    # -- frozen nodes -----------------------------------------------------------------------------
+
+    def call_soon(
+        self,
+        callback: Callable[[*Arguments], object],
+        *args: *Arguments,
+        context: Context | None = None,
+    ) -> asyncio.Handle:
+        """As in asyncio. A call of a frozen node waits until the node continues."""
+        if self._frozen and (held := self._frozen.get(owner_of(context))) is not None:
+            handle = asyncio.Handle(callback, args, self, context)
+            held.append(handle)
+            return handle
+        handle = asyncio.Handle(callback, args, self, context)
+        self._ready.append(handle)
+        return handle
+
+    def freeze(self, owner: TaskOwner) -> None:
+        """Stop all tasks of an owner."""
+        self._frozen.setdefault(owner, [])
+
+    def thaw(self, owner: TaskOwner) -> None:
+        """Continue the tasks of an owner, and run the calls that have waited in their order."""
+        for handle in self._frozen.pop(owner, []):
+            self.call_soon(_run_unless_cancelled, handle)
+
+    def is_frozen(self, owner: TaskOwner) -> bool:
+        """Return whether the tasks of an owner are stopped."""
+        return owner in self._frozen
+
+
+class SteppedLoop(VirtualLoop):
+    """A loop that can stop between two moments, when all of the first one is done."""
+
+    _goal: tuple[float, Callable[[], bool]] | None = None
+
+    def run_until(self, at: float, is_enough: Callable[[], bool] = lambda: False) -> None:
+        """Run until this virtual time, or to the end of the first moment after which it is enough."""
+        self._goal = at, is_enough
+        try:
+            self.run_forever()
+        finally:
+            self._goal = None
+
+    def _run_once(self) -> None:
+        timers = self._timers
+        if self._goal is not None and not self._ready:
+            while timers and timers[0][2].cancelled():
+                heappop(timers)
+            at, is_enough = self._goal
+            following = timers[0][0] if timers else math.inf
+            if following > self._virtual_now and is_enough():
+                return self.stop()
+            if following > max(at, self._virtual_now):
+                self._virtual_now = max(at, self._virtual_now)
+                return self.stop()
+        return super()._run_once()
+
+
+def _run_unless_cancelled(handle: asyncio.Handle) -> None:
+    if not handle.cancelled():
+        handle._run()
+
+
+def run(main: Coroutine[Any, Any, Result]) -> Result:
+    """Run a coroutine to its end in a new loop on virtual time. Raises Deadlock."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(*GARBAGE_THRESHOLDS)
+    try:
+        with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+            return runner.run(main)
+    finally:
+        gc.set_threshold(*thresholds)
+
+
+class VirtualClock:
+    """Shows the time of an event loop (Clock in node/seams.py)."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+
+    def now(self) -> float:
+        """Return the virtual seconds since the start of the loop."""
+        return self._loop.time()
+
+    def wall(self) -> float:
+        """Return the date as Unix time."""
+        return EPOCH_S + self._loop.time()
+
+    async def sleep(self, seconds: float) -> None:
+        """Wait for this time."""
+        await asyncio.sleep(seconds)
+
+    def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
+        """Call a function at this time."""
+        return self._loop.call_at(when, callback)
+
+
+class NodeClock(VirtualClock):
+    """The clock of a node. If a timer is due while the node is frozen, it fires when the node continues."""
+
+    _loop: VirtualLoop
+
+    def __init__(self, loop: VirtualLoop, owner: TaskOwner) -> None:
+        super().__init__(loop)
+        self._owner = owner
+
+    def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
+        """See node/seams.py."""
+        return _NodeTimer(self._loop, self._owner, when, callback)
+
+
+class _NodeTimer:
+    """A timer that waits if its node is frozen."""
+
+    __slots__ = ("_callback", "_handle", "_loop", "_owner")
+
+    def __init__(
+        self, loop: VirtualLoop, owner: TaskOwner, when: float, callback: Callable[[], None]
+    ) -> None:
+        self._loop = loop
+        self._owner = owner
+        self._callback = callback
+        self._handle: asyncio.Handle = loop.call_at(when, self._fire)
+
+    def cancel(self) -> None:
+        """See node/seams.py."""
+        self._handle.cancel()
+
+    def _fire(self) -> None:
+        if self._loop.is_frozen(self._owner):
+            self._handle = self._loop.call_soon(self._callback, context=self._owner.context)
+        else:
+            self._callback()

@@ -1,0 +1,217 @@
+"""Plays a scenario in a simulated world."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import math
+import sys
+import zlib
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from dataclasses import dataclass
+from typing import TypeAlias
+
+import msgspec
+
+from shoal.node.seams import Channel
+from shoal.report.difference import first_difference
+from shoal.scenario.chaos import drawn
+from shoal.scenario.director import Director, Emit, ignore
+from shoal.scenario.exchanges import Exchange, describe_exchange
+from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.model import AnyStep, Scenario
+from shoal.scenario.result import Line, Message, Result
+from shoal.scenario.testbed import NotHere
+from shoal.scenario.validation import all_programs, is_python, live_only
+from shoal.simulator import loop
+from shoal.simulator.kernel.runtime import require_jails
+from shoal.simulator.latencies import timing_of
+from shoal.simulator.messages import MessageLog
+from shoal.simulator.testbed import SimStage
+from shoal.simulator.world import World, WorldListener, random_numbers
+
+FORM_S = 1.0
+"""How long the nodes have to find each other before the scenario is set up."""
+
+
+UNSEEDED = frozenset({"at", "lasts", "id", "files"})
+"""The fields of a step that do not decide its delay."""
+ROUNDING_S = 1e-5
+"""Times of failures are rounded: a run until a failure includes it."""
+
+
+AtEnd: TypeAlias = Callable[[SimStage], Awaitable[None]]
+Watch: TypeAlias = Callable[[World, SimStage], Coroutine[None, None, None]]
+
+
+@dataclass(frozen=True, slots=True)
+class _Way:
+    """How a scenario is played: see `play`."""
+
+    emit: Emit
+    trace: bool
+    until: float
+    at_end: AtEnd | None
+    watch: Watch | None = None
+    is_replay: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Played:
+    """A result, and the log of all nodes as text. On request, it has all datagrams and exchanges."""
+
+    result: Result
+    trace: str
+
+
+def play(
+    scenario: Scenario,
+    seed: int = 0,
+    *,
+    emit: Emit = ignore,
+    trace: bool = False,
+    until: float = math.inf,
+    at_end: AtEnd | None = None,
+) -> Played:
+    """Play a scenario to its end, or until a moment. In that case, the result has the messages before it.
+
+    ``at_end`` gets the stage while the world still exists.
+    Raises NotHere if it needs a live cluster, Unavailable if this machine has no jails for its programs, and
+    ConfigError for a wrong setting.
+    """
+    check_playable(scenario)
+    way = _Way(emit, trace, until + ROUNDING_S, at_end)
+    return loop.run(_play(drawn(scenario, seed), seed, way))
+
+
+def check_playable(scenario: Scenario) -> None:
+    """Raise NotHere if no simulation can play a scenario, and Unavailable if this machine lacks its jails."""
+    for _, reason in live_only(scenario):
+        raise NotHere(reason)
+    if any(is_python(program) for _, program in all_programs(scenario)):
+        require_jails(str(scenario.settings.get("python") or sys.executable))
+
+
+def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
+    """Play a scenario. ``watch`` runs beside it, and is cancelled at its end. Raises as `play` does."""
+    check_playable(scenario)
+    return loop.run(_play(drawn(scenario, seed), seed, _Way(ignore, False, math.inf, None, watch))).result
+
+
+def replayed(scenario: Scenario, result: Result) -> Result:
+    """Play a failed seed again, and add the first difference between the two runs, if there is one."""
+    if not result.run_log:
+        return result
+    again = loop.run(
+        _play(drawn(scenario, result.seed), result.seed, _Way(ignore, False, math.inf, None, None, True))
+    )
+    differs = first_difference(result.run_log, again.result.run_log)
+    return msgspec.structs.replace(result, run_log=(), replay_differs=differs)
+
+
+def with_messages(scenario: Scenario, result: Result) -> Result:
+    """Add the messages of containers before the first failure. For this, the run is played again.
+
+    A run that records them is slower, and most runs have nothing to explain.
+    """
+    again = play(scenario, result.seed, until=result.failures[0].at).result
+    return msgspec.structs.replace(result, messages=again.messages, printed=again.printed)
+
+
+class _Tracer(WorldListener):
+    """Writes all datagrams and exchanges to the log of a world."""
+
+    def __init__(self, world: World) -> None:
+        self._log = world.log
+        world.listeners.append(self)
+        world.fabric.taps.append(self._datagram_sent)
+
+    def exchange_ended(self, exchange: Exchange) -> None:
+        """See WorldListener."""
+        self._log.emit(exchange.node, describe_exchange(exchange), {}, is_detail=True)
+
+    def _datagram_sent(self, channel: Channel, source: str, destination: str, datagram: bytes) -> None:
+        fields: dict[str, object] = {
+            "channel": channel.value,
+            "from": source,
+            "to": destination,
+            "bytes": len(datagram),
+            "crc32": f"{zlib.crc32(datagram):08x}",
+        }
+        self._log.emit("fabric", "sent", fields, is_detail=True)
+
+
+async def _play(scenario: Scenario, seed: int, way: _Way) -> Played:
+    timing = timing_of(seed)
+    world = World(seed, scenario.nodes, timing=timing, settings=scenario.settings)
+    stage = SimStage(world)
+    messages = MessageLog(world) if way.until < math.inf else None
+    log = world.log.telemetry("scenario")
+
+    def late(step: AnyStep) -> float:
+        return round(random_numbers(world.seed, f"late/{_key(step)}").uniform(0.0, timing.steps_s), 6)
+
+    def log_and_emit(at: float, what: str) -> None:
+        log.emit("said", what=what)
+        way.emit(at, what)
+
+    if way.trace:
+        _Tracer(world)
+    director = Director(scenario, stage, checkers(scenario.invariants), emit=log_and_emit, late=late)
+    async with world:
+        await world.clock.sleep(FORM_S)
+        watching = asyncio.create_task(way.watch(world, stage)) if way.watch else None
+        result = await director.play(seed, way.until)
+        if watching is not None:
+            watching.cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await watching
+        start = world.clock.now() - stage.now()
+        if messages is not None:
+            result = _with_messages(result, messages.until(way.until, start), stage.printed())
+        if way.at_end is not None:
+            await way.at_end(stage)
+        printed = tuple(stage.printed())
+        await world.end()
+    result = _with_story(result, world, start)
+    if result.verdict.findings or way.is_replay:
+        # Of equal times, what a program printed comes first: it is the cause, and the story the effect.
+        run_log = sorted((*printed, *result.story), key=lambda line: line.at)
+        result = msgspec.structs.replace(result, run_log=tuple(run_log))
+    return Played(result, world.log.text())
+
+
+def _key(step: AnyStep) -> str:
+    """Return the name of the rng that delays a step.
+
+    It stays the same if other steps are left out, if this one is moved or shortened, if the checkout lies
+    elsewhere, and if a later release adds a field with a default.
+    """
+    fields = {
+        field.encode_name: value
+        for field in msgspec.structs.fields(step)
+        if (value := getattr(step, field.name)) != field.default and field.name not in UNSEEDED
+    }
+    return f"{type(step).__struct_config__.tag}/{json.dumps(fields, sort_keys=True, default=lambda _: None)}"
+
+
+def _with_messages(result: Result, messages: tuple[Message, ...], printed: Sequence[Line]) -> Result:
+    """Add the last messages, and what containers printed meanwhile."""
+    begin = messages[0].at if messages else 0.0
+    lines = tuple(line for line in printed if line.at >= begin)
+    return msgspec.structs.replace(result, messages=messages, printed=lines)
+
+
+def _with_story(result: Result, world: World, start: float) -> Result:
+    """Add the events of the nodes to the story, and the crashes at their end to the verdict."""
+    lines = []
+    for event in world.log.events:
+        fields = dict(event.fields)
+        at = round(event.at - start, 9) + 0.0
+        what = str(fields.get("what", "")) if event.node == "scenario" else event.words()
+        if not event.is_detail:
+            lines.append(Line(at=at, who=event.node, what=what))
+    return msgspec.structs.replace(
+        result, story=tuple(lines), verdict=result.verdict + world.log.crashes.take(start)
+    )

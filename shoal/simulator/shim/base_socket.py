@@ -1,0 +1,192 @@
+"""The descriptor, timeout and options of a socket."""
+
+from __future__ import annotations
+
+import _socket as real
+import errno
+import os
+import warnings
+from typing import Any, ClassVar
+
+from . import simulation
+from .arguments import c_int
+from .descriptors import add, close, error, open_files, refuse
+from .network_sockets import DATAGRAM, STREAM, NetworkSocket
+from .simulation import ENDED, WRITABLE
+from .unix_sockets import UNIX, UnixDatagrams, UnixStream
+
+INET = int(real.AF_INET)
+_ABORTS = b"\x01\x00\x00\x00\x00\x00\x00\x00"
+"""SO_LINGER with a time of 0: close() resets the connection (socket(7))."""
+
+
+class BaseSocket:
+    """What sockets have without a connection: a descriptor, a timeout and options."""
+
+    __slots__ = ("_family", "_file", "_number", "_options", "_proto", "_timeout", "_type")
+    default_timeout: ClassVar[float | None] = None
+
+    def __init__(self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
+        self._number = -1
+        self._options: dict[tuple[int, int], Any] = {}
+        self._timeout = 0.0 if type > 0 and type & real.SOCK_NONBLOCK else BaseSocket.default_timeout
+        if fileno is not None:
+            self._file = self._opened(fileno)
+            self._number = fileno
+        else:
+            kind = STREAM if type == -1 else int(type)
+            self._file = self._open(INET if family == -1 else int(family), kind, max(int(proto), 0))
+            self._number = min(self._file.numbers)
+        self._file.is_blocking = self._timeout is None
+        self._family: int = self._file.family
+        self._type: int = self._file.kind
+        self._proto = max(int(proto), 0)
+
+    @staticmethod
+    def _opened(number: Any) -> Any:
+        if c_int(number) < 0:
+            raise ValueError("negative file descriptor")
+        file = open_files.get(number)
+        if file is None:
+            os.fstat(number)  # EBADF, if it is no file of the machine either
+        if file is None or not file.is_socket:
+            raise error(errno.ENOTSOCK)
+        return file
+
+    @staticmethod
+    def _open(family: int, kind: int, protocol: int) -> Any:
+        kind &= 15  # without SOCK_NONBLOCK and SOCK_CLOEXEC
+        if family == real.AF_INET6:
+            raise error(errno.EAFNOSUPPORT)
+        if family not in (INET, UNIX):
+            refuse("only IPv4 sockets reach other containers")
+        if kind not in (STREAM, DATAGRAM):
+            refuse("raw sockets are not for programs here")
+        if family == UNIX:
+            local = UnixStream() if kind == STREAM else UnixDatagrams()
+            add(local)
+            return local
+        if protocol not in (0, real.IPPROTO_TCP if kind == STREAM else real.IPPROTO_UDP):
+            raise error(errno.EPROTONOSUPPORT)
+        file = NetworkSocket(kind)
+        file.open()
+        return file
+
+    # -- the descriptor ---------------------------------------------------------------------------
+
+    def fileno(self) -> int:
+        """See socket.socket."""
+        return self._number
+
+    def detach(self) -> int:
+        """See socket.socket."""
+        number, self._number = self._number, -1
+        return number
+
+    def close(self) -> None:
+        """See socket.socket."""
+        number = self.detach()
+        if number >= 0:
+            close(number)
+
+    def __del__(self) -> None:
+        if getattr(self, "_number", -1) in open_files:
+            warnings.warn(f"unclosed {self!r}", ResourceWarning, stacklevel=1, source=self)
+            self.close()
+
+    def __repr__(self) -> str:
+        kind = f"family={self._family}, type={self._type}, proto={self._proto}"
+        return f"<socket object, fd={self._number}, {kind}>"
+
+    @property
+    def family(self) -> int:
+        """See socket.socket."""
+        return self._family
+
+    @property
+    def type(self) -> int:
+        """See socket.socket."""
+        return self._type
+
+    @property
+    def proto(self) -> int:
+        """See socket.socket."""
+        return self._proto
+
+    @property
+    def timeout(self) -> float | None:
+        """Seconds; None waits for ever."""
+        return self._timeout
+
+    def gettimeout(self) -> float | None:
+        """See socket.socket."""
+        return self._timeout
+
+    def settimeout(self, timeout: float | None) -> None:
+        """See socket.socket."""
+        if timeout is not None and timeout < 0:
+            raise ValueError("Timeout value out of range")
+        if self._number < 0:
+            raise error(errno.EBADF)
+        self._timeout = None if timeout is None else float(timeout)
+        self._file.is_blocking = timeout is None
+
+    def setblocking(self, flag: bool) -> None:
+        """See socket.socket."""
+        self.settimeout(None if flag else 0.0)
+
+    def getblocking(self) -> bool:
+        """See socket.socket."""
+        return self._timeout != 0.0
+
+    def _ready(self, bits: int, flags: int = 0) -> Any:
+        """Wait until the socket is ready, and return its file. Raises OSError EBADF, EAGAIN, TimeoutError."""
+        if self._number < 0:
+            raise error(errno.EBADF)
+        file = self._file
+        if not file.ready & bits:
+            file.wait(bits, 0.0 if flags & real.MSG_DONTWAIT else self._timeout)
+        if file.is_closed:
+            raise error(errno.EBADF)
+        return file
+
+    def _ask(self, call: str, *arguments: object) -> Any:
+        """Ask the simulation about this socket."""
+        if self._number < 0:
+            raise error(errno.EBADF)
+        if self._family == UNIX:
+            raise error(errno.EOPNOTSUPP)
+        return simulation.ask(call, self._file.channel.number, *arguments)
+
+    def _error(self) -> int:
+        """Return the errno with which the connection has failed, once; 0 if it has not."""
+        if self._family == UNIX or self._file.ready & (WRITABLE | ENDED) == WRITABLE:
+            return 0
+        return int(self._ask("error"))
+
+    # -- options ----------------------------------------------------------------------------------
+
+    def getsockopt(self, level: int, option: int, buflen: int = 0) -> Any:
+        """See socket.socket. Options that were set are remembered."""
+        if level == real.SOL_SOCKET:
+            if option == real.SO_ERROR:
+                return self._error()
+            if option == real.SO_TYPE:
+                return self._type
+            if option in (real.SO_SNDBUF, real.SO_RCVBUF):
+                return self._options.get((level, option), 212_992)
+        value = self._options.get((level, option), 0)
+        return value if not buflen or isinstance(value, bytes) else int(value).to_bytes(buflen, "little")
+
+    def setsockopt(self, level: int, option: int, value: Any, optlen: int | None = None) -> None:
+        """See socket.socket."""
+        if self._number < 0:
+            raise error(errno.EBADF)
+        if level == real.IPPROTO_IP and option in (
+            real.IP_ADD_MEMBERSHIP,
+            getattr(real, "IP_ADD_SOURCE_MEMBERSHIP", -1),
+        ):
+            refuse("multicast is not carried")
+        if level == real.SOL_SOCKET and option == real.SO_LINGER and isinstance(self._file, NetworkSocket):
+            self._file.aborts = bytes(value) == _ABORTS
+        self._options[level, option] = value

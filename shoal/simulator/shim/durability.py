@@ -1,0 +1,184 @@
+"""Tells the simulation what the program does for its files to survive a power failure.
+
+Nobody syncs real files here, for they lie in memory. The simulation keeps a record of what would be on a
+disk, and takes the rest away when the host dies.
+"""
+
+from __future__ import annotations
+
+import builtins
+import errno
+import io
+import json
+import os
+import posix
+import stat
+from typing import Any
+
+from ...linux import syscalls
+from . import file_locks, file_times, simulation
+from .descriptors import error, number_of, open_files
+from .file_times import Watched, absolute
+from .simulation import later
+from .threads import look
+
+SYNCED_WRITES = os.O_SYNC | os.O_DSYNC
+SYNCED_WRITE = 2 | 4
+"""RWF_DSYNC and RWF_SYNC of pwritev(2)."""
+INODES_MAX = 65_536
+
+_synchronous: dict[int, None] = {}
+"""The inodes of the files that were opened with O_SYNC or O_DSYNC."""
+_written: dict[str, None] = {}
+"""The paths of those that have changed since the simulation was told."""
+_nameless: dict[int, None] = {}
+"""The inodes of the files that were synced while they had no name (O_TMPFILE)."""
+
+
+def encoded(path: str) -> str:
+    """Return a path for a call, with a character for each byte: it need not be UTF-8."""
+    return os.fsencode(path).decode("latin-1")
+
+
+def _remember(table: dict[int, None], inode: int) -> None:
+    table[inode] = None
+    if len(table) > INODES_MAX:
+        del table[next(iter(table))]
+
+
+def sync_path(path: str) -> None:
+    """Sync the file or directory at an absolute path; with "", all. Raises OSError."""
+    if simulation.connection >= 0:
+        look()  # so time passes for a program that only syncs
+        settle()
+        simulation.ask("synced", encoded(path))
+
+
+def sync_file(path: str, found: os.stat_result) -> None:
+    """Sync a file that was last seen at ``path``. Raises OSError."""
+    if simulation.connection < 0 or found.st_dev != Watched.disk:
+        return  # no power failure touches it
+    look()
+    settle()
+    if not _is_at(path, found):
+        path = _search(found) if found.st_nlink else ""
+    if path:
+        simulation.ask("synced", encoded(path))
+    else:
+        _remember(_nameless, found.st_ino)
+
+
+def _is_at(path: str, found: os.stat_result) -> bool:
+    try:
+        return os.path.samestat(posix.lstat(path), found)
+    except OSError:
+        return False
+
+
+def _search(found: os.stat_result) -> str:
+    """Return a path of a file that has lost the name by which it was opened; "" if it has none."""
+    places = ["/"]
+    for place in places:
+        try:
+            there = posix.lstat(place)
+            if os.path.samestat(there, found):
+                return place
+            if stat.S_ISDIR(there.st_mode) and there.st_dev == found.st_dev:
+                places += [os.path.join(place, name) for name in sorted(posix.listdir(place))]
+        except PermissionError:
+            continue
+    return ""
+
+
+def fsync(fd: Any) -> None:
+    """See os.fsync."""
+    number = number_of(fd)
+    if number not in open_files:
+        sync_file(file_times.path_of(number), posix.fstat(number))
+    elif number > 2:  # programs sync their output, too, which may be a file on a real host
+        raise error(errno.EINVAL)
+
+
+def sync() -> None:
+    """See os.sync."""
+    sync_path("")
+
+
+def syncs_itself(path: str) -> None:
+    """All that is written to a file counts as synced from now on, and to those with a longer name."""
+    later(json.dumps(["syncs_itself", encoded(path)]))
+
+
+def settle() -> bool:
+    """Bring the times of files up to date, and sync those with O_SYNC. Return whether that took a call."""
+    file_times.settle()
+    if not _written:
+        return False
+    while _written:  # as earlier calls, they take no time: the program may have told others already
+        later(json.dumps(["synced", encoded(_written.popitem()[0])]))
+    simulation.ask("nothing")
+    return True
+
+
+def _on_write(path: str, found: os.stat_result) -> None:
+    if path and found.st_ino in _synchronous:
+        number = posix.open(path, os.O_RDONLY | syscalls.O_PATH)
+        _written[file_times.path_of(number) or os.path.normpath(path)] = None  # without links
+        posix.close(number)
+
+
+def _emptied(file: Any, dir_fd: int | None = None) -> None:
+    """A file is opened to be written anew."""
+    if simulation.connection >= 0 and not isinstance(file, int):
+        path = absolute(file, dir_fd)
+        if os.access(path, os.F_OK):
+            later(json.dumps(["emptied", encoded(os.path.realpath(path))]))
+
+
+def _os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+    """See os.open."""
+    if flags & os.O_TRUNC:
+        _emptied(path, dir_fd)
+    number = posix.open(path, flags, mode, dir_fd=dir_fd)
+    if simulation.connection >= 0:
+        file_locks.opened(number)
+        if flags & (file_times.WRITING | os.O_CREAT):
+            file_times.writes(absolute(path, dir_fd))
+        if flags & SYNCED_WRITES:
+            _remember(_synchronous, posix.fstat(number).st_ino)
+    return number
+
+
+def _link(src: Any, dst: Any, **named: Any) -> None:
+    """See os.link."""
+    posix.link(src, dst, **named)
+    path = absolute(dst, named.get("dst_dir_fd"))
+    if _nameless and posix.lstat(path).st_ino in _nameless:
+        sync_path(os.path.realpath(path))
+
+
+def install() -> None:
+    """Replace what syncs and empties files."""
+    real_open, real_pwritev = io.open, os.pwritev
+
+    def open_file(file: Any, mode: str = "r", *arguments: Any, **named: Any) -> Any:
+        if "w" in mode:
+            _emptied(file)
+        opened = real_open(file, mode, *arguments, **named)
+        if not isinstance(file, int):
+            file_locks.opened(opened.fileno())
+        return opened
+
+    def pwritev(fd: int, buffers: Any, offset: int, flags: int = 0, /) -> int:
+        """See os.pwritev."""
+        count = real_pwritev(fd, buffers, offset, flags)
+        if flags & SYNCED_WRITE:
+            fsync(fd)
+        return count
+
+    builtins.open = io.open = open_file
+    os.open, os.link, os.pwritev = _os_open, _link, pwritev
+    os.fsync = os.fdatasync = fsync
+    os.sync = sync
+    Watched.on_write = _on_write
+    simulation.settle = settle

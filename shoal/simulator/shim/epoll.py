@@ -1,0 +1,100 @@
+"""Replaces select.epoll, which trio and some servers use."""
+
+from __future__ import annotations
+
+import errno
+from typing import Any
+
+from .descriptors import OpenFile, add, close, error, number_of, open_files, refuse
+from .polling import POLLERR, POLLHUP, POLLIN, POLLOUT, POLLPRI, is_open, poll_once
+
+EPOLLET, EPOLLONESHOT = 1 << 31, 1 << 30
+CONSTANTS = {
+    "EPOLLIN": POLLIN, "EPOLLPRI": POLLPRI, "EPOLLOUT": POLLOUT, "EPOLLERR": POLLERR, "EPOLLHUP": POLLHUP,
+    "EPOLLRDHUP": 0x2000, "EPOLLET": EPOLLET, "EPOLLONESHOT": EPOLLONESHOT, "EPOLLEXCLUSIVE": 1 << 28,
+    "EPOLLRDNORM": 0x40, "EPOLLRDBAND": 0x80, "EPOLLWRNORM": 0x100, "EPOLLWRBAND": 0x200, "EPOLLMSG": 0x400,
+    "EPOLL_CLOEXEC": 0o2000000,
+}  # fmt: skip
+
+
+class Epoll:
+    """See select.epoll. What it watches is told again and again while it is ready."""
+
+    def __init__(self, sizehint: int = -1, flags: int = 0) -> None:
+        if sizehint != -1 and sizehint <= 0:
+            raise ValueError("negative sizehint")
+        if flags not in (0, CONSTANTS["EPOLL_CLOEXEC"]):
+            raise OSError(22, "Invalid argument")
+        self._wanted: dict[int, int] = {}
+        self._number = add(OpenFile())
+
+    def fileno(self) -> int:
+        """See select.epoll."""
+        self._check()
+        return self._number
+
+    @property
+    def closed(self) -> bool:
+        """Whether it is closed."""
+        return self._number < 0
+
+    def close(self) -> None:
+        """See select.epoll."""
+        if self._number >= 0:
+            close(self._number)
+            self._number = -1
+
+    def __enter__(self) -> Epoll:
+        self._check()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _check(self) -> None:
+        if self._number < 0:
+            raise ValueError("I/O operation on closed epoll object")
+
+    def register(self, fd: Any, eventmask: int = POLLIN | POLLPRI | POLLOUT) -> None:
+        """See select.epoll. Raises FileExistsError."""
+        self._check()
+        number = number_of(fd)
+        if number in self._wanted:
+            raise FileExistsError(17, "File exists")
+        if number not in open_files:
+            raise error(errno.EPERM if is_open(number) else errno.EBADF)
+        self._want(number, eventmask)
+
+    def modify(self, fd: Any, eventmask: int) -> None:
+        """See select.epoll. Raises FileNotFoundError."""
+        self._check()
+        number = number_of(fd)
+        if number not in self._wanted:
+            raise FileNotFoundError(2, "No such file or directory")
+        self._want(number, eventmask)
+
+    def _want(self, number: int, eventmask: int) -> None:
+        if eventmask & EPOLLET:
+            refuse("an epoll object here tells what is ready, not what has changed (EPOLLET)")
+        self._wanted[number] = eventmask
+
+    def unregister(self, fd: Any) -> None:
+        """See select.epoll. Raises FileNotFoundError."""
+        self._check()
+        if self._wanted.pop(number_of(fd), None) is None:
+            raise FileNotFoundError(2, "No such file or directory")
+
+    def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
+        """See select.epoll. The timeout is in seconds."""
+        self._check()
+        if maxevents != -1 and maxevents <= 0:
+            raise ValueError(f"maxevents must be greater than 0, got {maxevents}")
+        for number in [number for number in self._wanted if not is_open(number)]:
+            del self._wanted[number]  # who closes a file need not unregister it (epoll(7))
+        found = poll_once(self._wanted, None if timeout is None or timeout < 0 else timeout)
+        if maxevents > 0:
+            found = found[:maxevents]
+        for number, _ in found:
+            if self._wanted[number] & EPOLLONESHOT:
+                self._wanted[number] = EPOLLONESHOT
+        return found

@@ -1,0 +1,114 @@
+"""Replaces stat and its relatives: times, inode numbers and devices follow from the seed.
+
+The kernel's inode numbers depend on all earlier worlds of the process. The simulation numbers the files of a
+host as its programs meet them, so a number outlives its program.
+"""
+
+from __future__ import annotations
+
+import os
+import posix
+from contextlib import suppress
+from typing import Any
+
+from . import file_times, simulation
+from .arguments import c_int
+from .clock import NANOSECONDS
+from .descriptors import open_files
+from .file_times import Watched, is_real
+from .threads import look
+
+MACHINE_NS = 1_735_689_600 * NANOSECONDS
+"""The time of the files that belong to this machine: 2025-01-01, a year before a simulation begins."""
+INODES_MAX = 1 << 18
+OWN_DEVICE = 1
+PADDING = 10**12
+"""Gives the kernel's numbers one size. Otherwise they would move the addresses of the program's objects."""
+
+_devices: dict[int, int] = {}
+_inodes: dict[tuple[int, int], int] = {}
+_last_inode = 1
+
+
+def inode_number(device: int, inode: int) -> int:
+    """Return the number that the program sees for an inode of the kernel."""
+    global _last_inode
+    key = device + PADDING, inode + PADDING
+    if key not in _inodes:
+        if len(_inodes) >= INODES_MAX:
+            del _inodes[next(iter(_inodes))]
+        _last_inode += 1
+        _inodes[key] = simulation.ask("inode", key[1]) if device == Watched.disk else _last_inode
+    return _inodes[key]
+
+
+def _is_read_only(path: Any, how: dict[str, Any]) -> bool:
+    if isinstance(path, int):
+        return bool(posix.statvfs(path).f_flag & os.ST_RDONLY)
+    place = file_times.absolute(path, how.get("dir_fd"))
+    try:
+        mount = posix.statvfs(place if how.get("follow_symlinks", True) else os.path.dirname(place) or "/")
+    except OSError:  # dir_fd has no path
+        return True
+    return bool(mount.f_flag & os.ST_RDONLY)
+
+
+def _times(path: Any, found: os.stat_result, how: dict[str, Any]) -> tuple[int, int, int]:
+    """Return the virtual atime, mtime and ctime of a file."""
+    is_own = found.st_dev == Watched.disk
+    if not is_own and _is_read_only(path, how):
+        return MACHINE_NS, MACHINE_NS, MACHINE_NS
+    if Watched.relabelled or (not is_own and is_real(found.st_mtime_ns)):
+        file_times.settle()
+        found = posix.stat(path, **how)
+    if is_own and is_real(found.st_mtime_ns):
+        with suppress(OSError):  # it is mounted read-only, or the jail has made it
+            file_times.stamp(path, found, **how)
+            found = posix.stat(path, **how)
+    if is_real(found.st_mtime_ns):
+        return MACHINE_NS, MACHINE_NS, MACHINE_NS
+    accessed = found.st_mtime_ns if is_real(found.st_atime_ns) else found.st_atime_ns
+    return accessed, found.st_mtime_ns, file_times.change_time(found)
+
+
+def status(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> os.stat_result:
+    """See os.stat."""
+    how: dict[str, Any] = {"dir_fd": dir_fd, "follow_symlinks": follow_symlinks}
+    if simulation.connection < 0:
+        return posix.stat(path, **how)
+    look()  # the program may wait for a file in a loop
+    if isinstance(path, int) and path in open_files:
+        return open_files[path].status()
+    found = posix.stat(path, **how)
+    times = _times(path, found, how)
+    fields: dict[str, float] = {name: getattr(found, name) for name in ("st_blksize", "st_blocks", "st_rdev")}
+    for name, nanoseconds in zip(("st_atime", "st_mtime", "st_ctime"), times):  # noqa: B905 - Python 3.9
+        fields[name], fields[f"{name}_ns"] = nanoseconds / NANOSECONDS, nanoseconds
+    device = OWN_DEVICE
+    if found.st_dev != Watched.disk:
+        device = _devices.setdefault(found.st_dev, OWN_DEVICE + 1 + len(_devices))
+    seconds = (nanoseconds // NANOSECONDS for nanoseconds in times)
+    inode = inode_number(found.st_dev, found.st_ino)
+    return os.stat_result((found.st_mode, inode, device, *found[3:7], *seconds), fields)
+
+
+def _of_link(path: Any, *, dir_fd: int | None = None) -> os.stat_result:
+    """See os.lstat."""
+    return status(path, dir_fd=dir_fd, follow_symlinks=False)
+
+
+def _of_open_file(fd: int) -> os.stat_result:
+    """See os.fstat."""
+    return status(c_int(fd))
+
+
+def _access(path: Any, mode: int, **named: Any) -> bool:
+    """See os.access."""
+    look()
+    return posix.access(path, mode, **named)
+
+
+def install() -> None:
+    """Replace the functions of os."""
+    os.stat, os.lstat, os.fstat = status, _of_link, _of_open_file
+    os.access = _access

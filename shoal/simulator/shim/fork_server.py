@@ -1,0 +1,159 @@
+"""Starts the programs of containers: each is a fork of this process, which has imported all that they share.
+
+    simulation --"start this", and a socket--> fork server --fork--> the program, which has the socket now
+
+Each program lives in a jail of its own (jail.py).
+"""
+
+from __future__ import annotations
+
+import _socket as real
+import array
+import json
+import os
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from . import replacing  # first: it replaces threads, and ctypes imports threading in newer Pythons
+
+# isort: split
+from ...linux import jail, syscalls
+from . import executable, futures, threads, unsent_output
+
+CONTROL = 200
+"""The descriptor of the socket to the simulation."""
+REQUEST_BYTES_MAX = 1 << 20
+FILES_MAX = 8
+"""Open files that come with a request."""
+DISK_BYTES_MAX, DISK_FILES_MAX = 1 << 30, 200_000
+"""For the files of all programs of one simulation."""
+SMALL_INT_MAX = 256
+
+
+def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) -> None:
+    """Serve until the simulation closes the socket ``control``.
+
+    ``folder`` has two empty ones: "template", for what jails share, and "disk", for the files of programs.
+    If it cannot make jails, it says why and ends. Without ``has_jails``, programs get none.
+    """
+    link = real.socket(real.AF_UNIX, real.SOCK_SEQPACKET, 0, control)
+    if has_jails:
+        with _refusal_sent(link):
+            jail.unshare()  # before the imports, which take long
+    threads.Threads.main.ident = 1  # not earlier: half imported modules hold locks by the old number
+    replacing.install()
+    import site
+
+    site.main()
+    _import(["asyncio", "concurrent.futures", "http.client", "logging", "queue", *preloaded])
+    futures.install()
+    unsent_output.install()
+    import gc
+
+    from .interpreter import become
+
+    gc.collect()
+    gc.freeze()  # the programs then share these objects with this process
+    syscalls.use_one_arena()
+    os.umask(0o022)  # as in Docker's containers, whatever the user's is
+    template = jail.Template(f"{folder}/template", missing=dict.fromkeys(jail.PARTS, "no namespaces"))
+    if has_jails:
+        with _refusal_sent(link):
+            template = jail.prepare(template.place, jail.interpreter_paths())
+            jail.make_disk(f"{folder}/disk", DISK_BYTES_MAX, DISK_FILES_MAX, os.geteuid())
+            _skip_small_inodes(f"{folder}/disk")
+    _greet(link, missing=dict(template.missing), hidden=[*template.paths, *template.links])
+    # Each program begins with the same memory, whatever has run before: so this process only forks.
+    while _ends_well(helper := os.fork()):
+        if helper == 0:
+            os._exit(_start_program(link, template, become))
+    if os.getpid() != 1:  # with process 1 all others end, also one that hangs
+        _reap()
+    os._exit(0)
+
+
+def _skip_small_inodes(disk: str) -> None:
+    """Use up the inode numbers for which Python allocates no int.
+
+    The objects of the first programs would otherwise get other addresses than those of later ones.
+    """
+    for _ in range(SMALL_INT_MAX):
+        os.mkdir(f"{disk}/unused")
+        os.rmdir(f"{disk}/unused")
+
+
+@contextmanager
+def _refusal_sent(link: real.socket) -> Iterator[None]:
+    """End this process after an OSError of the block, and send that to the simulation."""
+    try:
+        yield
+    except OSError as error:
+        refusal = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
+        _greet(link, refusal=refusal)
+        os._exit(0)
+
+
+def _greet(link: real.socket, **fields: object) -> None:
+    try:
+        link.send(json.dumps(fields).encode())
+    except BrokenPipeError:
+        os._exit(0)  # the simulation has ended meanwhile
+
+
+def _ends_well(helper: int) -> bool:
+    """Wait until a child has ended, and bury those of programs meanwhile. True in the child itself."""
+    if helper == 0:
+        return True
+    while True:
+        child, status = os.waitpid(-1, 0)
+        if child == helper:
+            return status == 0
+
+
+def _start_program(link: real.socket, template: jail.Template, become: Callable[..., object]) -> int:
+    """Start one program when the simulation wants it. Return 0, or 1 if the simulation has ended."""
+    request, control_data, _, _ = link.recvmsg(REQUEST_BYTES_MAX, real.CMSG_SPACE(4 * FILES_MAX))
+    if not request:
+        return 1
+    connection, errors, *files = array.array("i", control_data[0][2])
+    child = jail.fork(template)
+    if child == 0:
+        os.dup2(errors, 1)
+        description = json.loads(request)
+        given = dict(zip(description.get("numbers", ()), files))  # noqa: B905 - Python 3.9 has no strict
+        os.dup2(given.get(2, errors), 2)
+        jail.enter(template, jail.read(description["jail"]), keep=[connection, *files])
+        if "command" in description:
+            executable.run(description, connection, files)
+        unsent_output.begin(files[0])
+        become(description, connection)
+    process = syscalls.pidfd_open(child)
+    link.sendmsg([b"started"], [(real.SOL_SOCKET, real.SCM_RIGHTS, array.array("i", [process]))])
+    return 0
+
+
+def _import(modules: list[str]) -> None:
+    """Import what many programs share. What is missing is the program's matter."""
+    for name in modules:
+        try:
+            __import__(name)
+        except ImportError:
+            continue
+
+
+def _reap() -> None:
+    """Wait for the programs that still run."""
+    try:
+        while True:
+            os.waitpid(-1, 0)
+    except ChildProcessError:
+        pass
+
+
+def begin() -> None:
+    """Read the arguments of start.py."""
+    given = int(sys.argv[1])
+    os.dup2(given, CONTROL)  # or the numbers of all later files would depend on the simulation's open files
+    os.close(given)
+    main(CONTROL, sys.argv[2], sys.argv[4:], has_jails=sys.argv[3] == "jails")

@@ -1,0 +1,172 @@
+"""Turns a child of the fork server into the user's program: `python FILE`, `-m MODULE`, `-c CODE` or `-`."""
+
+from __future__ import annotations
+
+import atexit
+import code as code_module
+import faulthandler
+import os
+import runpy
+import signal
+import sys
+import threading
+import time
+import traceback
+import types
+from typing import Any
+
+from . import (
+    file_locks,
+    file_times,
+    full_disk,
+    names,
+    processes,
+    randomness,
+    signals,
+    simulation,
+    special_files,
+    standard_streams,
+)
+from .simulation import Clock
+from .threads import Threads
+
+WITHOUT_VALUE = frozenset("bBdEhiIOqsSuvxP")
+"""Options of python that change nothing here."""
+
+
+def become(description: dict[str, Any], connection: int) -> None:
+    """Run the program to its end, and leave the process.
+
+    ``description`` has: arguments (after "python"), environment, directory, hostname, seed, now, wall, jail,
+    is_terminal, is_disk_full.
+    """
+    processes.begin()
+    Clock.now, Clock.wall = description["now"], description["wall"]
+    names.Host.name = description["hostname"]
+    Threads.chance.seed(randomness.begin(description["seed"]))
+    os.environ.clear()
+    os.environ.update(description["environment"])
+    time.tzset()  # the fork server has the machine's time zone
+    file_times.begin()
+    special_files.begin(description["seed"])
+    file_locks.begin(has_locks=description["jail"].get("has_locks", True))
+    os.chdir(description["directory"])
+    standard_streams.begin(is_terminal=description["is_terminal"])
+    simulation.connection = connection
+    faulthandler.register(signal.SIGUSR2, file=2, all_threads=True)  # it tells where a hanging program is
+    faulthandler.enable(file=2)
+    signals.begin()
+    full_disk.change(description["is_disk_full"])
+    code = _run(description["arguments"])
+    code = _finish() or code
+    simulation.end(code)
+
+
+def _run(arguments: list[str]) -> int:
+    """Run the program; return its exit code."""
+    try:
+        _start(arguments)
+    except SystemExit as end:
+        if end.code is None or isinstance(end.code, int):
+            return (end.code or 0) & 255
+        print(end.code, file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        traceback.print_exc()
+        return 130
+    except BaseException:  # noqa: BLE001 - as Python does with what a program does not catch
+        error = sys.exc_info()
+        _without_own_frames(error[2])
+        sys.excepthook(*error)
+        return 1
+    return 0
+
+
+def _without_own_frames(trace: types.TracebackType | None) -> None:
+    """Let a traceback begin in the program, as its author expects it."""
+    error = sys.exc_info()[1]
+    while (
+        trace is not None
+        and trace.tb_frame.f_globals.get("__package__") in (__package__, "")
+        and trace.tb_next
+    ):
+        if trace.tb_frame.f_globals.get("__name__") == "__main__":
+            break
+        trace = trace.tb_next
+    assert error is not None
+    error.__traceback__ = trace
+
+
+def _finish() -> int:
+    """Do what Python does at the end: wait for threads, call exit functions, write what is buffered."""
+    code = 0
+    for last in (threading._shutdown, atexit._run_exitfuncs, _flush):  # type: ignore[attr-defined]
+        try:
+            last()
+        except BaseException:  # noqa: BLE001 - each of them gets its turn
+            traceback.print_exc()
+            code = 120
+    return code
+
+
+def _flush() -> None:
+    """Write what is buffered. asyncio closes the streams that a program gives it."""
+    for file in (sys.stdout, sys.stderr):
+        if file is not None and not file.closed:
+            file.flush()
+
+
+def _start(arguments: list[str]) -> None:
+    """Find the program in the arguments of python, and run it as the module __main__."""
+    rest = list(arguments)
+    while rest and rest[0].startswith("-") and rest[0] not in ("-", "-c", "-m"):
+        option = rest.pop(0)
+        if option in ("-V", "--version"):
+            print(f"Python {sys.version.split()[0]}")
+            return
+        if option[:2] in ("-W", "-X"):
+            if len(option) == 2 and rest:
+                del rest[0]
+        elif not set(option[1:]) <= WITHOUT_VALUE:
+            raise SystemExit(
+                f"unknown option {option}\nusage: python [option] ... [-c cmd | -m mod | file | -] [arg] ..."
+            )
+    kind = rest.pop(0) if rest else "-"
+    if kind == "-m":
+        sys.argv = rest
+        sys.path.insert(0, os.getcwd())
+        runpy._run_module_as_main(rest[0])  # type: ignore[attr-defined]
+        return
+    main = types.ModuleType("__main__")
+    sys.modules["__main__"] = main
+    if kind == "-c":
+        sys.argv = ["-c", *rest[1:]]
+        sys.path.insert(0, "")
+        code, name = rest[0], "<string>"
+    elif kind == "-":
+        sys.argv = ["-", *rest]
+        sys.path.insert(0, "")
+        if sys.stdin.isatty():
+            code_module.interact(f"Python {sys.version}", local=main.__dict__, exitmsg="")
+            return
+        code, name = sys.stdin.read(), "<stdin>"
+    elif os.path.isdir(kind):
+        sys.argv = [kind, *rest]
+        sys.path.insert(0, kind)
+        runpy._run_module_as_main("__main__", alter_argv=False)  # type: ignore[attr-defined]
+        return
+    else:
+        sys.argv = [kind, *rest]
+        sys.path.insert(0, os.path.dirname(os.path.abspath(kind)))
+        main.__file__, name = os.path.abspath(kind), kind
+        code = _source(kind)
+    exec(compile(code, name, "exec"), main.__dict__)
+
+
+def _source(path: str) -> Any:
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except OSError as error:
+        print(f"python: can't open file {path!r}: [Errno {error.errno}] {error.strerror}", file=sys.stderr)
+        raise SystemExit(2) from None

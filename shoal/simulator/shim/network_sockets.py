@@ -1,0 +1,110 @@
+"""TCP and UDP sockets over IPv4, which the simulation keeps.
+
+What has come lies here already (Channel.data), so most reads do not call the simulation.
+"""
+
+from __future__ import annotations
+
+import _socket as real
+
+from . import simulation
+from .descriptors import CLOSED, OpenFile, add
+from .simulation import DATA_BYTES_MAX, ENDED, FINISHED, READABLE, WRITABLE, Channel, encoded, later
+
+STREAM, DATAGRAM = int(real.SOCK_STREAM), int(real.SOCK_DGRAM)
+DATAGRAM_BYTES_MAX = 1200
+"""Longer ones are sent with a question, because they can fail (EMSGSIZE)."""
+
+
+class NetworkSocket(OpenFile):
+    """A socket that the simulation keeps. Its channel has the number of its first descriptor."""
+
+    family = int(real.AF_INET)
+    is_socket = True
+
+    def __init__(self, kind: int) -> None:
+        super().__init__()
+        self.kind = kind
+        self.channel = Channel(add(self), 0 if kind == STREAM else WRITABLE)
+        self.is_closed = False
+        self.aborts = False
+        self.known: set[tuple[str, int]] = set()
+        """Where datagrams have been sent to without an error."""
+        self.local: tuple[str, int] | None = None
+        self.remote: tuple[str, int] | None = None
+
+    def open(self) -> None:
+        """Tell the simulation."""
+        later(f'["socket",{self.channel.number},{self.kind}]')
+
+    @property
+    def ready(self) -> int:
+        """See OpenFile."""
+        return self.channel.ready
+
+    def read(self, count: int, flags: int = 0) -> bytes:
+        """See OpenFile. Raises also the OSError with which the connection has failed."""
+        if self.kind == DATAGRAM:
+            return self.read_from(count, flags)[0]
+        channel = self.channel
+        if channel.data is None:
+            if channel.ready & FINISHED and not channel.ready & ENDED:
+                return b""
+            data: bytes = simulation.ask("receive", channel.number)
+            if not data:
+                return b""
+            # The same answer can bring what comes after them.
+            channel.data = data if channel.data is None else data + channel.data
+            channel.ready |= READABLE
+        data = channel.data[:count]
+        if not flags & real.MSG_PEEK:
+            channel.data = channel.data[count:]
+            if not channel.data:
+                channel.taken()
+        return data
+
+    def read_from(self, count: int, flags: int) -> tuple[bytes, tuple[str, int]]:
+        """Return the oldest datagram, cut to ``count`` bytes, and its sender."""
+        channel = self.channel
+        if channel.data is None:
+            first = [simulation.ask("receive_from", channel.number)]
+            channel.data = first if channel.data is None else first + channel.data
+        data, host, port = channel.data[0]
+        if not flags & real.MSG_PEEK:
+            del channel.data[0]
+            if not channel.data:
+                channel.taken()
+        return data[:count], (host, port)
+
+    def write(self, data: bytes) -> int:
+        """See OpenFile."""
+        channel = self.channel
+        if self.kind == STREAM:
+            data = data[:DATA_BYTES_MAX]
+            if 0 < len(data) <= channel.room and not channel.ready & ENDED:
+                channel.room -= len(data)
+                if not channel.room:
+                    channel.ready &= ~WRITABLE
+                later(f'["send",{channel.number},"{encoded(data)}"]', len(data))
+                return len(data)
+        taken: int = simulation.ask("send", channel.number, encoded(data))
+        return taken
+
+    def write_to(self, data: bytes, to: tuple[str, int]) -> int:
+        """Send a datagram. An error is told at once for the first to each address."""
+        number = self.channel.number
+        if to in self.known and len(data) <= DATAGRAM_BYTES_MAX:
+            later(f'["send_to",{number},"{encoded(data)}","{to[0]}",{to[1]}]', len(data))
+        else:
+            simulation.ask("send_to", number, encoded(data), *to)
+            self.known.add(to)
+        return len(data)
+
+    def end(self) -> None:
+        """See OpenFile."""
+        channel = self.channel
+        del simulation.channels[channel.number]
+        aborts = self.aborts or (self.kind == STREAM and channel.data is not None)
+        later(f'["close",{channel.number},{"true" if aborts else "false"}]')
+        self.is_closed = True
+        channel.ready = CLOSED

@@ -1,0 +1,139 @@
+"""Replaces select and poll. They wait for the open files of open_files.py."""
+
+from __future__ import annotations
+
+import errno
+import math
+import os
+import posix
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, TypeVar
+
+from .arguments import c_int
+from .clock import sleep
+from .descriptors import CLOSED, error, number_of, open_files
+from .simulation import ENDED, READABLE, WRITABLE, Clock
+from .threads import LOOKS_MAX, Threads, look, wait_for
+
+Found = TypeVar("Found")
+POLLIN, POLLPRI, POLLOUT, POLLERR, POLLHUP, POLLNVAL = 1, 2, 4, 8, 16, 32
+
+
+def ready(wanted: Iterable[tuple[int, int]], timeout: float | None) -> list[tuple[int, int]]:
+    """Return those of (descriptor, bits) that are ready, after at most ``timeout`` seconds."""
+    files = [(number, bits, open_files.get(number)) for number, bits in wanted]
+
+    def find() -> list[tuple[int, int]]:
+        found = []
+        for number, bits, file in files:
+            state = CLOSED if file is None else file.ready  # a real file is always ready
+            if state & ENDED:
+                state |= WRITABLE
+            if state & bits:
+                found.append((number, state & bits))
+        return found
+
+    return find_within(find, timeout)
+
+
+def find_within(find: Callable[[], list[Found]], timeout: float | None) -> list[Found]:
+    """Return what ``find`` finds, after at most ``timeout`` seconds."""
+    if timeout is not None and timeout <= 0:
+        look()
+        if not Threads.waiting:
+            return find()
+        timeout = 0.0  # who does not wait lets the other threads run
+    return wait_for(None if timeout is None else Clock.now + timeout, find) or []
+
+
+def is_open(number: int) -> bool:
+    """Whether a descriptor belongs to a file, of the simulation or of the machine."""
+    try:
+        return number in open_files or posix.fstat(number) is not None
+    except OSError:
+        return False
+
+
+def select(
+    rlist: Any, wlist: Any, xlist: Any, timeout: float | None = None
+) -> tuple[list[Any], list[Any], list[Any]]:
+    """See select.select. Raises ValueError, TypeError, OSError EBADF."""
+    if timeout is not None and not isinstance(timeout, (int, float)):
+        raise TypeError("timeout must be a number or None")
+    if timeout is not None and timeout < 0:
+        raise ValueError("timeout must be non-negative")
+    reading, writing, _ = ([(number_of(each), each) for each in files] for files in (rlist, wlist, xlist))
+    wanted = [(number, READABLE) for number, _ in reading] + [(number, WRITABLE) for number, _ in writing]
+    if not all(is_open(number) for number, _ in wanted):
+        raise error(errno.EBADF)
+    if not wanted and timeout is not None:
+        sleep(timeout)
+        return [], [], []
+    found = set(ready(wanted, timeout))
+    if not found and timeout == 0:
+        look(LOOKS_MAX)  # some programs do nothing else, in a circle: each time takes a moment
+    return (
+        [each for number, each in reading if (number, READABLE) in found],
+        [each for number, each in writing if (number, WRITABLE) in found],
+        [],
+    )
+
+
+def poll_once(masks: Mapping[int, int], timeout: float | None) -> list[tuple[int, int]]:
+    """Wait for descriptors by the masks of poll(2), up to ``timeout`` seconds."""
+    closed = [(number, POLLNVAL) for number in masks if not is_open(number)]
+    if closed:
+        return closed
+    wanted = [
+        (number, (READABLE if mask & (POLLIN | POLLPRI) else 0) | (WRITABLE if mask & POLLOUT else 0))
+        for number, mask in masks.items()
+    ]
+    return [
+        (number, (POLLIN if bits & READABLE else 0) | (POLLOUT if bits & WRITABLE else 0))
+        for number, bits in ready(wanted, timeout)
+    ]
+
+
+class Poll:
+    """See select.poll."""
+
+    def __init__(self) -> None:
+        self._wanted: dict[int, int] = {}
+        self._is_polling = False
+
+    def register(self, fd: Any, eventmask: int = POLLIN | POLLPRI | POLLOUT) -> None:
+        """See select.poll."""
+        self._wanted[number_of(fd)] = _mask(eventmask)
+
+    def modify(self, fd: Any, eventmask: int) -> None:
+        """See select.poll."""
+        number = number_of(fd)
+        if number not in self._wanted:
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
+        self._wanted[number] = _mask(eventmask)
+
+    def unregister(self, fd: Any) -> None:
+        """See select.poll."""
+        del self._wanted[number_of(fd)]
+
+    def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
+        """See select.poll. The timeout is in milliseconds."""
+        if self._is_polling:
+            raise RuntimeError("concurrent poll() invocation")
+        if timeout is not None:
+            c_int(math.ceil(timeout))
+        self._is_polling = True
+        try:
+            return poll_once(self._wanted, None if timeout is None or timeout < 0 else timeout / 1000)
+        finally:
+            self._is_polling = False
+
+
+def _mask(events: Any) -> int:
+    """Return an unsigned short of C. Raises ValueError, OverflowError."""
+    number = c_int(events)
+    if number < 0:
+        raise ValueError("value must be positive")
+    if number > 0xFFFF:
+        raise OverflowError("Python int too large for C unsigned short")
+    return number

@@ -1,0 +1,58 @@
+"""Replaces the selector of asyncio and others."""
+
+from __future__ import annotations
+
+import selectors
+from typing import Any
+
+from .descriptors import OpenFile, open_files
+from .polling import find_within
+from .simulation import ENDED, READABLE, WRITABLE
+
+
+class Selector(selectors._BaseSelectorImpl):
+    """See selectors.EpollSelector. It does not round to milliseconds.
+
+    EVENT_READ and EVENT_WRITE are READABLE and WRITABLE.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._watched: dict[int, tuple[selectors.SelectorKey, OpenFile | None]] = {}
+
+    def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        """See selectors.BaseSelector."""
+        key = super().register(fileobj, events, data)
+        self._watched[key.fd] = key, open_files.get(key.fd)
+        return key
+
+    def unregister(self, fileobj: Any) -> selectors.SelectorKey:
+        """See selectors.BaseSelector."""
+        key = super().unregister(fileobj)
+        del self._watched[key.fd]
+        return key
+
+    def modify(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        """See selectors.BaseSelector."""
+        key = super().modify(fileobj, events, data)
+        self._watched[key.fd] = key, open_files.get(key.fd)
+        return key
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        """See selectors.BaseSelector."""
+        return find_within(self._ready, timeout)
+
+    def _ready(self) -> list[tuple[selectors.SelectorKey, int]]:
+        found = []
+        for key, file in self._watched.values():
+            ready = READABLE | WRITABLE if file is None else file.ready  # a real file is always ready
+            if ready & ENDED:
+                ready |= WRITABLE
+            if ready & key.events:
+                found.append((key, ready & key.events))
+        return found
+
+
+def install() -> None:
+    """Let others choose this one."""
+    selectors.DefaultSelector = Selector  # type: ignore[misc,assignment]

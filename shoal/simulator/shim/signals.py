@@ -1,0 +1,164 @@
+"""Replaces signals: those of `docker stop` and `docker kill`, of the alarm clock, and the program's own.
+
+The simulation ends a program that does not handle a signal, so it is told which ones are handled.
+"""
+
+from __future__ import annotations
+
+import _thread
+import errno
+import os
+import signal
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from . import signal_sets, simulation
+from .descriptors import error, open_files, refuse
+from .simulation import Clock, later
+from .threads import Threads, wait_for
+
+Handler = Any
+IGNORED_BY_DEFAULT = (17, 18, 23, 28)
+"""CHLD, CONT, URG, WINCH."""
+_handlers: dict[int, Handler] = {}
+_wakeup_number = -1
+_handled = 0
+"""How many signals have been handled."""
+_interval_s = 0.0
+
+
+def _handler_of(number: int) -> Handler:
+    return _handlers.get(int(number), signal.SIG_DFL)
+
+
+def set_handler(signalnum: int, handler: Handler) -> Handler:
+    """See signal.signal."""
+    number = int(signalnum)
+    if not 1 <= number < signal.NSIG:
+        raise ValueError("signal number out of range")
+    if Threads.current is not Threads.main:
+        raise ValueError("signal only works in main thread of the main interpreter")
+    if not callable(handler) and handler not in (signal.SIG_DFL, signal.SIG_IGN):
+        raise TypeError("signal handler must be signal.SIG_IGN, signal.SIG_DFL, or a callable object")
+    if number in (signal.SIGKILL, signal.SIGSTOP):
+        raise error(errno.EINVAL)
+    before, _handlers[number] = _handler_of(number), handler
+    if simulation.connection >= 0:
+        later(f'["handles",{number},{"false" if handler == signal.SIG_DFL else "true"}]')
+    return before
+
+
+def set_wakeup_fd(fd: int, *, warn_on_full_buffer: bool = True) -> int:
+    """See signal.set_wakeup_fd."""
+    global _wakeup_number
+    before, _wakeup_number = _wakeup_number, fd
+    return before
+
+
+def handle() -> None:
+    """Call the handlers of all signals that have come. They may raise."""
+    global _handled
+    while simulation.signals:
+        number = simulation.signals.pop(0)
+        if number == signal.SIGALRM and _interval_s:
+            Clock.alarm = Clock.now + _interval_s
+        if number in signal_sets.blocked:
+            signal_sets.pending.append(number)
+            continue
+        _handled += 1
+        if (file := open_files.get(_wakeup_number)) is not None:
+            file.write(bytes([number]))
+        handler = _handler_of(number)
+        if callable(handler):
+            handler(number, sys._getframe(1))
+        elif handler == signal.SIG_DFL and number not in IGNORED_BY_DEFAULT:
+            _end(number)
+
+
+def _end(number: int) -> None:
+    """End the program as a signal does: at once."""
+    simulation.end(128 + number)
+
+
+def raise_signal(signum: int) -> None:
+    """See signal.raise_signal."""
+    if signum:
+        simulation.signals.append(int(signum))
+        if Threads.current is Threads.main:
+            handle()
+
+
+def interrupt_main(signum: int = signal.SIGINT) -> None:
+    """See _thread.interrupt_main."""
+    if not 1 <= signum < signal.NSIG:
+        raise ValueError("signal number out of range")
+    if callable(_handler_of(signum)):
+        raise_signal(signum)
+
+
+def kill(pid: int, number: int) -> None:
+    """See os.kill. The program is process 1 of its container, and the only one that it can reach."""
+    if pid not in (0, 1, -1):
+        raise error(errno.ESRCH)
+    if number in (signal.SIGKILL, signal.SIGSTOP):
+        _end(number)
+    raise_signal(number)
+
+
+def setitimer(which: int, seconds: float, interval: float = 0.0) -> tuple[float, float]:
+    """See signal.setitimer."""
+    global _interval_s
+    if which not in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL, signal.ITIMER_PROF):
+        raise signal.ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
+    if which != signal.ITIMER_REAL:
+        refuse("a program here has no clock of its processor time: use ITIMER_REAL")
+    before = getitimer(which)
+    _interval_s = interval
+    Clock.alarm = Clock.now + seconds if seconds else None
+    return before
+
+
+def getitimer(which: int) -> tuple[float, float]:
+    """See signal.getitimer."""
+    return (0.0 if Clock.alarm is None else max(0.0, Clock.alarm - Clock.now)), _interval_s
+
+
+def alarm(seconds: int) -> int:
+    """See signal.alarm."""
+    left, _ = setitimer(signal.ITIMER_REAL, seconds)
+    return max(1, round(left)) if left else 0
+
+
+def pause() -> None:
+    """See signal.pause."""
+    seen = _handled
+    wait_for(None, lambda: _handled > seen)
+
+
+def install() -> None:
+    """Replace the functions of signal."""
+    replaced: dict[str, Callable[..., Any]] = {
+        "signal": set_handler,
+        "getsignal": _handler_of,
+        "set_wakeup_fd": set_wakeup_fd,
+        "siginterrupt": lambda signalnum, flag: None,
+        "raise_signal": raise_signal,
+        "pthread_kill": lambda thread_id, signalnum: raise_signal(signalnum),
+        "setitimer": setitimer,
+        "getitimer": getitimer,
+        "alarm": alarm,
+        "pause": pause,
+    }
+    signal_sets.install()
+    _thread.interrupt_main = interrupt_main
+    for name, function in replaced.items():
+        setattr(signal, name, function)
+    _handlers[signal.SIGINT] = signal.default_int_handler
+    os.kill = os.killpg = kill
+    Threads.handle_signals = handle
+
+
+def begin() -> None:
+    """Tell the simulation which signals the program handles from its start: Python handles INT."""
+    later(f'["handles",{int(signal.SIGINT)},true]')

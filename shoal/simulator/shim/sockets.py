@@ -1,0 +1,227 @@
+"""Replaces _socket.socket: the sockets under socket.py.
+
+A blocking call is the call that does not block, and a wait for as long as the socket's timeout says.
+"""
+
+from __future__ import annotations
+
+import _socket as real
+import errno
+from typing import Any
+
+from . import arguments, simulation
+from .base_socket import BaseSocket
+from .descriptors import add, error, open_files, refuse
+from .names import address_of
+from .network_sockets import DATAGRAM, STREAM, NetworkSocket
+from .simulation import DATA_BYTES_MAX, ENDED, READABLE, WRITABLE
+from .unix_sockets import UNIX, UnixStream, pair
+
+Address = Any
+"""(host, port), which programs may write in several ways; or that of a Unix socket."""
+DATAGRAM_BYTES_MAX = 65_535
+
+
+class Socket(BaseSocket):
+    """See _socket.socket."""
+
+    __slots__ = ()
+
+    # -- connections ------------------------------------------------------------------------------
+
+    def bind(self, address: Address) -> None:
+        """See socket.socket."""
+        if self._family == UNIX:
+            self._file.bind(address)
+        else:
+            self._file.local = self._ask("bind", *address_of(address, "bind"))
+
+    def listen(self, backlog: int = 128) -> None:
+        """See socket.socket."""
+        backlog = max(0, arguments.c_int(backlog))
+        if isinstance(self._file, UnixStream):
+            self._file.listen(backlog)
+        else:
+            self._file.local = self._ask("listen", backlog)
+        self._options[int(real.SOL_SOCKET), int(real.SO_ACCEPTCONN)] = 1
+
+    def _accept(self) -> tuple[int, Address]:
+        """Return the descriptor of a new connection, and the address of the other side."""
+        file = self._ready(READABLE)
+        if isinstance(file, UnixStream):
+            accepted = file.accept()
+            return add(accepted), accepted.remote
+        connection = NetworkSocket(STREAM)
+        try:
+            connection.remote, connection.local = self._ask("accept", connection.channel.number)
+        except OSError:
+            del simulation.channels[connection.channel.number], open_files[connection.channel.number]
+            raise
+        assert connection.remote is not None
+        return connection.channel.number, connection.remote
+
+    def connect(self, address: Address) -> None:
+        """See socket.socket."""
+        number = self._connect(address)
+        if number:
+            raise error(number)
+
+    def connect_ex(self, address: Address) -> int:
+        """See socket.socket."""
+        try:
+            return self._connect(address)
+        except TimeoutError:
+            return errno.EAGAIN
+        except OSError as failure:
+            if not failure.errno:
+                raise
+            return failure.errno
+
+    def _connect(self, address: Address) -> int:
+        """Connect, and return an errno. Raises TimeoutError."""
+        file = self._file
+        if self._family == UNIX:
+            file.connect(address, self._timeout)
+            return 0
+        remote = address_of(address, "connect")
+        try:
+            file.local = self._ask("connect", *remote)
+        except OSError as failure:
+            return failure.errno or errno.EINVAL
+        file.remote = remote
+        if self._type == DATAGRAM:
+            return 0
+        if self._timeout == 0.0:
+            return errno.EINPROGRESS
+        self._ready(WRITABLE | ENDED)
+        return self._error()
+
+    def shutdown(self, how: int) -> None:
+        """See socket.socket."""
+        how = arguments.c_int(how)
+        if how not in (real.SHUT_RD, real.SHUT_WR, real.SHUT_RDWR):
+            raise error(errno.EINVAL)
+        if self._family == UNIX:
+            self._file.shutdown(how)
+        else:
+            self._ask("shutdown", how)
+
+    def getsockname(self) -> Any:
+        """See socket.socket."""
+        file = self._opened(self._number) if self._number >= 0 else self._ask("local_address")
+        if file.family == UNIX:
+            return file.local
+        if file.local is None or not file.local[1]:
+            file.local = self._ask("local_address")
+        return file.local
+
+    def getpeername(self) -> Any:
+        """See socket.socket."""
+        file = self._file
+        if file.remote is None or (
+            self._type == STREAM and file.family != UNIX and not file.ready & (WRITABLE | ENDED)
+        ):
+            raise error(errno.ENOTCONN)
+        return file.remote
+
+    # -- data -------------------------------------------------------------------------------------
+
+    def recv(self, count: int, flags: int = 0) -> bytes:
+        """See socket.socket."""
+        count = arguments.size(count, "recv")
+        data: bytes = self._ready(READABLE, flags).read(count, flags)
+        if flags & real.MSG_WAITALL and self._type == STREAM:
+            while len(data) < count and (more := self._ready(READABLE).read(count - len(data))):
+                data += more
+        return data
+
+    def recvfrom(self, count: int, flags: int = 0) -> tuple[bytes, Any]:
+        """See socket.socket."""
+        count = arguments.size(count, "recvfrom")
+        if self._type == STREAM:
+            return self.recv(count, flags), None
+        data, sender = self._ready(READABLE, flags).read_from(count, flags)
+        return data, sender
+
+    def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
+        """See socket.socket."""
+        return self.recvfrom_into(buffer, nbytes, flags)[0]
+
+    def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
+        """See socket.socket."""
+        view = arguments.writable_view(buffer)
+        if nbytes < 0:
+            raise ValueError("negative buffersize in recv_into")
+        if nbytes > len(view):
+            raise ValueError("buffer too small for requested bytes")
+        data, sender = self.recvfrom(nbytes or len(view), flags)
+        view[: len(data)] = data
+        return len(data), sender
+
+    def recvmsg(self, bufsize: int, ancbufsize: int = 0, flags: int = 0) -> tuple[bytes, list[Any], int, Any]:
+        """See socket.socket. There are no ancillary data."""
+        count = arguments.size(bufsize, "recvmsg")
+        arguments.size(ancbufsize, "recvmsg")
+        if self._type == STREAM:
+            return self.recv(count, arguments.c_int(flags)), [], 0, None
+        data, sender = self.recvfrom(DATAGRAM_BYTES_MAX, arguments.c_int(flags))
+        return data[:count], [], int(real.MSG_TRUNC) if len(data) > count else 0, sender
+
+    def recvmsg_into(
+        self, buffers: Any, ancbufsize: int = 0, flags: int = 0
+    ) -> tuple[int, list[Any], int, Any]:
+        """See socket.socket. There are no ancillary data."""
+        views = [arguments.writable_view(buffer) for buffer in buffers]
+        data, ancillary, told, sender = self.recvmsg(sum(map(len, views)), ancbufsize, flags)
+        rest = data
+        for view in views:
+            piece, rest = rest[: len(view)], rest[len(view) :]
+            view[: len(piece)] = piece
+        return len(data), ancillary, told, sender
+
+    def send(self, data: Any, flags: int = 0) -> int:
+        """See socket.socket."""
+        piece = bytes(arguments.view(data))
+        sent: int = self._ready(WRITABLE | ENDED, flags).write(piece)
+        return sent
+
+    def sendall(self, data: Any, flags: int = 0) -> None:
+        """See socket.socket."""
+        rest = arguments.view(data)
+        while rest:
+            # Not by self.send, which SSLSocket replaces.
+            rest = rest[self._ready(WRITABLE | ENDED, flags).write(bytes(rest[:DATA_BYTES_MAX])) :]
+
+    def sendto(self, data: Any, *rest: Any) -> int:
+        """See socket.socket: sendto(data, address) or sendto(data, flags, address)."""
+        if not 1 <= len(rest) <= 2:
+            raise TypeError(f"sendto() takes 2 or 3 arguments ({len(rest) + 1} given)")
+        data = arguments.view(data)
+        flags = arguments.c_int(rest[0]) if len(rest) == 2 else 0
+        if self._type == STREAM:
+            return self.send(data, flags)
+        sent: int
+        if self._family == UNIX:
+            timeout = 0.0 if flags & real.MSG_DONTWAIT else self._timeout
+            sent = self._file.write_to(bytes(data), rest[-1], timeout)
+            return sent
+        to = address_of(rest[-1], "sendto")
+        sent = self._ready(WRITABLE, flags).write_to(bytes(data), to)
+        return sent
+
+    def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
+        """See socket.socket."""
+        data = b"".join(bytes(arguments.view(each)) for each in buffers)
+        flags = arguments.c_int(flags)
+        if ancdata:
+            arguments.check_ancillary(ancdata)
+            refuse("ancillary data are not carried")
+        if address is not None:
+            return self.sendto(data, flags, address)
+        return self.send(data, flags)
+
+
+def socketpair(family: int = 1, type: int = 1, proto: int = 0) -> tuple[Socket, Socket]:
+    """See socket.socketpair. Both ends belong to this program, so nobody else has to know."""
+    one, other = (Socket(fileno=add(end)) for end in pair(type & 15))
+    return one, other

@@ -1,0 +1,192 @@
+"""Opens the files that tell the time or give random numbers, and named pipes, at which a thread would wait.
+
+They are known by what stat says, so each path to them leads here.
+"""
+
+from __future__ import annotations
+
+import _io
+import builtins
+import io
+import os
+import posix
+import stat
+import sys
+from abc import ABCMeta
+from collections.abc import Callable
+from typing import Any
+
+from ...linux import syscalls
+from . import clock, full_disk, kernel_pipes, randomness, simulation
+from .accounting import processor_time
+from .descriptors import OpenFile, RawFile, add, open_files, refuse
+from .file_times import Watched, absolute
+from .full_disk import Unbuffered
+from .simulation import READABLE, WRITABLE, Clock
+from .threads import look
+
+RANDOM_DEVICES = {"/dev/random": os.makedev(1, 8), "/dev/urandom": os.makedev(1, 9)}
+STANDARD_PATHS = {
+    path: number
+    for number, name in enumerate(("stdin", "stdout", "stderr"))
+    for path in (f"/dev/{name}", f"/dev/fd/{number}", f"/proc/self/fd/{number}", f"/proc/1/fd/{number}")
+}
+TICKS = 100
+"""In a second: USER_HZ of proc(5)."""
+
+
+class Process:
+    """What /proc says of this program."""
+
+    started_s = 0.0
+    boot_id = b""
+
+
+class RandomDevice(OpenFile):
+    """See random(4)."""
+
+    ready = READABLE | WRITABLE
+    kind_of_file = stat.S_IFCHR
+
+    def read(self, count: int, flags: int = 0) -> bytes:
+        """See OpenFile."""
+        return randomness.urandom(count)
+
+    read_at = read
+
+    def write(self, data: bytes) -> int:
+        """See OpenFile."""
+        return len(data)
+
+
+def _uuid(data: bytes) -> str:
+    import uuid
+
+    return str(uuid.UUID(bytes=data, version=4))
+
+
+def _system_status() -> str:
+    """See proc_stat(5)."""
+    times = f"0 0 0 {int(clock.monotonic() * TICKS)} 0 0 0 0 0 0"
+    rest = f"btime {round(Clock.wall - Clock.now)}\nprocesses 1\nprocs_running 1\nprocs_blocked 0\nsoftirq 0"
+    return f"cpu  {times}\ncpu0 {times}\nintr 0\nctxt 0\n{rest}"
+
+
+def _process_status() -> str:
+    """See proc_pid_stat(5): fields 14 and 22 are the processor time and the start."""
+    used, started = int(processor_time() * TICKS), int(Process.started_s * TICKS)
+    return f"1 (python) R 0 1 1 0 -1 0 0 0 0 0 {used} 0 0 0 20 0 1 0 {started}{' 0' * 30}"
+
+
+_TEXTS: dict[str, Callable[[], str]] = {
+    "/proc/uptime": lambda: f"{clock.monotonic():.2f} {Clock.now:.2f}",
+    "/proc/loadavg": lambda: "0.00 0.00 0.00 1/1 1",
+    "/proc/stat": _system_status,
+    "/proc/1/stat": _process_status,
+    "/proc/sys/kernel/random/uuid": lambda: _uuid(randomness.urandom(16)),
+    "/proc/sys/kernel/random/boot_id": lambda: _uuid(Process.boot_id),
+}
+
+
+def _open_text(text: str) -> int:
+    if full_disk.is_full:  # that holds for a file in memory, too
+        number, writing = posix.pipe()
+        posix.write(writing, f"{text}\n".encode())
+        posix.close(writing)
+    else:
+        number = syscalls.memfd_create("proc")
+        posix.pwrite(number, f"{text}\n".encode(), 0)
+    return number
+
+
+def _open(path: Any, flags: int, dir_fd: int | None = None) -> int | None:
+    """Open a special file, and return its descriptor; None for any other file. Raises OSError."""
+    look()  # the program may wait for a file in a loop
+    if simulation.connection < 0 or isinstance(path, int) or flags & (os.O_EXCL | os.O_DIRECTORY):
+        return None
+    if (standard := STANDARD_PATHS.get(str(path), -1)) in open_files:
+        return os.dup(standard)
+    try:
+        found = posix.stat(path, dir_fd=dir_fd)
+    except (OSError, TypeError, ValueError):
+        return None  # the real function makes the file, or raises the error
+    if stat.S_ISCHR(found.st_mode) and found.st_rdev in RANDOM_DEVICES.values():
+        return add(RandomDevice())
+    if stat.S_ISFIFO(found.st_mode):
+        return kernel_pipes.open_named(path, flags, dir_fd)
+    may_be_of_proc = stat.S_ISREG(found.st_mode) and not found.st_size and found.st_dev != Watched.disk
+    if may_be_of_proc and (text := _TEXTS.get(os.path.realpath(absolute(path, dir_fd)))):
+        return _open_text(text())
+    return None
+
+
+def _flags(mode: str) -> int:
+    access = os.O_RDWR if "+" in mode else os.O_RDONLY if "r" in mode else os.O_WRONLY
+    return access | os.O_EXCL if "x" in mode else access
+
+
+class _AnyFileIO(ABCMeta):
+    """Lets the raw files that `open` makes in C be instances of FileIO, too."""
+
+    def __instancecheck__(cls, instance: Any) -> bool:
+        return cls.__subclasscheck__(type(instance))
+
+    def __subclasscheck__(cls, subclass: type) -> bool:
+        return type.__subclasscheck__(_io.FileIO if cls is FileIO else cls, subclass)
+
+
+class FileIO(Unbuffered, metaclass=_AnyFileIO):
+    """Replaces io.FileIO."""
+
+    def __new__(cls, *arguments: Any, **named: Any) -> Any:
+        """Return a RawFile for a file that the shim keeps."""
+        raw = _open_raw(*arguments, **named) if cls is FileIO else None
+        return super().__new__(cls) if raw is None else raw
+
+
+def _open_raw(file: Any, mode: str = "r", closefd: bool = True, opener: Any = None) -> Any:
+    number = file if isinstance(file, int) else _open(file, _flags(mode))
+    if number in open_files:
+        return RawFile(number, mode, closes=closefd)
+    return None if number is None or number is file else Unbuffered(number, mode)
+
+
+def _refuse_other_ways(event: str, arguments: tuple[Any, ...]) -> None:
+    if event == "open" and isinstance(arguments[0], str) and arguments[0] in RANDOM_DEVICES:
+        refuse(f"{arguments[0]} would not follow the seed if it is opened in this way: use open or os.open")
+
+
+def install() -> None:
+    """Replace what opens files."""
+    real_open, real_os_open = io.open, os.open
+
+    def open_file(file: Any, mode: str = "r", *arguments: Any, **named: Any) -> Any:
+        """See io.open."""
+        opener = named.get("opener")
+        if opener is not None and _is_named_pipe(file):  # the opener may add O_NONBLOCK
+            return real_open(opener(file, _flags(mode)), mode, *arguments, **named)
+        number = _open(file, _flags(mode))
+        return real_open(file if number is None else number, mode, *arguments, **named)
+
+    def os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+        """See os.open."""
+        number = None if flags & syscalls.O_PATH else _open(path, flags, dir_fd)
+        return real_os_open(path, flags, mode, dir_fd=dir_fd) if number is None else number
+
+    builtins.open = io.open = open_file
+    os.open = os_open
+    io.FileIO = FileIO  # type: ignore[misc]
+
+
+def _is_named_pipe(path: Any) -> bool:
+    try:
+        return not isinstance(path, int) and stat.S_ISFIFO(posix.stat(path).st_mode)
+    except OSError:
+        return False
+
+
+def begin(seed: str) -> None:
+    """Begin with the seed of this run of the program. Its first part is that of the host."""
+    Process.started_s = Clock.now
+    Process.boot_id = seed.partition("/")[0].encode()[-16:].rjust(16)
+    sys.addaudithook(_refuse_other_ways)

@@ -1,0 +1,213 @@
+"""Gives SQLite virtual time, random numbers from the seed, and the simulated disk.
+
+SQLite reaches the system through tables of functions, its VFS (sqlite3_vfs and sqlite3_io_methods in
+sqlite3.h). Some of them are replaced here. So it does not matter how a database was opened.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import sys
+from collections.abc import Callable
+from ctypes import CFUNCTYPE, POINTER, c_char_p, c_double, c_int, c_int64, c_void_p
+from functools import wraps
+from typing import Any
+
+from . import clock, durability, file_times, randomness, simulation
+from .after_import import after_import
+from .c_types import replace_methods
+from .threads import Thread, Threads, called_from_c, look, wait_for
+
+OK, SYNC_ERROR, DIRECTORY_SYNC_ERROR = 0, 1034, 1290
+UNIX_EPOCH_MS, DAY_MS = 210_866_760_000_000, 86_400_000
+"""As a Julian day."""
+WITHOUT_VFS = (
+    "shoal: this Python hides the C functions of SQLite: its clock, random() and busy timeout are real, "
+    "and a power failure can take what is in an attached database. Use your distribution's Python"
+)
+CONNECTION_METHODS = (
+    "execute", "executemany", "executescript", "commit", "rollback", "close", "backup", "__exit__",
+)  # fmt: skip
+CURSOR_METHODS = ("execute", "executemany", "executescript", "fetchone", "fetchmany", "fetchall", "close")
+
+_Open = CFUNCTYPE(c_int, c_void_p, c_void_p, c_void_p, c_int, c_void_p)
+_Delete = CFUNCTYPE(c_int, c_void_p, c_char_p, c_int)
+_Randomness = CFUNCTYPE(c_int, c_void_p, c_int, c_void_p)
+_WithNumber = CFUNCTYPE(c_int, c_void_p, c_int)
+_Days = CFUNCTYPE(c_int, c_void_p, POINTER(c_double))
+_Milliseconds = CFUNCTYPE(c_int, c_void_p, POINTER(c_int64))
+
+
+class _Vfs(ctypes.Structure):
+    """The beginning of sqlite3_vfs, version 2."""
+
+    _fields_ = (
+        ("numbers", c_int * 3),
+        ("next", c_void_p),
+        ("name", c_char_p),
+        ("data", c_void_p),
+        ("open", c_void_p),
+        ("delete", c_void_p),
+        ("others", c_void_p * 6),
+        ("randomness", _Randomness),
+        ("sleep", _WithNumber),
+        ("days", _Days),
+        ("last_error", c_void_p),
+        ("milliseconds", _Milliseconds),
+    )
+
+
+class _Methods(ctypes.Structure):
+    """sqlite3_io_methods, version 3."""
+
+    _fields_ = (("version", c_int), ("before", c_void_p * 4), ("sync", _WithNumber), ("after", c_void_p * 13))
+
+
+_kept: list[Any] = []
+"""What C points to."""
+_methods: dict[int, _Methods] = {}
+"""Our copies of SQLite's tables, which are read-only, by the address of the original."""
+_paths: dict[int, str] = {}
+"""By the address of the sqlite3_file."""
+_synced: set[str] = set()
+_users: dict[Any, Thread] = {}
+"""The thread that is in a call of a connection."""
+
+
+def _randomness(vfs: int, size: int, target: int) -> int:
+    ctypes.memmove(target, randomness.for_libraries(size), size)
+    return size
+
+
+def _sleep(vfs: int, microseconds: int) -> int:
+    with called_from_c():
+        clock.sleep(microseconds / 1e6)
+    return microseconds
+
+
+def _julian_ms() -> int:
+    with called_from_c():
+        return UNIX_EPOCH_MS + int(clock.wall() * 1000)
+
+
+def _milliseconds(vfs: int, target: Any) -> int:
+    target[0] = _julian_ms()
+    return OK
+
+
+def _days(vfs: int, target: Any) -> int:
+    target[0] = _julian_ms() / DAY_MS
+    return OK
+
+
+def _sync_path(path: str, code: int) -> int:
+    """Sync a file or directory. Return ``code`` if that fails."""
+    try:
+        with called_from_c():
+            durability.sync_path(path)
+    except OSError:
+        return code
+    return OK
+
+
+def _sync(file: int, flags: int) -> int:
+    _synced.add(_paths[file])
+    return _sync_path(_paths[file], SYNC_ERROR)
+
+
+def _opener(real: Any) -> Any:
+    def open_file(vfs: int, name: int | None, file: int, flags: int, flags_out: int | None) -> int:
+        code: int = real(vfs, name, file, flags, flags_out)
+        table = c_void_p.from_address(file)
+        if code == OK and name and table.value:  # a temporary file has no name
+            if table.value not in _methods:
+                _methods[table.value] = _Methods.from_buffer_copy(_Methods.from_address(table.value))
+                _methods[table.value].sync = _WithNumber(_sync)
+            table.value = ctypes.addressof(_methods[table.value])
+            _paths[file] = os.fsdecode(ctypes.string_at(name))
+            file_times.writes(_paths[file])
+        return code
+
+    return _Open(open_file)
+
+
+def _deleter(real: Any) -> Any:
+    def delete(vfs: int, name: bytes, syncs_directory: int) -> int:
+        code, path = int(real(vfs, name, 0)), os.fsdecode(name)
+        file_times.name_changes(path)
+        if code == OK and path in _synced:
+            # Only synchronous=EXTRA syncs the directory now. Otherwise the journal could come back, and undo
+            # a commit. Programs that take SQLite's defaults for durable are not accused of that.
+            _synced.remove(path)
+            simulation.ask("unlinked", durability.encoded(path))
+        if code == OK and syncs_directory:
+            return _sync_path(os.path.dirname(path), DIRECTORY_SYNC_ERROR)
+        return code
+
+    return _Delete(delete)
+
+
+def _replace_vfs(address: int | None) -> None:
+    """Change each VFS for files. The one for memory passes its calls on to them."""
+    while address:
+        vfs = _Vfs.from_address(address)
+        if vfs.name.startswith(b"unix"):
+            opener, deleter = _opener(_Open(vfs.open)), _deleter(_Delete(vfs.delete))
+            vfs.open, vfs.delete = ctypes.cast(opener, c_void_p), ctypes.cast(deleter, c_void_p)
+            vfs.randomness, vfs.sleep = _Randomness(_randomness), _WithNumber(_sleep)
+            vfs.days, vfs.milliseconds = _Days(_days), _Milliseconds(_milliseconds)
+            _kept.extend((vfs, opener, deleter))
+        address = vfs.next
+
+
+def _in_turn(method: Any, connection_of: Callable[[Any], Any]) -> Any:
+    """Let a thread wait here while another one uses the connection. In C, it would block on its mutex."""
+
+    @wraps(method)
+    def call(self: Any, /, *arguments: Any, **named: Any) -> Any:
+        look()  # the program may ask the database in a loop
+        key = id(connection_of(self))
+        if _users.get(key) is Threads.current:
+            return method(self, *arguments, **named)
+        if key in _users:
+            wait_for(None, lambda: key not in _users)
+        _users[key] = Threads.current
+        try:
+            return method(self, *arguments, **named)
+        finally:
+            del _users[key]
+
+    return call
+
+
+def _sync_all_writes(event: str, arguments: tuple[Any, ...]) -> None:
+    """Without the VFS, all that SQLite writes into a database counts as synced."""
+    if event == "sqlite3.connect":
+        name = os.fsdecode(arguments[0])
+        if name.startswith("file:"):
+            from urllib.parse import unquote, urlsplit
+
+            name = unquote(urlsplit(name).path)
+        if name and not name.startswith(":"):
+            durability.syncs_itself(os.path.realpath(name))
+
+
+def _change(module: Any) -> None:
+    for kind, names, connection_of in (
+        (module.Connection, CONNECTION_METHODS, lambda connection: connection),
+        (module.Cursor, CURSOR_METHODS, module.Cursor.connection.__get__),
+    ):
+        replace_methods(kind, {name: _in_turn(getattr(kind, name), connection_of) for name in names})
+    find = getattr(ctypes.CDLL(getattr(module, "__file__", None)), "sqlite3_vfs_find", None)
+    if find is None:
+        print(WITHOUT_VFS, file=sys.stderr)
+        sys.addaudithook(_sync_all_writes)
+        return
+    find.restype = c_void_p
+    _replace_vfs(find(None))
+
+
+def install() -> None:
+    """Change SQLite when a program imports it."""
+    after_import("_sqlite3", _change)

@@ -1,0 +1,116 @@
+"""Lets blocking sockets have TLS. OpenSSL works on memory, and its bytes go through the program's sockets.
+
+asyncio does so by itself. OpenSSL gets its random numbers from the seed: they decide how long
+a signature is.
+"""
+
+from __future__ import annotations
+
+import _ssl
+import ctypes
+import ssl
+from typing import Any
+
+from . import randomness
+from .simulation import DATA_BYTES_MAX
+from .sockets import Socket
+
+
+class TlsSocket:
+    """Replaces _ssl._SSLSocket."""
+
+    def __init__(self, sock: Any, received: ssl.MemoryBIO, to_send: ssl.MemoryBIO, inner: Any) -> None:
+        self._sock = sock
+        self._received = received
+        self._to_send = to_send
+        self._inner = inner
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._inner, name)
+
+    def _flush(self) -> None:
+        if self._to_send.pending:
+            Socket.sendall(self._sock, self._to_send.read())
+
+    def _run(self, call: Any, *arguments: Any) -> Any:
+        """Call OpenSSL, and get it more bytes until it is content."""
+        while True:
+            try:
+                result = call(*arguments)
+            except ssl.SSLWantReadError:
+                self._flush()
+                try:
+                    data = Socket.recv(self._sock, DATA_BYTES_MAX)
+                except BlockingIOError:
+                    raise ssl.SSLWantReadError(2, "The operation did not complete (read)") from None
+                if data:
+                    self._received.write(data)
+                else:
+                    self._received.write_eof()
+            except ssl.SSLError:
+                self._flush()
+                raise
+            else:
+                self._flush()
+                return result
+
+    def do_handshake(self) -> None:
+        """See ssl.SSLSocket."""
+        self._run(self._inner.do_handshake)
+
+    def read(self, *arguments: Any) -> Any:
+        """See ssl.SSLSocket."""
+        return self._run(self._inner.read, *arguments)
+
+    def write(self, data: Any) -> int:
+        """See ssl.SSLSocket."""
+        sent: int = self._run(self._inner.write, data)
+        return sent
+
+    def shutdown(self) -> Any:
+        """See ssl.SSLSocket."""
+        self._run(self._inner.shutdown)
+        return self._sock
+
+
+def _wrap_socket(
+    context: Any,
+    sock: Any,
+    server_side: bool,
+    server_hostname: str | None = None,
+    *,
+    owner: Any = None,
+    session: Any = None,
+) -> TlsSocket:
+    received, to_send = ssl.MemoryBIO(), ssl.MemoryBIO()
+    inner = context._wrap_bio(received, to_send, server_side, server_hostname, owner=owner, session=session)
+    return TlsSocket(sock, received, to_send, inner)
+
+
+def _fill(target: int, size: int) -> int:
+    ctypes.memmove(target, randomness.for_libraries(size), size)
+    return 1
+
+
+_Bytes = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p, ctypes.c_int)
+_callbacks = _Bytes(_fill), ctypes.CFUNCTYPE(ctypes.c_int)(lambda: 1)
+_bytes, _status = (ctypes.cast(callback, ctypes.c_void_p) for callback in _callbacks)
+_method = (ctypes.c_void_p * 6)(None, _bytes, None, None, _bytes, _status)
+"""RAND_METHOD of openssl/rand.h: seed, bytes, cleanup, add, pseudorand, status."""
+
+
+def _random_bytes(n: int, /) -> bytes:
+    """See ssl.RAND_bytes."""
+    if n < 0:
+        raise ValueError("num must be positive")
+    return randomness.for_libraries(n)
+
+
+def install() -> None:
+    """Replace what makes the inner part of ssl.SSLSocket, and OpenSSL's random numbers."""
+    ssl.SSLContext._wrap_socket = _wrap_socket  # type: ignore[attr-defined]
+    set_method = getattr(ctypes.CDLL(getattr(_ssl, "__file__", None)), "RAND_set_rand_method", None)
+    if set_method is not None:
+        set_method(_method)
+    else:  # OpenSSL is linked statically
+        ssl.RAND_bytes = _ssl.RAND_bytes = _random_bytes

@@ -1,0 +1,270 @@
+"""Unix sockets whose both ends are in this program (unix(7)). The simulation does not know of them.
+
+    bind("/run/app.sock") --> a socket file in the container's folder, and an entry in `_bound`
+    connect("/run/app.sock") --> the socket file says which entry; without one, nobody listens
+
+A socket file can outlive its program, and other programs of the container see it. They find nobody there.
+"""
+
+from __future__ import annotations
+
+import _socket as real
+import errno
+import os
+import stat
+from collections import deque
+from collections.abc import Callable
+from typing import Any
+
+from .descriptors import CLOSED, OpenFile, PipeEnd, error
+from .simulation import READABLE, WRITABLE, Clock
+from .threads import wait_for
+
+UNIX = int(real.AF_UNIX)
+PATH_BYTES_MAX = 107
+DATAGRAMS_MAX = 512
+"""How many a socket keeps that nobody has read."""
+Address = Any
+"""A path (str), an abstract name (bytes), "" for a socket without a name, or None for no socket."""
+
+_bound: dict[Any, Any] = {}
+"""The sockets that have a name: by the device and number of the file, or by the abstract name."""
+
+
+def _address(given: Any) -> Address:
+    """Check the address that a program gives. Raises TypeError, OSError."""
+    try:
+        name = os.fsencode(given) if isinstance(given, str) else bytes(memoryview(given))
+    except TypeError:
+        raise TypeError(f"a bytes-like object is required, not '{type(given).__name__}'") from None
+    if len(name) > PATH_BYTES_MAX:
+        raise OSError("AF_UNIX path too long")
+    return name if name.startswith(b"\0") else os.fsdecode(name)
+
+
+def _bind(socket: Any, given: Any) -> None:
+    """Give a socket a name. Raises OSError EINVAL, EADDRINUSE, ENOENT."""
+    address = _address(given)
+    if socket.local or not address:
+        raise error(errno.EINVAL)
+    key: Any = address
+    if isinstance(address, str):
+        try:
+            os.mknod(address, 0o777 | stat.S_IFSOCK)
+        except FileExistsError:
+            raise error(errno.EADDRINUSE) from None
+        key = _key_of(address)
+    elif address in _bound:
+        raise error(errno.EADDRINUSE)
+    _bound[key] = socket
+    socket.local = address
+
+
+def _key_of(path: str) -> tuple[int, int]:
+    """What stays the same if a file is renamed. Raises OSError ENOENT, ECONNREFUSED."""
+    status = os.stat(path)
+    if not stat.S_ISSOCK(status.st_mode):
+        raise error(errno.ECONNREFUSED)
+    return status.st_dev, status.st_ino
+
+
+def _find(given: Any, kind: type) -> Any:
+    """Return the socket with a name. Raises OSError ENOENT, ECONNREFUSED, EPROTOTYPE."""
+    address = _address(given)
+    socket = _bound.get(_key_of(address) if isinstance(address, str) else address)
+    if socket is None:
+        raise error(errno.ECONNREFUSED)
+    if not isinstance(socket, kind):
+        raise error(errno.EPROTOTYPE)
+    return socket
+
+
+def _forget(socket: Any) -> None:
+    """A socket is closed. Its file stays, as on Linux."""
+    for key in [key for key, other in _bound.items() if other is socket]:
+        del _bound[key]
+
+
+def _wait(has_room: Callable[[], bool], timeout: float | None) -> None:
+    """Wait for room at the other side. Raises BlockingIOError for a timeout of 0, and TimeoutError."""
+    if has_room():
+        return
+    if timeout == 0.0:
+        raise error(errno.EAGAIN)
+    if not wait_for(None if timeout is None else Clock.now + timeout, has_room):
+        raise TimeoutError("timed out")
+
+
+class UnixStream(PipeEnd):
+    """A stream socket: new, listening, or connected."""
+
+    family, kind = UNIX, int(real.SOCK_STREAM)
+    is_socket = True
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.local: Address = ""
+        self.remote: Address = None
+        """None: it is not connected."""
+        self._arrived: deque[UnixStream] | None = None
+        """Connections that wait for accept(); None: it does not listen."""
+        self._backlog = 0
+
+    @property
+    def ready(self) -> int:
+        """See OpenFile."""
+        if self._arrived is not None:
+            return READABLE if self._arrived else 0
+        return CLOSED if self.remote is None else super().ready
+
+    def bind(self, address: Any) -> None:
+        """See bind(2)."""
+        _bind(self, address)
+
+    def listen(self, backlog: int) -> None:
+        """See listen(2). Raises OSError EINVAL."""
+        if not self.local or self.remote is not None:
+            raise error(errno.EINVAL)
+        self._backlog = backlog
+        if self._arrived is None:
+            self._arrived = deque()
+
+    def accept(self) -> UnixStream:
+        """See accept(2). Raises OSError EINVAL, EAGAIN."""
+        if self._arrived is None:
+            raise error(errno.EINVAL)
+        if not self._arrived:
+            raise error(errno.EAGAIN)
+        return self._arrived.popleft()
+
+    def connect(self, address: Any, timeout: float | None) -> None:
+        """See connect(2). Raises OSError ENOENT, ECONNREFUSED, EISCONN, EAGAIN, TimeoutError."""
+        listener = _find(address, UnixStream)
+        if self.remote is not None:
+            raise error(errno.EISCONN)
+        if self._arrived is not None:
+            raise error(errno.EINVAL)
+        _wait(lambda: not listener._arrived or len(listener._arrived) <= listener._backlog, timeout)
+        if listener._arrived is None:
+            raise error(errno.ECONNREFUSED)
+        other = UnixStream()
+        other.local = listener.local
+        self._join(other)
+        listener._arrived.append(other)
+
+    def _join(self, other: UnixStream) -> None:
+        self.peer, other.peer = other, self
+        self.remote, other.remote = other.local, self.local
+
+    def read(self, count: int, flags: int = 0) -> bytes:
+        """See OpenFile. Raises also OSError EINVAL."""
+        if self.remote is None:
+            raise error(errno.EINVAL)
+        return super().read(count, flags)
+
+    def write(self, data: bytes) -> int:
+        """See OpenFile. Raises also OSError ENOTCONN."""
+        if self.remote is None:
+            raise error(errno.ENOTCONN)
+        return super().write(data)
+
+    def shutdown(self, how: int) -> None:
+        """See shutdown(2). Raises OSError ENOTCONN."""
+        if self.remote is None:
+            raise error(errno.ENOTCONN)
+        if how != real.SHUT_RD:
+            self.finish()
+        if how != real.SHUT_WR:
+            self.has_ended = True
+
+    def end(self) -> None:
+        """See OpenFile."""
+        _forget(self)
+        arrived, self._arrived = self._arrived, None
+        for connection in arrived or ():
+            connection.end()
+        super().end()
+
+
+class UnixDatagrams(OpenFile):
+    """A datagram socket."""
+
+    family, kind = UNIX, int(real.SOCK_DGRAM)
+    is_socket = True
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.local: Address = ""
+        self.remote: Address = None
+        self.is_closed = False
+        self._peer: UnixDatagrams | None = None
+        self._received: deque[tuple[bytes, Address]] = deque()
+
+    @property
+    def ready(self) -> int:
+        """See OpenFile."""
+        if self.is_closed:
+            return CLOSED
+        has_room = self._peer is None or self._peer._has_room()
+        return (READABLE if self._received else 0) | (WRITABLE if has_room else 0)
+
+    def _has_room(self) -> bool:
+        return self.is_closed or len(self._received) < DATAGRAMS_MAX
+
+    def bind(self, address: Any) -> None:
+        """See bind(2)."""
+        _bind(self, address)
+
+    def connect(self, address: Any, timeout: float | None) -> None:
+        """See connect(2): where datagrams go from now on. Raises OSError ENOENT, ECONNREFUSED."""
+        self._peer = _find(address, UnixDatagrams)
+        self.remote = self._peer.local
+
+    def read(self, count: int, flags: int = 0) -> bytes:
+        """See OpenFile."""
+        return self.read_from(count, flags)[0]
+
+    def read_from(self, count: int, flags: int) -> tuple[bytes, Address]:
+        """Return the oldest datagram, cut to ``count`` bytes, and its sender; None if he has no name."""
+        if not self._received:
+            raise error(errno.EAGAIN)
+        data, sender = self._received[0] if flags & real.MSG_PEEK else self._received.popleft()
+        return data[:count], sender
+
+    def write(self, data: bytes) -> int:
+        """See OpenFile. Raises OSError ENOTCONN, ECONNREFUSED."""
+        if self._peer is None:
+            raise error(errno.ENOTCONN)
+        return self._send(data, self._peer, 0.0)
+
+    def write_to(self, data: bytes, address: Any, timeout: float | None) -> int:
+        """Send a datagram to a name. Raises OSError ENOENT, ECONNREFUSED, EAGAIN, TimeoutError."""
+        return self._send(data, _find(address, UnixDatagrams), timeout)
+
+    def _send(self, data: bytes, to: UnixDatagrams, timeout: float | None) -> int:
+        _wait(to._has_room, timeout)
+        if to.is_closed:
+            raise error(errno.ECONNREFUSED)
+        to._received.append((data, self.local or None))
+        return len(data)
+
+    def shutdown(self, how: int) -> None:
+        """See shutdown(2). Raises OSError ENOTCONN."""
+        if self._peer is None:
+            raise error(errno.ENOTCONN)
+
+    def end(self) -> None:
+        """See OpenFile."""
+        _forget(self)
+        self.is_closed = True
+
+
+def pair(kind: int) -> tuple[OpenFile, OpenFile]:
+    """Make two sockets that are connected with each other."""
+    if kind == UnixDatagrams.kind:
+        one, other = UnixDatagrams(), UnixDatagrams()
+        one._peer, other._peer, one.remote, other.remote = other, one, "", ""
+        return one, other
+    first, second = UnixStream(), UnixStream()
+    first._join(second)
+    return first, second

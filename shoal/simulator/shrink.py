@@ -1,0 +1,199 @@
+"""Makes a scenario smaller that fails with one seed.
+
+It leaves out steps and other parts, and makes times shorter and rounder. Every candidate is played with the
+same seed, and must fail in the same way (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing
+input", 2002).
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+import re
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from shoal.judge.verdict import Finding
+from shoal.scenario import model
+from shoal.scenario.chaos import drawn
+from shoal.scenario.containers import Seconds
+from shoal.scenario.judge_rules import describe_rule
+from shoal.scenario.model import Scenario
+from shoal.scenario.recovery import LASTING
+from shoal.scenario.validation import problems
+from shoal.simulator.play import play
+
+PLAYS_MAX = 400
+SECONDS_MAX = 150.0
+"""How long it tries, in real time."""
+MARGIN_S = 1.0
+"""A smaller scenario may fail so much later than the larger one."""
+SHORTEST_S = 0.001
+"""No fault becomes shorter than this."""
+ROUNDING_S = 0.002
+AT_THE_END = ("recovery", "traffic")
+"""These failures show only at the end of a run."""
+_FIGURE = re.compile(r"[0-9a-f]{6,}|\d+(?:\.\d+)?")
+
+
+Item = TypeVar("Item")
+
+
+@dataclass(frozen=True, slots=True)
+class Shrunk:
+    """The smallest scenario that was found, and the number of runs that this took."""
+
+    scenario: Scenario
+    failure: Finding
+    plays: int
+
+
+class Shrinker:
+    """Makes one scenario smaller. ``emit`` gets a line about every success."""
+
+    def __init__(self, seed: int, failure: Finding, emit: Callable[[str], None]) -> None:
+        self._seed = seed
+        self._failure = failure
+        self._emit = emit
+        self._plays = 0
+        self._end = time.monotonic() + SECONDS_MAX
+
+    def shrink(self, scenario: Scenario) -> Shrunk:
+        """Make the scenario smaller until nothing more can be left out, or the time is over."""
+        scenario = self._without_rest(drawn(scenario, self._seed))
+        while True:
+            before = scenario
+            for smaller in (self._fewer_parts, self._shorter, self._rounder):
+                scenario = smaller(scenario)
+            if scenario == before or self._is_over:
+                return Shrunk(scenario, self._failure, self._plays)
+
+    @property
+    def _is_over(self) -> bool:
+        return self._plays >= PLAYS_MAX or time.monotonic() > self._end
+
+    def _without_rest(self, scenario: Scenario) -> Scenario:
+        """Leave out what comes after the failure, and the rules that are not broken."""
+        if self._failure.kind in AT_THE_END:
+            return scenario
+        rules = tuple(rule for rule in scenario.judge if describe_rule(rule) == self._failure.name)
+        end = Seconds(round(self._failure.at + ROUNDING_S, 3))
+        timeline = tuple(_ended_by(end, step) for step in scenario.timeline if step.at < end)
+        shorter = replace(scenario, timeline=timeline, judge=rules, watch={}, lasts=end)
+        return shorter if self._still_fails(shorter) else scenario
+
+    def _still_fails(self, scenario: Scenario) -> bool:
+        if self._is_over or next(problems(scenario), None) is not None:
+            return False
+        self._plays += 1
+        until = math.inf if self._failure.kind in AT_THE_END else self._failure.at + MARGIN_S
+        failures = play(scenario, self._seed, until=until).result.verdict.findings
+        for failure in failures[:1]:
+            if _alike(failure, self._failure):
+                self._failure = failure
+                self._emit(f"{len(scenario.timeline)} steps, {scenario.nodes} nodes still fail so")
+                return True
+        return False
+
+    # -- fewer parts ------------------------------------------------------------------------------
+
+    def _fewer_parts(self, scenario: Scenario) -> Scenario:
+        for field in ("timeline", "traffic", "invariants"):
+            parts = getattr(scenario, field)
+            kept = self._fewest(parts, lambda some, f=field, s=scenario: _with(s, f, tuple(some)))  # type: ignore[misc]
+            scenario = _with(scenario, field, tuple(kept))
+        for field in ("watch", "services", "containers", "networks"):
+            items = list(getattr(scenario, field).items())
+            left = self._fewest(items, lambda some, f=field, s=scenario: _with(s, f, dict(some)))  # type: ignore[misc]
+            scenario = _with(scenario, field, dict(left))
+        while scenario.nodes > 1 and self._still_fails(_with(scenario, "nodes", scenario.nodes - 1)):
+            scenario = _with(scenario, "nodes", scenario.nodes - 1)
+        return scenario
+
+    def _fewest(self, parts: Sequence[Item], made: Callable[[list[Item]], Scenario]) -> list[Item]:
+        """Leave out halves, quarters, and so on down to single parts, as long as it still fails."""
+        kept = list(parts)
+        size = max(1, len(kept) // 2)
+        while kept:
+            at, before = 0, len(kept)
+            while at < len(kept):
+                rest = kept[:at] + kept[at + size :]
+                if self._still_fails(made(rest)):
+                    kept = rest
+                else:
+                    at += size
+            if size == 1 and len(kept) == before:
+                break
+            size = max(1, size // 2)
+        return kept
+
+    # -- shorter and rounder ----------------------------------------------------------------------
+
+    def _shorter(self, scenario: Scenario) -> Scenario:
+        for number, step in enumerate(scenario.timeline):
+            if not isinstance(step, LASTING) or not step.lasts:
+                continue
+            for lasts in itertools.accumulate(itertools.repeat(step.lasts, 8), lambda span, _: span / 2):
+                changed = _changed(scenario, number, lasts=Seconds(round(lasts, 3)))
+                if lasts == step.lasts:
+                    continue
+                if lasts < SHORTEST_S:
+                    break
+                if not self._still_fails(changed):
+                    break
+                scenario = changed
+        return scenario
+
+    def _rounder(self, scenario: Scenario) -> Scenario:
+        for number, step in enumerate(scenario.timeline):
+            for field in ("at", "lasts", "within"):
+                value = getattr(step, field, None)
+                if value is None:
+                    continue
+                for rounder in _rounded(value):
+                    changed = _changed(scenario, number, **{field: rounder})
+                    if self._still_fails(changed):
+                        scenario = changed
+                        break
+        return scenario
+
+
+def _ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
+    """Return a step whose fault does not outlive the scenario."""
+    if isinstance(step, model.FaultStep) and step.at + step.lasts > end:
+        return replace(step, lasts=Seconds(round(end - step.at, 3)))
+    return step
+
+
+def _alike(one: Finding, other: Finding) -> bool:
+    """Return whether two failures have the same kind, name and text, except for numbers.
+
+    What the judge finds has names of containers in its text, which can be others.
+    """
+    if (one.kind, one.name) != (other.kind, other.name):
+        return False
+    return one.kind == "judge" or _FIGURE.sub("0", one.text) == _FIGURE.sub("0", other.text)
+
+
+def _rounded(value: float) -> Iterator[Seconds]:
+    """Yield rounder values that are not longer, the roundest first."""
+    for unit in (10, 1, 0.1, 0.01):
+        rounder = math.floor(value / unit) * unit
+        if rounder == value:
+            return
+        if rounder > 0:
+            yield Seconds(round(rounder, 2))
+
+
+def _with(scenario: Scenario, field: str, value: object) -> Scenario:
+    return replace(scenario, **{field: value})
+
+
+def _changed(scenario: Scenario, number: int, **fields: object) -> Scenario:
+    steps = list(scenario.timeline)
+    steps[number] = replace(steps[number], **fields)
+    return _with(scenario, "timeline", tuple(steps))

@@ -1,0 +1,173 @@
+"""Takes snapshots of a simulated world for checkers, directly from the stores and the agents.
+
+    stores  --(records that changed)--> StoreRecords --.
+    agents  --(tables that changed)---> Tables ---------+--> SwarmSnapshot
+
+This happens after every change, also with hundreds of nodes. For this reason, what has not changed since the
+last snapshot is the same object again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import lru_cache
+
+from shoal.node.agent import Agent
+from shoal.node.datapath.drops import Drop
+from shoal.node.datapath.segment import Segment
+from shoal.node.model.address import format_ipv4, format_mac
+from shoal.node.model.network import ANY_IPV4
+from shoal.node.state import keys
+from shoal.scenario.invariants.records import AllRecords, StoreRecords, combine, fault_snapshot, node_snapshot
+from shoal.scenario.invariants.snapshot import (
+    SWARM,
+    FaultSnapshot,
+    NodeSnapshot,
+    SwarmSnapshot,
+    TablesSnapshot,
+)
+from shoal.simulator.world import Run, World
+
+_mac = lru_cache(65_536)(format_mac)
+_ipv4 = lru_cache(65_536)(format_ipv4)
+
+
+class WorldStateReader:
+    """Reads the state of one simulated world."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._stores = {SWARM: world.store} | {name: host.own for name, host in world.hosts.items()}
+        self._records = {scope: StoreRecords(scope) for scope in self._stores}
+        self._all: AllRecords | None = None
+        self._tables: dict[tuple[str, str], Tables] = {}
+
+    def read(self, at: float) -> SwarmSnapshot:
+        """Return a snapshot. ``at`` is the current time in seconds since the start of the scenario."""
+        world, records = self._world, self._read_stores()
+        swarm = self._records[SWARM]
+        running = [
+            (name, host.run)
+            for name, host in world.hosts.items()
+            if host.run is not None and not world.is_frozen(name)
+        ]
+        return SwarmSnapshot(
+            at=at,
+            revision=swarm.revision,
+            members=swarm.members,
+            networks=records.networks,
+            endpoints=records.endpoints,
+            addresses=records.addresses,
+            services=records.services,
+            tasks=records.tasks,
+            managers=swarm.managers,
+            secret_readers=swarm.secret_readers,
+            leader=swarm.leader,
+            nodes={name: self._node(name, run) for name, run in running},
+            frozen=tuple(name for name in world.hosts if world.is_frozen(name)),
+            faults=tuple(fault for name, run in running for fault in _faults(name, run.agent)),
+            keys=swarm.keys,
+            lost_datagrams=world.fabric.unaccounted,
+            lease_s=max(host.config.lease_s for host in world.hosts.values()),
+            leases=world.store.leases,
+        )
+
+    def _read_stores(self) -> AllRecords:
+        """Return the records of all stores: the same object again if nothing has changed."""
+        for scope, store in self._stores.items():
+            if store.revision != self._records[scope].revision:
+                self._records[scope].update(store.listing(keys.ROOT))
+                self._all = None
+        if self._all is None:
+            self._all = combine(self._records.values())
+        return self._all
+
+    def _node(self, name: str, run: Run) -> NodeSnapshot:
+        agent, state = run.agent, run.agent.checker_state.read()
+        drops = ((drop.value, count) for (_, drop), count in agent.counters.drops.items())
+        return replace(
+            node_snapshot(agent.config, state, tuple(self._segments(name, agent)), drops),
+            unaccounted=state.unaccounted + unaccounted_by_faults(run),
+            has_secrets_of=tuple(_has_secrets_of(agent)),
+            leaked_tasks=tuple(leaked_tasks(agent, state.running)),
+            keys=agent.swarm_ledger.view.revisions if agent.swarm_ledger.is_present else None,
+        )
+
+    def _segments(self, name: str, agent: Agent) -> Iterator[TablesSnapshot]:
+        for identity, segment in agent.switchboard.segments.items():
+            place = name, identity
+            known = self._tables.get(place)
+            if known is None or known.differs(segment):
+                known = self._tables[place] = Tables(segment)
+            yield known.snapshot
+
+
+class Tables:
+    """Keeps the snapshot of a segment's forwarding tables, and the entries that it was made of."""
+
+    def __init__(self, segment: Segment) -> None:
+        self._entries = _entries_of(segment)
+        local, remote, neighbors = self._entries
+        self.snapshot = TablesSnapshot(
+            network=segment.name,
+            vni=segment.vtep.vni if segment.vtep is not None else 0,
+            local=tuple(_mac(mac) for mac in local),
+            remote={_mac(mac): endpoint for mac, endpoint in remote.items()},
+            neighbors={_ipv4(address): _mac(mac) for address, mac in neighbors.items()},
+        )
+
+    def differs(self, segment: Segment) -> bool:
+        """Return whether the tables of the segment have changed since then."""
+        local, remote, neighbors = self._entries
+        vtep = segment.vtep
+        return (
+            segment.neighbors.entries != neighbors
+            or (vtep is not None and vtep.static != remote)
+            or tuple(segment.bridge.static) != local
+        )
+
+
+def _entries_of(segment: Segment) -> tuple[tuple[bytes, ...], dict[bytes, str], dict[bytes, bytes]]:
+    remote = dict(segment.vtep.static) if segment.vtep is not None else {}
+    return tuple(segment.bridge.static), remote, dict(segment.neighbors.entries)
+
+
+def leaked_tasks(agent: Agent, running: Sequence[str]) -> Iterator[str]:
+    """Yield the names of tasks that serve a port or a container that no longer exists, or that run twice.
+
+    ``running`` are the ids of the running containers.
+    """
+    containers = (agent.container_records.get(identity) for identity in running)
+    needed = {f"container {container.name}" for container in containers if container is not None}
+    of_services = ((ANY_IPV4, port.protocol, port.number) for port in agent.services.mesh.open_ports)
+    for address, protocol, port in (*agent.port_mapper.taken, *of_services):
+        needed.add(f"proxy {address}:{port}" + ("" if protocol == "tcp" else f"/{protocol}"))
+    found: set[str] = set()
+    for name in agent.tasks.names:
+        if not name.startswith(("container ", "proxy ")) or name.startswith("proxy for "):
+            continue
+        if name not in needed or name in found:
+            yield name
+        found.add(name)
+
+
+def _has_secrets_of(agent: Agent) -> Iterator[str]:
+    """Yield the ids of the tasks whose secrets are in the node's memory."""
+    for identity, instance in agent.instances.by_id.items():
+        container = agent.container_records.get(identity)
+        if instance.private_files and container is not None:
+            yield container.spec.task
+
+
+def _faults(node: str, agent: Agent) -> Iterator[FaultSnapshot]:
+    for listed in agent.faults.list(agent.seams.clock.now()):
+        yield fault_snapshot(node, listed)
+
+
+def unaccounted_by_faults(run: Run) -> int:
+    """Count the frames that disappeared between the switchboard and the wire (node/chaos/underlay.py)."""
+    counters, faulty, wire = run.agent.counters, run.agent.underlay, run.underlay
+    lost = counters.dropped(Drop.UNDERLAY_FAULT)
+    gone = wire.sent + counters.received + lost + faulty.held
+    return abs(counters.encapsulated + wire.arrived + faulty.copied - gone)

@@ -1,0 +1,91 @@
+"""Delays a simulated node's access to the swarm's store.
+
+node --(half of the latency)--> MemoryStore --(half of the latency)--> node
+change of the store --(latency)--> watch of a node
+
+In a large world, changes are sent in batches: every node gets them at the same moments. A node gets its own
+changes as soon as the store has confirmed them. This is much less work than if each change woke a thousand
+nodes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager
+
+from shoal.kvstore.live import Watch
+from shoal.kvstore.memory import MemoryStore
+from shoal.kvstore.store import Batch, CommitResult
+from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
+from shoal.node.seams import Clock
+from shoal.simulator.latencies import Timing
+
+
+class DelayedStore(StoreWrapper):
+    """Passes all calls to a MemoryStore, with a latency. Above 0, ``batch_s`` is the time between batches."""
+
+    _inner: MemoryStore
+
+    def __init__(
+        self,
+        inner: MemoryStore,
+        clock: Clock,
+        rng: random.Random,
+        timing: Timing,
+        batch_s: float = 0.0,
+    ) -> None:
+        super().__init__(inner)
+        self._clock = clock
+        self._rng = rng
+        self._timing = timing
+        self._batch_s = batch_s
+        self._hurry: asyncio.Event | None = None
+        """Is set when this node has changed the store itself: then it gets the batch at once."""
+
+    async def _call(self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument) -> Answer:
+        await self._travel()
+        answer = await operation(argument)
+        await self._travel()
+        if self._hurry is not None and isinstance(answer, CommitResult):
+            self._hurry.set()
+        return answer
+
+    @asynccontextmanager
+    async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
+        """See Store.watch."""
+        await self._travel()
+        async with self._inner.watch(prefix, revision) as batches:
+            if self._batch_s:
+                yield self._in_batches(batches)
+            else:
+                yield batches if self._timing.news.floor_s == 0 else self._delayed(batches)
+
+    async def _in_batches(self, batches: Watch) -> AsyncIterator[Batch]:
+        self._hurry = hurry = asyncio.Event()
+        async for batch in batches:
+            moment = (self._clock.now() // self._batch_s + 1) * self._batch_s
+            timer = self._clock.call_at(moment, hurry.set)
+            await hurry.wait()
+            timer.cancel()
+            hurry.clear()
+            yield merge_batches([batch, *batches.waiting()])
+
+    async def _delayed(self, batches: AsyncIterator[Batch]) -> AsyncIterator[Batch]:
+        here = -1.0
+        async for batch in batches:
+            if self._clock.now() > here:
+                await self._clock.sleep(self._timing.news.draw(self._rng))
+                here = self._clock.now()
+            yield batch
+
+    async def _travel(self) -> None:
+        await self._clock.sleep(self._timing.store.draw(self._rng) / 2)
+
+
+def merge_batches(batches: Sequence[Batch]) -> Batch:
+    """Merge batches into one, with the last revision and all events in order."""
+    if len(batches) == 1:
+        return batches[0]
+    return Batch(batches[-1].revision, tuple(event for batch in batches for event in batch.events))

@@ -1,0 +1,192 @@
+"""Lets scenarios use a simulated world (Stage in shoal/scenario/testbed.py)."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Sequence
+
+from shoal.judge.verdict import Verdict
+from shoal.node.agent import Agent
+from shoal.node.chaos.container_ports import unreached
+from shoal.node.chaos.faults import Injection
+from shoal.node.chaos.table import FaultCount
+from shoal.node.datapath.hop import Hop
+from shoal.scenario.exchanges import Exchange
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.model import DiskStep
+from shoal.scenario.result import Line
+from shoal.scenario.testbed import NotHere, StageObserver
+from shoal.scenario.transcript import Printed
+from shoal.simulator.clients import EngineClients
+from shoal.simulator.kernel.disk import DiskFault
+from shoal.simulator.printed import OutputRecorder
+from shoal.simulator.snapshots import WorldStateReader
+from shoal.simulator.task_owner import NO_NODE
+from shoal.simulator.world import World, WorldListener
+
+SMALL = 10
+"""Up to this number of nodes, a snapshot is taken after every change; in larger worlds only regularly."""
+EARLIER_MAX = 200
+
+
+class _WatchedWorld(WorldListener):
+    """Shows observers what happens in a simulated world."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._state = WorldStateReader(world)
+        self._start = 0.0
+        self._observer: StageObserver | None = None
+        self._closely = self._each_change = False
+        self._is_planned = False
+        """A snapshot is taken at the end of this round of the loop."""
+        self._earlier: deque[tuple[float, Exchange]] = deque(maxlen=EARLIER_MAX)
+        """The exchanges before the scenario began. They can explain what the first snapshot shows."""
+        self._transcript = OutputRecorder(world).transcript
+        world.listeners.append(self)
+
+    def begin(self) -> None:
+        """See Stage."""
+        self._start = self._world.clock.now()
+
+    async def snapshot(self) -> SwarmSnapshot:
+        """See Stage."""
+        return self._state.read(self._world.clock.now() - self._start)
+
+    def take_crashes(self) -> Verdict:
+        """See Stage."""
+        return self._world.log.crashes.take(self._start)
+
+    def watch(self, observer: StageObserver, *, closely: bool, each_change: bool = True) -> None:
+        """See Stage."""
+        self._observer = observer
+        self._closely = closely
+        self._each_change = each_change
+        for at, exchange in self._earlier if closely else ():
+            observer.earlier_exchange(exchange, round(at - self._start, 9))
+        self._earlier.clear()
+        for name, host in self._world.hosts.items():
+            if host.agent is not None:
+                self.agent_created(name, host.agent)
+
+    def agent_created(self, node: str, agent: Agent) -> None:
+        """See WorldListener."""
+        if (observer := self._observer) is None:
+            return
+        if len(self._world.hosts) <= SMALL:
+            for ledger in agent.ledgers.values():
+                ledger.listeners.append(lambda _: self._changed())
+        if self._closely:
+            agent.switchboard.observers.add(lambda *moved: observer.hop(node, Hop(*moved)))
+
+    def exchange_ended(self, exchange: Exchange) -> None:
+        """See WorldListener."""
+        if self._observer is None:
+            self._earlier.append((self._world.clock.now(), exchange))
+        elif self._closely:
+            self._observer.exchange(exchange)
+
+    def printed(self) -> list[Line]:
+        """Return the lines that containers have printed so far, for reports."""
+        return list(self._transcript.read(self._start, self._world.clock.now()).lines)
+
+    async def output(self, *, others: bool = False) -> Printed:
+        """See Stage. Nobody else uses a simulated world."""
+        return self._transcript.read(self._start, self._world.clock.now())
+
+    def _changed(self) -> None:
+        """Take one snapshot for all changes in this round of the loop."""
+        if self._observer is not None and self._each_change and not self._is_planned:
+            self._is_planned = True
+            self._world.loop.call_soon(self._show, self._observer, context=NO_NODE.context)
+
+    def _show(self, observer: StageObserver) -> None:
+        self._is_planned = False
+        observer.snapshot(self._state.read(self._world.clock.now() - self._start))
+
+
+class SimStage(_WatchedWorld, EngineClients):
+    """Controls the nodes of a simulated world."""
+
+    world = "simulated"
+
+    def __init__(self, world: World) -> None:
+        _WatchedWorld.__init__(self, world)
+        EngineClients.__init__(self, world)
+
+    def now(self) -> float:
+        """See Stage."""
+        return round(self._world.clock.now() - self._start, 9)
+
+    async def sleep_until(self, at: float) -> None:
+        """See Stage."""
+        await self._world.clock.sleep(max(0.0, at + self._start - self._world.clock.now()))
+
+    def nodes(self) -> tuple[str, ...]:
+        """See Stage."""
+        return tuple(self._world.hosts)
+
+    async def kill(self, node: str) -> None:
+        """See Stage."""
+        await self._world.kill(node)
+        self._transcript.node_ended(node, self._world.clock.now())
+        self.hang_up(node)
+        self._changed()
+
+    async def start(self, node: str) -> None:
+        """See Stage."""
+        await self._world.start(node)
+
+    async def restart(self, node: str) -> None:
+        """See Stage."""
+        await self._world.stop(node)
+        self.hang_up(node)
+        self._changed()
+        await self._world.start(node)
+
+    async def pause(self, node: str) -> None:
+        """See Stage."""
+        self._world.freeze(node)
+        self._changed()
+
+    async def resume(self, node: str) -> None:
+        """See Stage. If the node was killed in the meantime, nothing happens."""
+        self._world.thaw(node)
+        self._changed()
+
+    async def inject(self, node: str, injection: Injection) -> str:
+        """See Stage."""
+        agent, warning = self._world.hosts[node].agent, ""
+        if agent is not None:
+            fault = agent.faults.inject(injection, self._world.clock.now())
+            warning = unreached(fault, agent.container_records.all())
+        self._changed()
+        return warning
+
+    async def heal(self, ids: tuple[str, ...] = ()) -> None:
+        """See Stage."""
+        now = self._world.clock.now()
+        for host in self._world.hosts.values():
+            if not ids:
+                host.disk.faults.clear()
+            if host.agent is not None:
+                faults = host.agent.faults
+                faults.heal(ids or [seen.fault.id for seen in faults.list(now)], now)
+        self._changed()
+
+    async def fault_counts(self, node: str) -> Sequence[FaultCount]:
+        """See Stage."""
+        agent = self._world.hosts[node].agent
+        return () if agent is None else agent.faults.counts(self._world.clock.now())
+
+    async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
+        """See Stage."""
+        disk = self._world.hosts[node].disk
+        fault = DiskFault(step.container, step.delay, step.full)
+        disk.faults[fault] = None
+        self._world.loop.call_later(step.lasts, disk.faults.pop, fault, None)
+        return lambda: fault.hits
+
+    async def lose_store_member(self, member: int, duration_s: float) -> None:
+        """See Stage."""
+        raise NotHere("the simulated store has no members that can be lost")

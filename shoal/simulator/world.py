@@ -1,0 +1,339 @@
+"""Builds a simulated swarm: real agents on virtual time, from one seed.
+
+    World(seed=7) --> node-1, node-2, node-3 --- fabric (datagrams, calls)
+                                             `-- MemoryCluster (the swarm's store)
+
+Everything that a node touches is simulated, but nothing inside the node: the Agent is the same as in a real
+cluster. The same seed gives the same events in the same order.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import random
+from collections.abc import Coroutine, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from types import TracebackType
+from typing import Any, TypeVar
+
+import msgspec
+
+from shoal.kvstore.memory import MemoryCluster, MemoryStore
+from shoal.node.agent import Agent
+from shoal.node.api.http import Request, Response
+from shoal.node.config import Neighbor, NodeConfig
+from shoal.node.programs.simulated_runtime import SimulatedRuntime
+from shoal.node.seams import NoOutside, Outside
+from shoal.node.tasks import bug_fields
+from shoal.node.world import Interceptors, Seams
+from shoal.scenario.exchanges import OWN, SWARM, Exchange
+from shoal.simulator.event_log import WORLD, EventLog
+from shoal.simulator.exchange_reporter import ExchangeReporter, ReportingControl, ReportingStore
+from shoal.simulator.kernel.disk import Disk
+from shoal.simulator.kernel.runtime import VirtualTimeRuntime
+from shoal.simulator.latencies import Timing
+from shoal.simulator.loop import NodeClock, VirtualClock, VirtualLoop
+from shoal.simulator.plugins import SimulatedPlugins
+from shoal.simulator.shared_views import SharedViews
+from shoal.simulator.store import DelayedStore
+from shoal.simulator.swarm_stores import GIVEN, AllStores, SimulatedStores
+from shoal.simulator.task_owner import TaskOwner, new_owner, owner_of
+from shoal.simulator.transport import Fabric, FabricUnderlay
+
+Result = TypeVar("Result")
+
+LARGE = 40
+"""Above this number of nodes, changes of the store are sent in batches (store.py)."""
+BATCH_S = 0.05
+STARTED_AT_ONCE = 20
+"""In a large world. Nodes that start together compete for the next address in the ingress network."""
+
+NODES_PER_SUBNET = 250
+"""The addresses of these nodes differ only in the last octet."""
+
+
+class WorldListener:
+    """Hears what happens in a world. A subclass overrides what it needs."""
+
+    def agent_created(self, node: str, agent: Agent) -> None:
+        """An agent is about to start."""
+
+    def program_aborted(self, container: str, reason: str) -> None:
+        """The program of the container with this id has ended at a limit of the simulation, or crashed."""
+
+    def exchange_ended(self, exchange: Exchange) -> None:
+        """A node got an answer from a store or another node, or gave up."""
+
+
+def random_numbers(seed: int, component: str) -> random.Random:
+    """Return the random numbers of one component. Those that another one takes do not change them.
+
+    The seed is text, which Python hashes with SHA-512: it gives the same numbers on every machine.
+    """
+    return random.Random(f"{seed}/{component}")
+
+
+@dataclass(frozen=True, slots=True)
+class Run:
+    """One run of a node: its agent, and the simulated parts that end with it."""
+
+    agent: Agent
+    owner: TaskOwner
+    session: MemoryStore
+    """Its session with the swarm's store."""
+    underlay: FabricUnderlay
+    stores: SimulatedStores
+
+
+@dataclass(slots=True)
+class Host:
+    """One simulated node: what survives its agent, and the current run."""
+
+    config: NodeConfig
+    own: MemoryCluster
+    """The node's own store."""
+    disk: Disk = field(default_factory=Disk)
+    """The files of users' programs."""
+    run: Run | None = None
+    starts: int = 0
+    outside: Outside = field(default_factory=NoOutside)
+    has_python: bool = True
+    """Whether it runs users' programs. They can mount files of this machine."""
+
+    @property
+    def agent(self) -> Agent | None:
+        """The running agent, or None if the node is down."""
+        return self.run.agent if self.run is not None else None
+
+
+class World:
+    """Starts, stops and freezes the agents of a simulated swarm.
+
+    Use it as an async context manager inside shoal.simulator.loop.run. ``settings`` are settings of every node as
+    text. Raises ConfigError for a wrong setting.
+    """
+
+    def __init__(
+        self,
+        seed: int = 0,
+        nodes: int = 3,
+        *,
+        swarm: bool = True,
+        timing: Timing | None = None,
+        settings: Mapping[str, object] | None = None,
+    ) -> None:
+        loop = asyncio.get_running_loop()
+        assert isinstance(loop, VirtualLoop), "a simulated world runs on virtual time"
+        self.loop = loop
+        self.listeners: list[WorldListener] = []
+        self.seed = seed
+        self.timing = timing or Timing()
+        self.clock = VirtualClock(loop)
+        self.log = EventLog(self.clock.now)
+        loop.set_exception_handler(partial(_report_bug, self.log))
+        self.fabric = Fabric(self.clock, random_numbers(seed, "fabric"), self.timing.fabric)
+        self.plugins = SimulatedPlugins(self.clock)
+        self.store = MemoryCluster(self.clock.now)
+        self.stores = AllStores(self.clock.now, self.store)
+        self._views = SharedViews()
+        lan_bits = 24 if nodes < NODES_PER_SUBNET else 20
+        configs = [_config(number, swarm, lan_bits) for number in range(1, nodes + 1)]
+        if not swarm:
+            configs = [_with_neighbors(config, configs) for config in configs]
+        if settings:
+            configs = [config.changed(settings) for config in configs]
+        self.hosts = {config.name: Host(config, MemoryCluster(self.clock.now)) for config in configs}
+        self._names = {config.underlay_address: config.name for config in configs}
+
+    async def __aenter__(self) -> World:
+        at_once = STARTED_AT_ONCE if len(self.hosts) > LARGE else 1
+        for first in range(0, len(self.hosts), at_once):
+            some = list(self.hosts)[first : first + at_once]
+            await asyncio.gather(*(self.start(name) for name in some))
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        for name, host in reversed(self.hosts.items()):
+            if host.run is not None:
+                await self.stop(name)
+            host.disk.close()
+
+    async def end(self) -> None:
+        """Kill all nodes. A graceful stop takes longer, because each node informs all others."""
+        for name, host in self.hosts.items():
+            host.disk.close()
+            if host.run is not None:
+                await self.kill(name)
+
+    def agent(self, name: str) -> Agent:
+        """Return the agent of a running node."""
+        return self.running(name).agent
+
+    def running(self, name: str) -> Run:
+        """Return the current run of a node."""
+        run = self.hosts[name].run
+        assert run is not None, f"{name} is down"
+        return run
+
+    async def start(self, name: str) -> Agent:
+        """Start the agent of a node, for the first time or again."""
+        host = self.hosts[name]
+        assert host.run is None, f"{name} is up already"
+        host.starts += 1
+        owner = new_owner(name)
+        self.fabric.connect(host.config.underlay_address, owner.context)
+        session = self.store.session(name)
+        underlay = self.fabric.underlay(host.config.underlay_address)
+        stores = _swarm_stores(self, host, owner)
+        seams = self._seams(host, owner, session, underlay, stores)
+        rng = random_numbers(self.seed, f"{name}/{host.starts}")
+        agent = Agent(host.config, seams, rng)
+        self.fabric.order.follow(agent.faults)
+        host.run = Run(agent, owner, session, underlay, stores)
+        for listener in self.listeners:
+            listener.agent_created(name, agent)
+        await self.inside(name, agent.start())
+        return agent
+
+    def _interceptors(self, name: str) -> Interceptors:
+        reporter = ExchangeReporter(name, self.clock, self._exchange_ended)
+        return Interceptors(
+            own=lambda store: ReportingStore(store, OWN, reporter),
+            swarm=lambda store: ReportingStore(store, SWARM, reporter),
+            control=lambda control: ReportingControl(control, self._names, reporter),
+            fold=self._views.fold,
+        )
+
+    def _exchange_ended(self, exchange: Exchange) -> None:
+        for listener in self.listeners:
+            listener.exchange_ended(exchange)
+
+    def _seams(
+        self,
+        host: Host,
+        owner: TaskOwner,
+        session: MemoryStore,
+        underlay: FabricUnderlay,
+        stores: SimulatedStores,
+    ) -> Seams:
+        name = host.config.name
+
+        def aborted(container: str, reason: str) -> None:
+            for listener in self.listeners:
+                listener.program_aborted(container, reason)
+
+        with_python = partial(VirtualTimeRuntime, disk=host.disk, python=host.config.python, aborted=aborted)
+        return Seams(
+            outside=host.outside,
+            clock=NodeClock(self.loop, owner),
+            underlay=underlay,
+            control=self.fabric.control(host.config.underlay_address),
+            store=stores.delayed(session) if host.config.store else None,
+            own=host.own.session(name),
+            telemetry=self.log.telemetry(name),
+            plugins=self.plugins,
+            key_rng=random_numbers(self.seed, f"{name}/{host.starts}/keys"),
+            swarm_stores=stores,
+            new_simulated_runtime=with_python if host.has_python else SimulatedRuntime,
+            interceptors=self._interceptors(name),
+        )
+
+    def inside(self, name: str, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+        """Run a coroutine as a task of a node, so that it stops when the node is frozen."""
+        return self._start_task(self.running(name).owner, work)
+
+    def _start_task(self, owner: TaskOwner, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+        return owner.context.run(self.loop.create_task, work)
+
+    async def stop(self, name: str) -> None:
+        """Stop the agent of a node gracefully."""
+        host, run = self.hosts[name], self.running(name)
+        self.thaw(name)
+        host.run = None
+        await self._start_task(run.owner, run.agent.stop())
+        self.fabric.disconnect(host.config.underlay_address)
+
+    async def kill(self, name: str) -> None:
+        """End the agent of a node as SIGKILL does: it informs nobody, and releases nothing."""
+        host, run = self.hosts[name], self.running(name)
+        run.session.cut("was killed")
+        run.stores.cut("was killed")
+        run.underlay.fall_silent()
+        self.thaw(name)
+        host.run = None
+        self.fabric.disconnect(host.config.underlay_address)
+        await self._start_task(run.owner, run.agent.stop(graceful=False))
+        host.disk.power_failed(random_numbers(self.seed, f"{name}/{host.starts}/disk"))
+
+    # -- freezing ---------------------------------------------------------------------------------
+
+    def freeze(self, name: str) -> None:
+        """Freeze a node as SIGSTOP does: nothing runs, its socket buffers fill, its lease expires."""
+        self.loop.freeze(self.running(name).owner)
+        self.fabric.freeze(self.hosts[name].config.underlay_address)
+
+    def thaw(self, name: str) -> None:
+        """Continue a frozen node as SIGCONT does: it reads its sockets, and timers that are due fire."""
+        if self.is_frozen(name):
+            self.loop.thaw(self.running(name).owner)
+            self.fabric.thaw(self.hosts[name].config.underlay_address)
+
+    def is_frozen(self, name: str) -> bool:
+        """Return whether a node is frozen. A node that is down is not."""
+        run = self.hosts[name].run
+        return run is not None and self.loop.is_frozen(run.owner)
+
+    async def request(self, name: str, method: str, path: str, body: object = None) -> Response:
+        """Send a request to the Engine API of a node."""
+        content = b"" if body is None else json.dumps(body).encode()
+        headers = {"content-type": "application/json"} if content else {}
+        answer = await self.agent(name).app.handle(Request.of(method, path, headers, content))
+        assert isinstance(answer, Response), f"{method} {path} streams"
+        return answer
+
+
+def _report_bug(log: EventLog, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    """Log an exception that nobody has handled, as a live node does."""
+    callback_context = getattr(context.get("handle"), "_context", None)  # get_context needs Python 3.12
+    log.emit(owner_of(callback_context).name or WORLD, "node.bug", bug_fields(context))
+    loop.default_exception_handler(context)
+
+
+def _config(number: int, swarm: bool, lan_bits: int) -> NodeConfig:
+    third, rest = divmod(number, NODES_PER_SUBNET)
+    octet = rest + 1
+    return NodeConfig(
+        name=f"node-{number}",
+        cluster="sim",
+        directory=Path("/nonexistent"),
+        underlay_address=f"10.99.{third}.{octet}",
+        lan_address=f"192.168.{65 + third}.{octet}/{lan_bits}",
+        role="manager" if number <= 3 else "worker",
+        store=(GIVEN,) if swarm else (),
+        seed=number,
+    )
+
+
+def _with_neighbors(config: NodeConfig, others: Sequence[NodeConfig]) -> NodeConfig:
+    """Connect a host to all others on the LAN. In a swarm, nodes find each other in its store."""
+    neighbors = {
+        other.name: Neighbor(other.underlay_address, other.lan_address.partition("/")[0])
+        for other in others
+        if other is not config
+    }
+    return msgspec.structs.replace(config, neighbors=neighbors)
+
+
+def _swarm_stores(world: World, host: Host, owner: TaskOwner) -> SimulatedStores:
+    name = host.config.name
+    clock = NodeClock(world.loop, owner)
+    rng = random_numbers(world.seed, f"{name}/{host.starts}/store")
+    batch_s = BATCH_S if len(world.hosts) > LARGE else 0.0
+    return SimulatedStores(
+        name, world.stores, lambda session: DelayedStore(session, clock, rng, world.timing, batch_s), rng
+    )

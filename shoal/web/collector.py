@@ -1,0 +1,153 @@
+"""Asks the nodes of a cluster for the page, over gRPC. No fault applies to these calls."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Callable, Collection, Coroutine, Hashable, Mapping
+from functools import partial
+
+from shoal.cluster import remote
+from shoal.cluster.connections import connect_node
+from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, existing
+from shoal.node.config import NodeConfig
+from shoal.node.errors import NodeError
+from shoal.node.model.capture import CaptureFilter
+from shoal.node.seams import Unreachable
+from shoal.web.journal import Journal
+from shoal.web.recorder import Recorder
+from shoal.web.walks import Walks
+
+TICK_S = 0.1
+ASK_S, ASK_MANY_S, MANY = 0.25, 0.7, 12
+"""The time between two questions to a node, also in a cluster of many."""
+ANSWER_S = 2.0
+MEMBERS_S = 3.0
+"""A swarm on other machines is asked so often who belongs to it."""
+
+
+class Gatherer:
+    """Writes the journal of a cluster while `run` runs. At other times, it costs the nodes nothing."""
+
+    def __init__(self, name: str, journal: Journal, watched: Callable[[], Collection[str]]) -> None:
+        """``watched`` names the networks whose packets are wanted. Raises ClusterError."""
+        self.cluster = existing(name)
+        self._journal, self._watched = journal, watched
+        self._recorder = Recorder(journal)
+        self._walks: dict[str, Walks] = {}
+        self._tasks: dict[Hashable, asyncio.Task[None]] = {}
+        self._wall_s = time.time() - time.monotonic()
+        self._virtual_times: dict[str, float] = {}
+        self._record_version = (0, 0)
+
+    @property
+    def now(self) -> float:
+        """Seconds since 1970, which never go back."""
+        return self._wall_s + time.monotonic()
+
+    async def run(self) -> None:
+        """Gather until cancelled. Raises ClusterError when the cluster has stopped."""
+        self._recorder = Recorder(self._journal)  # what was counted while nobody looked is no news
+        self._advance()
+        self._journal.set("unseen", "all", None)
+        try:
+            while True:
+                self._advance()
+                self._keep_running(self._wanted())
+                for walks in self._walks.values():
+                    walks.flush(time.monotonic())
+                await asyncio.sleep(TICK_S)
+        finally:
+            tasks, self._tasks = self._tasks.values(), {}
+            for task in tasks:
+                task.cancel()
+            if not self.cluster.is_simulated:
+                self._journal.set("unseen", "all", True)
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    def _advance(self) -> None:
+        if not self.cluster.is_simulated:
+            self._recorder.advance(self.now)
+
+    def _wanted(self) -> dict[Hashable, Callable[[], Coroutine[None, None, None]]]:
+        """The work that must run now. A node that was started anew gets a new connection."""
+        if (version := _version(self.cluster)) != self._record_version:
+            self.cluster, self._record_version = existing(self.cluster.name), version
+        self._walks = {name: self._walks.get(name) or Walks(self._journal, name) for name in self._watched()}
+        wanted: dict[Hashable, Callable[[], Coroutine[None, None, None]]] = {}
+        for entry in self.cluster.nodes:
+            life = entry.config.name, entry.config.underlay_address, entry.state, repr(entry.process)
+            wanted[life] = partial(self._ask, entry)
+            wanted |= {(life, name): partial(self._capture, entry.config, name) for name in self._walks}
+        if self.cluster.is_remote:
+            wanted["members"] = self._follow_members
+        return wanted
+
+    def _keep_running(self, wanted: Mapping[Hashable, Callable[[], Coroutine[None, None, None]]]) -> None:
+        for key, task in list(self._tasks.items()):
+            if task.done():
+                task.result()  # only an error ends one
+            if key not in wanted:
+                self._tasks.pop(key).cancel()
+        self._tasks |= {
+            key: asyncio.create_task(work()) for key, work in wanted.items() if key not in self._tasks
+        }
+
+    async def _ask(self, entry: NodeEntry) -> None:
+        node = entry.config.name
+        async with connect_node(entry.config, ANSWER_S) as client:
+            while True:
+                answer = None
+                if entry.is_alive and not entry.is_paused:
+                    with contextlib.suppress(Unreachable, NodeError):
+                        answer = await client.overview()
+                if answer is None:
+                    self._recorder.absent(
+                        node, "dead" if not entry.is_alive else "frozen" if entry.is_paused else "silent"
+                    )
+                else:
+                    overview, faults, now = answer
+                    if self.cluster.is_simulated:
+                        self._follow_virtual_time(node, now)
+                    self._recorder.answered(node, overview, faults)
+                await asyncio.sleep(ASK_S if len(self.cluster.nodes) < MANY else ASK_MANY_S)
+
+    def _follow_virtual_time(self, node: str, now: float) -> None:
+        if now < self._virtual_times.get(node, 0.0):  # `shoal rewind`
+            self._virtual_times.clear()
+            self._journal.clear()
+            self._recorder = Recorder(self._journal)
+        self._virtual_times[node] = now
+        self._recorder.advance(now)
+
+    async def _capture(self, config: NodeConfig, network: str) -> None:
+        walks, offset_s = self._walks[network], 0.0 if self.cluster.is_simulated else self._wall_s
+        async with connect_node(config, ANSWER_S) as client:
+            while True:
+                with contextlib.suppress(Unreachable, NodeError):  # the node, or its network, may come later
+                    async with client.capture(CaptureFilter(network=network)) as answers:
+                        async for caught, _ in answers:
+                            offset_s = caught.wall_offset_s if self.cluster.is_remote else offset_s
+                            walks.take(config.name, caught, offset_s, time.monotonic())
+                await asyncio.sleep(ASK_MANY_S)
+
+    async def _follow_members(self) -> None:
+        while True:
+            known = self.cluster
+            with contextlib.suppress(ClusterError):  # the store is away, and the nodes say so
+                found = await remote.connect(
+                    known.name, known.store, known.certificates and known.certificates / BENCH
+                )
+                self.cluster = found
+                for node in self._journal.all("host").keys() - {one.config.name for one in found.nodes}:
+                    self._recorder.absent(node, "silent")
+            await asyncio.sleep(MEMBERS_S)
+
+
+def _version(cluster: Cluster) -> tuple[int, int]:
+    try:
+        found = cluster.record_path.stat()
+    except FileNotFoundError:
+        raise ClusterError(f'cluster "{cluster.name}" has stopped') from None
+    return found.st_ino, found.st_mtime_ns
