@@ -15,7 +15,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from shoal.node.config import ConfigError, NodeConfig, load
-from shoal.node.edge.whereabouts import complete
+from shoal.node.edge.sockets.address_discovery import complete
 
 USAGE = 2
 """The exit code for a wrong setting."""

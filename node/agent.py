@@ -17,6 +17,7 @@ from shoal.node.chaos.clock import FaultyClock
 from shoal.node.chaos.container_ports import ContainerFaults
 from shoal.node.chaos.control import FaultyControl
 from shoal.node.chaos.failpoints import NameServerFailpoint, NewsFailpoint, PublishedPortFailpoint
+from shoal.node.chaos.fast_path_policy import Undisturbed
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.lan_link import LanLink
 from shoal.node.chaos.outside import FaultyOutside, FaultyTelemetry
@@ -25,7 +26,6 @@ from shoal.node.chaos.store import FaultyStore
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.transit import Transit
 from shoal.node.chaos.underlay import FaultyUnderlay
-from shoal.node.chaos.undisturbed import Undisturbed
 from shoal.node.config import NodeConfig
 from shoal.node.containers.connect import ContainerNetworks
 from shoal.node.containers.container_records import ContainerRecords
@@ -43,6 +43,7 @@ from shoal.node.containers.writable_layers import VOLUMES, WritableLayers
 from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.drops import Drop
 from shoal.node.datapath.switchboard import Switchboard
+from shoal.node.dependencies import Seams
 from shoal.node.dns.zones import Zones
 from shoal.node.drivers.base import Driver, DriverTable
 from shoal.node.drivers.bridge import BridgeDriver
@@ -55,8 +56,9 @@ from shoal.node.drivers.remote import RemoteDriver
 from shoal.node.forming.swarm_mode import SwarmMode
 from shoal.node.images.images import Images
 from shoal.node.images.transfers import Transfers
+from shoal.node.interfaces import Channel
+from shoal.node.internet.egress import way_out
 from shoal.node.internet.notices import Notices
-from shoal.node.internet.way_out import way_out
 from shoal.node.model.times import rfc3339
 from shoal.node.networks import bootstrap
 from shoal.node.networks.balancers import Balancers
@@ -78,9 +80,6 @@ from shoal.node.plugins.compensations import Compensations
 from shoal.node.plugins.plugin import PluginTable
 from shoal.node.runtime.console import Console
 from shoal.node.runtime.runtime import Runtime
-from shoal.node.seams import (
-    Channel,
-)
 from shoal.node.services.manager_events import ManagerEvents
 from shoal.node.services.service_logs import ServiceLogs
 from shoal.node.services.services import Services
@@ -89,12 +88,11 @@ from shoal.node.stack.balancing_sandbox import BalancingSandbox
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.state.engine_events import Events
 from shoal.node.state.ipam import DefaultPools
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.unreadable import UnreadableRecords
 from shoal.node.swarm.address_book import AddressBook
 from shoal.node.swarm.membership import Membership
 from shoal.node.tasks import TaskScope, bug_fields
-from shoal.node.world import Seams
 
 
 class Agent:

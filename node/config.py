@@ -228,7 +228,7 @@ def load(
 ) -> NodeConfig:
     """Merge a JSON file, SHOAL_NODE_* variables and flags; the later ones win. Raises ConfigError.
 
-    ``complete`` adds values that depend on where the node runs (node/edge/whereabouts.py).
+    ``complete`` adds values that depend on where the node runs (node/edge/sockets/address_discovery.py).
     """
     variables = {
         name.removeprefix(ENVIRONMENT_PREFIX).lower(): text

@@ -20,7 +20,7 @@ from typing import Any, get_args, get_origin
 import msgspec
 
 AUTO = "auto"
-"""Stands for a value that depends on where the node runs (node/edge/whereabouts.py)."""
+"""Stands for a value that depends on where the node runs (node/edge/sockets/address_discovery.py)."""
 VALUE_LENGTH_MAX = 60
 """The longest part of a wrong value that is shown."""
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import aiomqtt
 
-from shoal.node.edge.mqtt_client import check_there, client
+from shoal.node.edge.telemetry.mqtt_client import check_there, client
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S
 

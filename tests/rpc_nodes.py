@@ -14,13 +14,13 @@ from shoal.node.config import NodeConfig
 from shoal.node.containers.container_records import ContainerRecords
 from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.switchboard import Switchboard
-from shoal.node.edge.admission import Admission
-from shoal.node.edge.chaos import ChaosService
-from shoal.node.edge.client import NodeClient
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.control import GrpcControl, NodeService
-from shoal.node.edge.inspection import InspectionService
-from shoal.node.edge.rpc_server import RpcServer
+from shoal.node.edge.grpc.chaos import ChaosService
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.grpc.control import GrpcControl, NodeService
+from shoal.node.edge.grpc.inspection import InspectionService
+from shoal.node.edge.grpc.server import RpcServer
+from shoal.node.edge.tls.authorization import Admission
 from shoal.node.errors import NotFound
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.overview import HostOverview, Overview
@@ -29,7 +29,7 @@ from shoal.node.observe.captures import Captures
 from shoal.node.rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
 from shoal.node.rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
 from shoal.node.rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 
 NAME = "node-1"
 STATUS = NodeStatus(name=NAME, id="x" * 25, role="manager", started="2026-01-01T00:00:00Z")

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 from types import TracebackType
 
-from shoal.node.edge.oci.wire import End
+from shoal.node.edge.veth.wire import End
 from shoal.node.stack.interface import Interface, Transmit
 
 ROOT = Path(__file__).parents[1]

@@ -32,8 +32,8 @@ from shoal.node.api.routes.transfers import TransferRoutes
 from shoal.node.api.routes.volumes import VolumeRoutes
 from shoal.node.api.showing import Showing
 from shoal.node.errors import InvalidParameter, NodeError
+from shoal.node.interfaces import Clock
 from shoal.node.model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION
-from shoal.node.seams import Clock
 
 ENGINE_HEADERS: Mapping[str, str] = {
     "Api-Version": dotted(API_VERSION),

@@ -18,10 +18,10 @@ from shoal.node.containers.volumes import Volumes
 from shoal.node.forming.formation import Formation
 from shoal.node.images.images import Images
 from shoal.node.images.transfers import Transfers
+from shoal.node.interfaces import NoOutside, Outside
 from shoal.node.model.output import Output
 from shoal.node.networks.controller import Controller
 from shoal.node.observe.system import System
-from shoal.node.seams import NoOutside, Outside
 from shoal.node.services.service_logs import ServiceLogs
 from shoal.node.services.services import Services
 from shoal.node.services.shared_files import SharedFiles

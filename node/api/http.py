@@ -4,7 +4,7 @@
     Stream     the head at once, then the body piece by piece
     Hijack     the connection becomes a two-way stream of bytes (attach, exec)
 
-node/edge/http.py reads and writes the sockets.
+node/edge/http/engine_server.py reads and writes the sockets.
 """
 
 from __future__ import annotations

@@ -10,11 +10,11 @@ from shoal.node.api.backend import Backend
 from shoal.node.api.docker_json import containers as container_json
 from shoal.node.api.docker_json.containers import Shown
 from shoal.node.errors import InvalidParameter, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.link import names_by_target
 from shoal.node.model.network import NetworkRecord
 from shoal.node.runtime.catalogue import size_of
-from shoal.node.seams import Clock
 
 
 class Showing:

@@ -19,9 +19,9 @@ from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound, Unav
 from shoal.node.images.content import Content, Tell
 from shoal.node.images.images import Images
 from shoal.node.images.transfers import Transfers
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.image import HistoryEntry, ImageConfig, Platform, derived, empty_image, short_digest
-from shoal.node.seams import Clock
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

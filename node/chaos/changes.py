@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import dataclass
 
 from shoal.node.chaos.table import ActiveFault, FaultTable
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 
 CHANGE_S_MIN = 0.001
 """The shortest wait for a change: rounding may give the present moment again."""

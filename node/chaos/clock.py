@@ -14,13 +14,13 @@ from copy import copy
 from weakref import WeakValueDictionary
 
 from shoal.node.chaos.table import ClockPace, FaultTable
-from shoal.node.seams import Clock, Timer
+from shoal.node.interfaces import Clock, Timer
 
 SKEWED_MAX = 4096
 
 
 class FaultyClock:
-    """See node/seams.py. now() never goes backwards; wall(), the calendar time, may."""
+    """See node/interfaces.py. now() never goes backwards; wall(), the calendar time, may."""
 
     def __init__(self, inner: Clock, table: FaultTable) -> None:
         self._inner = inner

@@ -29,8 +29,8 @@ from shoal.node.chaos.transit import Transit
 from shoal.node.chaos.underlay import HELD_MAX
 from shoal.node.datapath.segment import Port
 from shoal.node.datapath.switchboard import ETHERNET_BYTES, Switchboard, lose, pass_on
+from shoal.node.interfaces import Clock, Timer
 from shoal.node.model.container import ContainerRecord
-from shoal.node.seams import Clock, Timer
 from shoal.node.wire import ethernet, icmp, ipv4
 from shoal.node.wire.malformed import Malformed
 

@@ -17,7 +17,7 @@ from typing import TypeVar
 from shoal.node.chaos.faults import Direction, Traffic
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.chaos.table import FaultTable
-from shoal.node.seams import Clock, Control, ControlHandler, Unreachable
+from shoal.node.interfaces import Clock, Control, ControlHandler, Unreachable
 
 Answer = TypeVar("Answer")
 
@@ -27,7 +27,7 @@ class Unanswered(Unreachable):
 
 
 class FaultyControl:
-    """See node/seams.py. ``name_of`` returns the name of the node at an address, or "" if it is unknown."""
+    """See node/interfaces.py. ``name_of`` returns the name of the node at an address, or "" if it is unknown."""
 
     def __init__(
         self, inner: Control, table: FaultTable, clock: Clock, name_of: Callable[[str], str]
@@ -38,19 +38,19 @@ class FaultyControl:
         self._name_of = name_of
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         call = self._inner.probe(address, sender=sender, timeout_s=timeout_s)
         return await self._judged(address, timeout_s, call)
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         call = self._inner.announce(address, sender=sender, revision=revision, timeout_s=timeout_s)
         return await self._judged(address, timeout_s, call)
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/seams.py. Each piece is judged, too."""
+        """See node/interfaces.py. Each piece is judged, too."""
         await self._cross(Direction.OUTGOING, address, self._clock.now() + timeout_s)
         pieces = self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)
         async with aclosing(pieces):
@@ -59,7 +59,7 @@ class FaultyControl:
                 yield piece
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/seams.py. If a fault prevents an answer, the call raises Unreachable or Unanswered."""
+        """See node/interfaces.py. If a fault prevents an answer, the call raises Unreachable or Unanswered."""
         self._inner.serve(FaultyAnswers(answers, self._table, self._clock))
 
     async def _judged(self, address: str, timeout_s: float, call: Coroutine[None, None, Answer]) -> Answer:
@@ -96,20 +96,20 @@ class FaultyAnswers:
         self._clock = clock
 
     def probed(self, sender: str) -> None:
-        """See node/seams.py. Raises Unreachable or Unanswered."""
+        """See node/interfaces.py. Raises Unreachable or Unanswered."""
         self._cross(Direction.INCOMING, sender)
         self._inner.probed(sender)
         self._cross(Direction.OUTGOING, sender)
 
     def announced(self, sender: str, revision: int) -> int:
-        """See node/seams.py. Raises Unreachable or Unanswered."""
+        """See node/interfaces.py. Raises Unreachable or Unanswered."""
         self._cross(Direction.INCOMING, sender)
         own_revision = self._inner.announced(sender, revision)
         self._cross(Direction.OUTGOING, sender)
         return own_revision
 
     def log_asked(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """See node/seams.py. Raises Unreachable or Unanswered."""
+        """See node/interfaces.py. Raises Unreachable or Unanswered."""
         self._cross(Direction.INCOMING, sender)
         return self._inner.log_asked(sender, wanted)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 from collections.abc import Callable
 
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 
 
 class DelayLine:

@@ -14,9 +14,9 @@ from shoal.node.chaos.faults import Direction, Traffic
 from shoal.node.chaos.impairments import DELIVER, Verdict
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.chaos.table import FaultTable
+from shoal.node.interfaces import Clock
 from shoal.node.model.address import format_ipv4
 from shoal.node.model.failpoint import OPEN, Disruption
-from shoal.node.seams import Clock
 
 LOST = Disruption(lost=True)
 REFUSED = Disruption(refused=True)

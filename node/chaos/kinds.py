@@ -15,7 +15,7 @@ from enum import StrEnum
 from typing import ClassVar
 
 from shoal.node.errors import InvalidParameter
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 
 DELAY_S_MAX = 60.0
 FLAP_S_MIN, FLAP_S_MAX = 0.01, 1800.0

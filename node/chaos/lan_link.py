@@ -17,7 +17,7 @@ from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import HELD_MAX
 from shoal.node.drivers.machine import LAN_VNI
-from shoal.node.seams import Clock, Conversation
+from shoal.node.interfaces import Clock, Conversation
 from shoal.node.swarm.address_book import LAN
 from shoal.node.tasks import start_task
 

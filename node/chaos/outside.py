@@ -20,7 +20,7 @@ from shoal.node.chaos.faults import Direction, Traffic
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.chaos.lan_link import FaultyDatagrams, FaultyStream, LanLink
 from shoal.node.chaos.table import FaultTable
-from shoal.node.seams import Clock, Conversation, HostPort, Outside, RealPort, Telemetry
+from shoal.node.interfaces import Clock, Conversation, HostPort, Outside, RealPort, Telemetry
 
 HELD_MAX = 1000
 """Events that can be delayed at one time; more are lost."""
@@ -28,7 +28,7 @@ OUTWARD = Traffic(Plane.TELEMETRY, Direction.OUTGOING)
 
 
 class FaultyOutside:
-    """See node/seams.py."""
+    """See node/interfaces.py."""
 
     def __init__(self, inner: Outside, table: FaultTable, clock: Clock) -> None:
         self._inner = inner
@@ -75,7 +75,7 @@ class FaultyOutside:
 
 
 class FaultyTelemetry:
-    """Loses or delays events. See node/seams.py."""
+    """Loses or delays events. See node/interfaces.py."""
 
     def __init__(self, inner: Telemetry, table: FaultTable, clock: Clock) -> None:
         self._inner = inner
@@ -85,7 +85,7 @@ class FaultyTelemetry:
         self._held = 0
 
     def emit(self, event: str, **fields: object) -> None:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         verdict = self._table.judge(OUTWARD, self._clock.now())
         if verdict.mode is not None:
             return

@@ -9,7 +9,7 @@ from shoal.node.model.address import parse_cidr, parse_ipv4
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.ids import short
 from shoal.node.model.network import NetworkRecord
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 
 HOST = "host"
 """The network mode of containers that use the network namespace of their host."""

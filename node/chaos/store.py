@@ -22,7 +22,7 @@ from shoal.node.chaos.changes import wait_for_change
 from shoal.node.chaos.faults import Direction, Traffic
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultTable
-from shoal.node.seams import Clock, Timer
+from shoal.node.interfaces import Clock, Timer
 
 CHANGES = ("commit", "grant", "revoke")
 """If the answer to one of these is lost, nobody knows whether it was done."""

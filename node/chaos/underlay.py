@@ -17,7 +17,7 @@ from shoal.node.chaos.impairments import Verdict
 from shoal.node.chaos.kinds import PLANE_OF, Mode
 from shoal.node.chaos.senders import MARK, Senders, split_trailer, with_trailer
 from shoal.node.chaos.table import FaultTable
-from shoal.node.seams import Channel, Clock, Underlay
+from shoal.node.interfaces import Channel, Clock, Underlay
 
 HELD_MAX = 20_000
 """Datagrams that can be delayed at one time; more are lost, as in a full queue."""
@@ -44,7 +44,7 @@ class Names(Protocol):
 
 
 class FaultyUnderlay:
-    """See node/seams.py. ``lost`` is called for every outgoing datagram that a fault drops, and
+    """See node/interfaces.py. ``lost`` is called for every outgoing datagram that a fault drops, and
     ``lost_arriving`` for every incoming one.
 
     ``copied`` counts the extra copies that faults made, ``held`` the datagrams that are delayed now.
@@ -72,7 +72,7 @@ class FaultyUnderlay:
         self.held = 0
 
     def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
-        """See node/seams.py. Returns True for a dropped datagram, and False for a rejected one."""
+        """See node/interfaces.py. Returns True for a dropped datagram, and False for a rejected one."""
         flow = channel, destination, flow_hash
         if self._table.empty:
             if flow not in self._established:
@@ -105,7 +105,7 @@ class FaultyUnderlay:
             self._lost()
 
     def listen(self, receive: Callable[[Channel, str, bytes], None]) -> None:
-        """See node/seams.py. UDP sends no errors back, so a rejected datagram is dropped here."""
+        """See node/interfaces.py. UDP sends no errors back, so a rejected datagram is dropped here."""
 
         def hand_on(channel: Channel, source: str, datagram: bytes, trailer: bytes) -> None:
             self.senders.take(trailer)

@@ -17,7 +17,7 @@ from shoal.node.model.mount import VolumeRecord
 from shoal.node.model.network import PublishedPort
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 
 CONTAINERS_MAX = 10_000

@@ -38,6 +38,7 @@ from shoal.node.errors import (
     Unavailable,
 )
 from shoal.node.images.images import Images
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord, ContainerSpec, RestartPolicy
 from shoal.node.model.ids import local_id
 from shoal.node.model.image import ImageRecord
@@ -46,7 +47,6 @@ from shoal.node.model.reference import parse_reference
 from shoal.node.model.times import rfc3339
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.signals import SIGKILL
-from shoal.node.seams import Clock
 
 STOP_TIMEOUT_S = 10
 """How long `docker stop` waits for the program before it is killed."""

@@ -11,13 +11,13 @@ from shoal.node.containers.container_records import ContainerRecords
 from shoal.node.containers.instances import Instances
 from shoal.node.containers.supervisor import ContainerSupervisor
 from shoal.node.errors import Conflict, NodeError, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord, ExecRecord, ExecSpec
 from shoal.node.model.ids import local_id
 from shoal.node.model.output import AttachSpec, Output
 from shoal.node.runtime.console import LOG_BYTES_MAX, Console, Reader
 from shoal.node.runtime.runtime import Task, exit_code_of
 from shoal.node.runtime.users import User
-from shoal.node.seams import Clock
 from shoal.node.tasks import TaskScope
 
 EXECS_MAX = 1000

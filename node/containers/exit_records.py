@@ -14,8 +14,8 @@ import msgspec
 from shoal.node.containers.container_records import ContainerRecords
 from shoal.node.containers.instances import ContainerInstance
 from shoal.node.errors import NotFound, Unavailable
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord, Ended
-from shoal.node.seams import Clock
 from shoal.node.tasks import TaskScope
 
 RETRY_S = 1.0

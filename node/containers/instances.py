@@ -14,12 +14,12 @@ from shoal.node.containers.container_records import ContainerRecords
 from shoal.node.containers.runtimes import Runtimes
 from shoal.node.containers.writable_layers import WritableLayers
 from shoal.node.errors import Conflict, Failed, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord, Ended, Health, WaitCondition
 from shoal.node.networks.running_sandbox import RunningSandbox
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.console import Console
 from shoal.node.runtime.runtime import ContainerFiles, PrivateFile, Task
-from shoal.node.seams import Clock
 
 
 @dataclass(slots=True, eq=False)

@@ -26,6 +26,7 @@ from shoal.node.containers.restart_policy import STEADY_S, backoff_s, starts_aga
 from shoal.node.containers.sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from shoal.node.containers.volumes import Volumes
 from shoal.node.errors import NodeError, Unavailable
+from shoal.node.interfaces import Clock
 from shoal.node.model import times
 from shoal.node.model.container import ContainerRecord, Ended, Health
 from shoal.node.model.times import rfc3339
@@ -33,7 +34,6 @@ from shoal.node.networks.running_sandbox import RunningSandbox
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.runtime import CANNOT_START_CODE, ProgramSpec, Task, exit_code_of
 from shoal.node.runtime.signals import SIGKILL
-from shoal.node.seams import Clock
 from shoal.node.state.engine_events import Events
 from shoal.node.tasks import TaskScope
 

@@ -20,13 +20,13 @@ from shoal.node.containers.mounts import MountRequest
 from shoal.node.containers.runtimes import Runtimes
 from shoal.node.containers.volume_records import adding, new_volume, removing, users_of
 from shoal.node.errors import Conflict, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.ids import local_id
 from shoal.node.model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord, VolumeSpec
 from shoal.node.model.times import rfc3339
-from shoal.node.seams import Clock
 from shoal.node.state.engine_events import Events
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 
 

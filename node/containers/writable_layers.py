@@ -19,10 +19,10 @@ import msgspec
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import OPERATIONS_MAX, VALUE_BYTES_MAX, Delete, Put, Store, Transaction
+from shoal.node.interfaces import Clock
 from shoal.node.model.output import Output
 from shoal.node.runtime.console import Console
 from shoal.node.runtime.runtime import SavedFiles
-from shoal.node.seams import Clock
 from shoal.node.state import keys
 from shoal.node.tasks import TaskScope
 

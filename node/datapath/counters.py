@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 
 from shoal.node.datapath.drops import ON_THE_WAY, Drop
 from shoal.node.datapath.observers import Observers
+from shoal.node.interfaces import Channel
 from shoal.node.model.status import DropCount
-from shoal.node.seams import Channel
 
 
 @dataclass(slots=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import msgspec
 
 from shoal.node.datapath.drops import Drop
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 
 
 class ObservationPoint(msgspec.Struct, frozen=True, eq=False, gc=False):

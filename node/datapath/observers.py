@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from shoal.node.datapath.drops import Drop
 from shoal.node.datapath.hop import ObservationPoint
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 from shoal.node.wire import vxlan
 
 Hear = Callable[[float, ObservationPoint, bytes], None]

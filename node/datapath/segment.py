@@ -14,7 +14,7 @@ from shoal.node.datapath.address_table import AddressTable, NeighborTable
 from shoal.node.datapath.hop import NOWHERE, ObservationPoint
 from shoal.node.datapath.macvlan import Role
 from shoal.node.datapath.vtep import Vtep
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 
 POINTS_MAX = 8192
 """Observation points that are kept for each direction. When the table is full, all are forgotten."""

@@ -33,7 +33,7 @@ from shoal.node.datapath.macvlan import obstacle
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.tunnels import Tunnels, untag
 from shoal.node.datapath.vtep import Vtep
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 from shoal.node.wire import arp, ethernet, vlan
 from shoal.node.wire.malformed import Malformed
 

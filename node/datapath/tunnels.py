@@ -9,7 +9,7 @@ from __future__ import annotations
 from shoal.node.datapath.drops import Drop
 from shoal.node.datapath.segment import Segment
 from shoal.node.datapath.vtep import Vtep
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 from shoal.node.wire import vlan
 from shoal.node.wire.malformed import Malformed
 

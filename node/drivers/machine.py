@@ -21,8 +21,8 @@ from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.datapath.vtep import Vtep
 from shoal.node.drivers.firewall import Firewall
+from shoal.node.interfaces import Channel
 from shoal.node.model.address import address_mac, format_mac, parse_ipv4, parse_mac, random_mac
-from shoal.node.seams import Channel
 from shoal.node.stack.sandbox import Sandbox
 
 LAN_VNI = 1

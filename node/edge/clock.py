@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Callable
 
-from shoal.node.seams import Timer
+from shoal.node.interfaces import Timer
 
 
 class SystemClock:

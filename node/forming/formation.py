@@ -22,18 +22,18 @@ from shoal.kvstore.store import Put, Store, Transaction, absent
 from shoal.node.config import NodeConfig
 from shoal.node.errors import Conflict, Failed, Forbidden, InvalidParameter, Unavailable
 from shoal.node.forming import addresses
-from shoal.node.forming.entrance import NobodyAnswers, ask_to_join
+from shoal.node.forming.join_listener import NobodyAnswers, ask_to_join
 from shoal.node.forming.participation import Participation
+from shoal.node.interfaces import Clock, SwarmStores
 from shoal.node.model.facts import SwarmFacts
 from shoal.node.model.ids import swarm_id
 from shoal.node.model.member import NodeRecord, Role
 from shoal.node.model.swarm import Enrolment, SwarmRecord, SwarmSpec
 from shoal.node.model.times import rfc3339
-from shoal.node.seams import Clock, SwarmStores
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.state import keys
 from shoal.node.state.codec import Undecodable, decode, encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change
 from shoal.node.swarm import node_changes
 from shoal.node.swarm.settings import UNLOCK_PREFIX, digest

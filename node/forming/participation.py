@@ -19,15 +19,15 @@ from functools import partial
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.optional import OptionalStore
 from shoal.kvstore.store import Store
-from shoal.node.forming.entrance import Entrance
+from shoal.node.forming.join_listener import Entrance
+from shoal.node.interfaces import Clock, Telemetry
 from shoal.node.model.member import NodeRecord
 from shoal.node.model.times import rfc3339
 from shoal.node.networks import bootstrap
 from shoal.node.networks.balancers import Balancers
 from shoal.node.networks.lifecycle import NetworkLifecycle
-from shoal.node.seams import Clock, Telemetry
 from shoal.node.services.swarm_services import SwarmServices
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.swarm.membership import Membership
 from shoal.node.tasks import TaskScope
 

@@ -11,17 +11,17 @@ from shoal.node.config import NodeConfig
 from shoal.node.containers.connect import ContainerNetworks
 from shoal.node.containers.containers import Containers
 from shoal.node.containers.instances import Instances
-from shoal.node.forming.entrance import Entrance
 from shoal.node.forming.formation import Formation
+from shoal.node.forming.join_listener import Entrance
 from shoal.node.forming.participation import Participation
 from shoal.node.images.transfers import Transfers
+from shoal.node.interfaces import Clock, Control, SwarmStores, Telemetry
 from shoal.node.networks.balancers import Balancers
 from shoal.node.networks.lifecycle import NetworkLifecycle
 from shoal.node.networks.routing_mesh import RoutingMesh
-from shoal.node.seams import Clock, Control, SwarmStores, Telemetry
 from shoal.node.services.swarm_services import SwarmServices
 from shoal.node.stack.sandbox import Sandbox
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.swarm.membership import Membership
 from shoal.node.swarm.settings import SwarmSettings
 from shoal.node.swarm.swarm import Swarm

@@ -26,7 +26,7 @@ from shoal.node.runtime import catalogue
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.node.state.engine_events import Events
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 
 IMAGES_MAX = 1_000
 NAMES_MAX = 1_000

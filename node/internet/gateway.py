@@ -22,9 +22,9 @@ from shoal.node.datapath.drops import Drop
 from shoal.node.datapath.segment import Port
 from shoal.node.dns.outside import own_answer
 from shoal.node.drivers.machine import LAN_INTERFACE, LAN_MTU, Machine
+from shoal.node.interfaces import Internet, Stream
 from shoal.node.model.address import address_mac, format_ipv4, format_mac, parse_ipv4
 from shoal.node.networks.docker_proxy import join
-from shoal.node.seams import Internet, Stream
 from shoal.node.stack.name_sockets import PORT as NAME_SERVER_PORT
 from shoal.node.stack.sandbox import Sandbox, answer_tcp, join_guest
 from shoal.node.tasks import TaskScope, start_task

@@ -17,6 +17,7 @@ import random
 from collections.abc import Callable
 
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Clock, Telemetry
 from shoal.node.model.address import parse_cidr
 from shoal.node.model.member import NodeRecord
 from shoal.node.model.network import (
@@ -30,9 +31,8 @@ from shoal.node.model.service import ServiceRecord
 from shoal.node.networks.endpoints import EndpointLifecycle
 from shoal.node.networks.running_sandbox import RunningSandbox
 from shoal.node.networks.service_directory import ServiceDirectory
-from shoal.node.seams import Clock, Telemetry
 from shoal.node.stack.balancing_sandbox import BalancingSandbox
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change
 
 RETRY_S, RETRY_MAX_S = 1.0, 60.0

@@ -14,8 +14,8 @@ import asyncio
 import contextlib
 import errno
 
+from shoal.node.interfaces import Clock, Conversation, Stream
 from shoal.node.model.address import parse_ipv4
-from shoal.node.seams import Clock, Conversation, Stream
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import TextAddress, UdpSocket
 from shoal.node.stack.streams import TcpStream
@@ -227,7 +227,7 @@ Proxy = TcpProxy | UdpProxy | RealWorldProxy
 
 
 class Datagrams:
-    """Exchanges datagrams of the host with one server, as a Conversation (node/seams.py)."""
+    """Exchanges datagrams of the host with one server, as a Conversation (node/interfaces.py)."""
 
     def __init__(self, host: Sandbox, serving: TextAddress) -> None:
         """Raises OSError."""

@@ -48,7 +48,7 @@ from shoal.node.plugins.compensations import Compensations
 from shoal.node.state import transactions
 from shoal.node.state.engine_events import Events
 from shoal.node.state.ipam import AddressReservations
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 
 NO_SPEC = EndpointSpec()

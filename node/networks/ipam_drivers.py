@@ -14,6 +14,7 @@ from ipaddress import IPv4Address, IPv4Network
 import msgspec
 
 from shoal.node.errors import InvalidParameter, NodeError
+from shoal.node.interfaces import Telemetry
 from shoal.node.model.address import format_mac, random_mac
 from shoal.node.model.network import (
     ANY_SUBNET,
@@ -27,8 +28,7 @@ from shoal.node.model.network import (
 from shoal.node.plugins.compensations import Compensations
 from shoal.node.plugins.ipam_plugin import MAC_LABEL, IpamPlugin, Owner
 from shoal.node.plugins.plugin import PluginTable
-from shoal.node.seams import Telemetry
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.transactions import NewNetwork
 
 WITHOUT_ADDRESSES = ("host", "null")

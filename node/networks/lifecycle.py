@@ -3,7 +3,7 @@
     create:   address pools -> plan -> driver.create -> commit, if the plan is still the same -> it exists
     remove:   commit -> driver.delete, pools given back -> it is gone
 
-A plan is made again whenever others were quicker (node/state/ledger.py), so it must not wait for anybody.
+A plan is made again whenever others were quicker (node/state/store_cache.py), so it must not wait for anybody.
 What plugins did for a network is undone if its record is not committed, for whatever reason, or when the
 record goes (node/plugins/compensations.py). A commit whose outcome is unknown needs no case of its own: the
 compensations look whether the network exists.
@@ -24,7 +24,7 @@ from shoal.node.networks.ipam_drivers import IpamDrivers
 from shoal.node.plugins.compensations import Compensations
 from shoal.node.state import transactions
 from shoal.node.state.ipam import DefaultPools
-from shoal.node.state.ledger import ATTEMPTS_MAX, Ledger
+from shoal.node.state.store_cache import ATTEMPTS_MAX, Ledger
 from shoal.node.state.transactions import NewNetwork
 from shoal.node.state.view import View
 

@@ -15,11 +15,11 @@ from collections.abc import Mapping
 from shoal.node.drivers.base import DriverTable
 from shoal.node.drivers.remote import RemoteDriver
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Telemetry
 from shoal.node.model.member import Member
 from shoal.node.model.network import NetworkRecord
 from shoal.node.networks.ipam_drivers import IpamDrivers
-from shoal.node.seams import Telemetry
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change
 from shoal.node.tasks import TaskScope
 

@@ -25,6 +25,7 @@ from shoal.node.drivers.firewall import PROTOCOLS, ROUTED
 from shoal.node.drivers.machine import Machine
 from shoal.node.drivers.remote import RemoteDriver
 from shoal.node.errors import Failed
+from shoal.node.interfaces import Clock, Closable, Conversation, HostPort, Outside
 from shoal.node.model.address import parse_ipv4
 from shoal.node.model.container import ContainerRecord, ContainerSpec
 from shoal.node.model.network import ANY_IPV4, ANY_IPV6, NetworkRecord, PortRequest, PublishedPort
@@ -32,7 +33,6 @@ from shoal.node.networks.docker_proxy import Datagrams, Proxy, RealWorldProxy, T
 from shoal.node.networks.port_allocator import PortAllocator
 from shoal.node.networks.port_requests import exposed_ports, is_exact, requested_ports
 from shoal.node.networks.running_sandbox import Attachment, RunningSandbox
-from shoal.node.seams import Clock, Closable, Conversation, HostPort, Outside
 from shoal.node.stack.errors import os_error
 from shoal.node.stack.sockets import Connect, Expose, TextAddress
 from shoal.node.tasks import TaskScope

@@ -18,14 +18,14 @@ from shoal.node.dns.zones import Zones
 from shoal.node.drivers.base import Driver, Peer
 from shoal.node.drivers.machine import Machine
 from shoal.node.errors import Failed, NodeError, Unavailable
+from shoal.node.interfaces import Clock, Telemetry
 from shoal.node.model.member import Member
 from shoal.node.model.network import INGRESS_SANDBOX, EndpointRecord, NetworkRecord
 from shoal.node.model.service import ServiceRecord, TaskRecord, TaskStatusRecord
 from shoal.node.networks.endpoints import EndpointLifecycle
 from shoal.node.networks.service_directory import ServiceDirectory
-from shoal.node.seams import Clock, Telemetry
 from shoal.node.state import keys, transactions
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change
 from shoal.node.swarm import node_changes
 

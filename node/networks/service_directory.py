@@ -22,7 +22,7 @@ from shoal.node.model.network import EndpointRecord, NetworkRecord
 from shoal.node.model.service import ServiceRecord, TaskRecord
 from shoal.node.stack.balancing_sandbox import BalancingSandbox
 from shoal.node.stack.translation.back_ends import BackEnds
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 
 

@@ -21,12 +21,12 @@ from shoal.node.datapath import hop
 from shoal.node.datapath.segment import Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.errors import InvalidParameter, NotFound
+from shoal.node.interfaces import Channel, Clock
 from shoal.node.model.address import parse_ipv4, parse_mac
 from shoal.node.model.capture import CaptureFilter, CaptureInterface, CapturePoint, Caught, Outer
 from shoal.node.model.ids import short
 from shoal.node.observe.capture_expression import ExpressionError, Test, parse, subject
-from shoal.node.seams import Channel, Clock
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.swarm.address_book import LAN
 
 FRAMES_WAITING_MAX = 16_384

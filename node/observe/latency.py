@@ -11,8 +11,8 @@ from contextlib import contextmanager
 
 from shoal.kvstore.store import Store
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
+from shoal.node.interfaces import Clock, Control, ControlHandler
 from shoal.node.model.metrics import LATENCY_BOUNDS_S, Latency
-from shoal.node.seams import Clock, Control, ControlHandler
 
 
 class Stopwatch:
@@ -67,28 +67,28 @@ class TimedStore(StoreWrapper):
 
 
 class TimedControl:
-    """A Control (node/seams.py) whose calls are timed."""
+    """A Control (node/interfaces.py) whose calls are timed."""
 
     def __init__(self, inner: Control, stopwatch: Stopwatch) -> None:
         self._inner = inner
         self._measure = stopwatch.measure
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         with self._measure("probe"):
             return await self._inner.probe(address, sender=sender, timeout_s=timeout_s)
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         with self._measure("announce"):
             return await self._inner.announce(address, sender=sender, revision=revision, timeout_s=timeout_s)
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/seams.py. It is not timed: how long a log is says nothing about the other node."""
+        """See node/interfaces.py. It is not timed: how long a log is says nothing about the other node."""
         return self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         self._inner.serve(answers)

@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from shoal.node.datapath.counters import Counters
+from shoal.node.interfaces import Clock, Telemetry
 from shoal.node.model.metrics import Frames, NodeMetrics
 from shoal.node.model.times import stamp
 from shoal.node.observe.latency import Stopwatch
-from shoal.node.seams import Clock, Telemetry
-from shoal.node.state.ledger import Ledger
 from shoal.node.state.service_index import ServiceIndex
+from shoal.node.state.store_cache import Ledger
 from shoal.node.swarm.membership import Membership
 
 LOOK_S = 1.0

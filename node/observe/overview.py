@@ -12,7 +12,7 @@ from shoal.node.model.network import NetworkRecord
 from shoal.node.model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
 from shoal.node.observe.status import StatusReader
 from shoal.node.stack.sandbox import Sandbox
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.swarm.address_book import LAN
 
 SERVICE_LABEL = "com.docker.swarm.service.name"

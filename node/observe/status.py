@@ -15,6 +15,7 @@ from shoal.node.datapath.segment import Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.dns.zones import Zones
 from shoal.node.errors import NotFound
+from shoal.node.interfaces import Clock, HostPort, Outside
 from shoal.node.model.address import format_ipv4, format_mac
 from shoal.node.model.status import (
     CheckerState,
@@ -32,10 +33,9 @@ from shoal.node.networks.balancers import Balancers
 from shoal.node.networks.port_mapper import PortMapper
 from shoal.node.observe.balancing import back_ends
 from shoal.node.observe.balancing import rows as balancing_rows
-from shoal.node.seams import Clock, HostPort, Outside
 from shoal.node.stack.balancing_sandbox import BalancingSandbox
 from shoal.node.state import keys
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.swarm.membership import MemberHealth, Membership
 
 TUNNEL = "tunnel"

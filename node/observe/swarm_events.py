@@ -8,10 +8,10 @@ can be laid side by side; what was there when the node came is told as numbers.
 
 from __future__ import annotations
 
+from shoal.node.interfaces import Telemetry
 from shoal.node.model.member import Member
 from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.seams import Telemetry
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change
 
 

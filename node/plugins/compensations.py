@@ -25,12 +25,12 @@ from collections.abc import KeysView, Mapping
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Delete, Put, Transaction, absent
 from shoal.node.errors import Failed, Unavailable
+from shoal.node.interfaces import Clock, PluginUnavailable, Telemetry
 from shoal.node.model.compensation import Call, CompensationRecord
 from shoal.node.plugins.plugin import PluginMethodMissing, PluginRefused, PluginTable
-from shoal.node.seams import Clock, PluginUnavailable, Telemetry
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 
 COMPENSATIONS_MAX = 4096

@@ -23,8 +23,8 @@ import msgspec
 
 from shoal.node import errors
 from shoal.node.errors import Failed, NotFound
+from shoal.node.interfaces import ANSWER_BYTES_MAX, Clock, PluginResponse, Plugins, PluginUnavailable
 from shoal.node.model.compensation import Call
-from shoal.node.seams import ANSWER_BYTES_MAX, Clock, PluginResponse, Plugins, PluginUnavailable
 
 NETWORK_DRIVER = "NetworkDriver"
 IPAM_DRIVER = "IpamDriver"

@@ -12,10 +12,10 @@ import tarfile
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 
 from shoal.node.errors import InvalidParameter, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model.mount import VolumeRecord
 from shoal.node.programs.files import FILES_BYTES_MAX, Files, NoSpace, Special
 from shoal.node.runtime.runtime import Change, PathStat
-from shoal.node.seams import Clock
 
 MEMBERS_MAX = 10_000
 DIRECTORY_MODE = 0o755

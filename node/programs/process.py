@@ -8,11 +8,11 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping, MutableMapp
 from dataclasses import dataclass, field, replace
 from typing import Any, ParamSpec, TypeVar
 
+from shoal.node.interfaces import Clock
 from shoal.node.programs.files import Files
 from shoal.node.programs.pausing import Pausable, PauseSwitch
 from shoal.node.programs.streams import BrokenPipe, Pipe, Writer
 from shoal.node.runtime.users import ROOT, User, name_of
-from shoal.node.seams import Clock
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.tasks import start_task
 

@@ -16,6 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 
 from shoal.node.datapath.counters import Counters
 from shoal.node.errors import Failed, InvalidParameter
+from shoal.node.interfaces import Clock
 from shoal.node.model import times
 from shoal.node.model.container import ContainerRecord, ContainerSpec, ExecSpec, ProcessRow
 from shoal.node.model.mount import MountPoint
@@ -34,7 +35,6 @@ from shoal.node.runtime.console import Console
 from shoal.node.runtime.runtime import Limit, NotExecutable, ProgramSpec, cannot_enter
 from shoal.node.runtime.signals import SIGKILL
 from shoal.node.runtime.users import User
-from shoal.node.seams import Clock
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.tasks import start_task
 

@@ -19,17 +19,17 @@ from functools import partial
 from shoal.kvstore.errors import LeaseExpired
 from shoal.kvstore.store import Compare, Delete, Put, Transaction
 from shoal.node.errors import Unavailable
+from shoal.node.interfaces import Clock, Telemetry
 from shoal.node.model.member import Member, NodeRecord
 from shoal.node.model.service import LeaderRecord, ServiceRecord, TaskStatusRecord
 from shoal.node.model.swarm import SwarmRecord
-from shoal.node.seams import Clock, Telemetry
 from shoal.node.services.orchestrator.decide import Decision, decide
 from shoal.node.services.orchestrator.moment import Moment
-from shoal.node.services.orchestrator.sightings import ORPHANED_AFTER_S, Sightings
+from shoal.node.services.orchestrator.observations import ORPHANED_AFTER_S, Sightings
 from shoal.node.services.orchestrator.task_facts import runs_or_has_ended
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change, View
 from shoal.node.swarm.membership import Membership
 

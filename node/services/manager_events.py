@@ -14,8 +14,8 @@ from shoal.node.model.member import Member, NodeRecord
 from shoal.node.model.network import NetworkRecord
 from shoal.node.model.service import ConfigRecord, LeaderRecord, SecretRecord, ServiceRecord
 from shoal.node.state.engine_events import Events
-from shoal.node.state.ledger import Ledger
 from shoal.node.state.records import Record
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change
 from shoal.node.swarm.membership import Membership
 

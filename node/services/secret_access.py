@@ -14,9 +14,9 @@ from msgspec.structs import replace
 
 from shoal.kvstore.store import Compare, Delete, Put, Transaction
 from shoal.node.errors import Failed, Unavailable
+from shoal.node.interfaces import Clock
 from shoal.node.model.member import Member, NodeRecord
 from shoal.node.model.service import SecretKeyRecord, SecretRecord, TaskRecord, TaskStatusRecord
-from shoal.node.seams import Clock
 from shoal.node.services.orchestrator.task_facts import has_ended
 from shoal.node.services.sealing import (
     Unreadable,
@@ -28,7 +28,7 @@ from shoal.node.services.sealing import (
 )
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change, View
 from shoal.node.swarm.membership import Membership
 

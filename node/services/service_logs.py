@@ -15,7 +15,7 @@ from shoal.node.errors import NodeError
 from shoal.node.model.output import LogSpec, Output
 from shoal.node.model.service import TaskRecord
 from shoal.node.state import refusals
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 from shoal.node.tasks import TaskScope
 

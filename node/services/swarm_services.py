@@ -11,8 +11,8 @@ from shoal.node.config import NodeConfig
 from shoal.node.containers.containers import Containers
 from shoal.node.containers.instances import Instances
 from shoal.node.images.transfers import Transfers
+from shoal.node.interfaces import Clock, Control, Telemetry
 from shoal.node.networks.routing_mesh import RoutingMesh
-from shoal.node.seams import Clock, Control, Telemetry
 from shoal.node.services.leader import Leader
 from shoal.node.services.secret_access import SecretAccess
 from shoal.node.services.shared_files import SharedFiles
@@ -20,7 +20,7 @@ from shoal.node.services.task_controller import TaskContext
 from shoal.node.services.task_logs import NodeAnswers, TaskLogs
 from shoal.node.services.task_reports import TaskReports
 from shoal.node.services.task_runner import TaskRunner
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.swarm.membership import Membership
 from shoal.node.tasks import TaskScope
 

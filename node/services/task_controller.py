@@ -19,6 +19,7 @@ from shoal.node.containers.containers import Containers
 from shoal.node.containers.instances import ContainerInstance, Instances
 from shoal.node.errors import Failed, NodeError, NotFound, NotModified, Unavailable
 from shoal.node.images.transfers import NoRegistry, Transfers
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord, Ended
 from shoal.node.model.network import PublishedPort
 from shoal.node.model.reference import parse_reference
@@ -26,12 +27,11 @@ from shoal.node.model.service import RANK, TaskRecord, TaskState, TaskStatus
 from shoal.node.model.service_spec import ServicePort
 from shoal.node.model.times import rfc3339
 from shoal.node.runtime.runtime import PrivateFile
-from shoal.node.seams import Clock
 from shoal.node.services.secret_access import SecretAccess
 from shoal.node.services.task_container import container_spec, is_balanced, template_values
 from shoal.node.services.task_files import files_of
 from shoal.node.services.task_reports import TaskReports
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.tasks import start_task
 
 LEAVING_S = 2.0

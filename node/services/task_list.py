@@ -11,8 +11,8 @@ from shoal.node.model.service import ServiceRecord, TaskRecord, TaskStatus
 from shoal.node.services.lookup import find, in_order
 from shoal.node.services.orchestrator.up_to_date import is_up_to_date
 from shoal.node.state import keys
-from shoal.node.state.ledger import Ledger
 from shoal.node.state.service_index import ServiceIndex
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 
 

@@ -17,11 +17,11 @@ import msgspec
 from shoal.node.containers.instances import Instances
 from shoal.node.containers.log_drivers import check_readable
 from shoal.node.errors import NodeError, Unavailable
+from shoal.node.interfaces import Control, Unreachable
 from shoal.node.model.output import LogSpec, Output
 from shoal.node.model.service import RANK, TaskRecord
-from shoal.node.seams import Control, Unreachable
 from shoal.node.state.codec import Undecodable, decode, encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 from shoal.node.swarm.membership import Membership
 
@@ -123,7 +123,7 @@ class TaskLogs:
 
 @dataclass(frozen=True, slots=True)
 class NodeAnswers:
-    """Answers the calls of other nodes: see ControlHandler (node/seams.py)."""
+    """Answers the calls of other nodes: see ControlHandler (node/interfaces.py)."""
 
     membership: Membership
     logs: TaskLogs

@@ -11,11 +11,11 @@ from itertools import islice
 
 from shoal.kvstore.store import Compare, Put, Transaction
 from shoal.node.errors import Unavailable
+from shoal.node.interfaces import Clock, Telemetry
 from shoal.node.model.service import TaskStatus, TaskStatusRecord
-from shoal.node.seams import Clock, Telemetry
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 
 TASKS_MAX = 40

@@ -13,8 +13,8 @@ from dataclasses import replace
 
 from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.drops import Drop
+from shoal.node.interfaces import Clock
 from shoal.node.model.address import ZERO_IPV4, parse_ipv4
-from shoal.node.seams import Clock
 from shoal.node.stack.fragments import split
 from shoal.node.stack.neighbors import ONCE
 from shoal.node.stack.sandbox import Sandbox

@@ -4,7 +4,7 @@
                                                                     '-----> no: the guest
     packets of the guest ----------> sent like those of an own program
 
-The host's stack has a guest while real programs use the host's network (node/edge/oci/host_network.py).
+The host's stack has a guest while real programs use the host's network (node/edge/netns/host_network.py).
 """
 
 from __future__ import annotations

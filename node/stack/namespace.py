@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 
 from shoal.node.datapath.counters import Counters
-from shoal.node.seams import Clock, Timer
+from shoal.node.interfaces import Clock, Timer
 from shoal.node.stack.stack import Stack
 
 

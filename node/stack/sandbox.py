@@ -16,8 +16,8 @@ import random
 from collections.abc import Callable, Mapping
 
 from shoal.node.datapath.counters import Counters
+from shoal.node.interfaces import Clock
 from shoal.node.model.address import format_ipv4, parse_ipv4, parse_mac
-from shoal.node.seams import Clock
 from shoal.node.stack import streams
 from shoal.node.stack.guest import GuestLink
 from shoal.node.stack.inspect import NamespaceView, inspect

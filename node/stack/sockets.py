@@ -11,8 +11,8 @@ import errno
 from collections.abc import Awaitable, Callable
 
 from shoal.node.datapath.drops import Drop
+from shoal.node.interfaces import Closable, Conversation
 from shoal.node.model.address import format_ipv4, parse_ipv4
-from shoal.node.seams import Closable, Conversation
 from shoal.node.stack.echo import EchoError, EchoReply, EchoRequest
 from shoal.node.stack.errors import os_error
 from shoal.node.stack.namespace import Namespace

@@ -10,10 +10,10 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable
 
+from shoal.node.interfaces import Clock, Telemetry
 from shoal.node.model.event import EngineEvent
 from shoal.node.model.ids import short
 from shoal.node.model.times import NANOSECONDS
-from shoal.node.seams import Clock, Telemetry
 
 REMEMBERED_MAX = 256
 LISTENER_BACKLOG_MAX = 1024

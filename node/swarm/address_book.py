@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from shoal.node.config import NodeConfig
-from shoal.node.seams import Channel
-from shoal.node.state.ledger import Ledger
+from shoal.node.interfaces import Channel
+from shoal.node.state.store_cache import Ledger
 
 LAN = "lan"
 """The name of the network between the hosts."""

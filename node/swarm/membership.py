@@ -20,13 +20,13 @@ from shoal.kvstore.errors import LeaseExpired, OutcomeUnknown, StoreError, Store
 from shoal.kvstore.store import Compare, Put, Transaction
 from shoal.node.config import NodeConfig
 from shoal.node.errors import Failed
+from shoal.node.interfaces import Clock, Control, Telemetry, Unreachable
 from shoal.node.model.member import FormerNode, Member, NodeRecord
 from shoal.node.model.swarm import Dispatcher, SwarmRecord
 from shoal.node.model.times import NANOSECONDS, NEVER
-from shoal.node.seams import Clock, Control, Telemetry, Unreachable
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import Change
 
 PROBE_INTERVAL_S = 1.0

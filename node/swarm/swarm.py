@@ -11,7 +11,7 @@ from shoal.node.errors import NotFound, Unavailable
 from shoal.node.model.facts import NodeSeen, SwarmFacts
 from shoal.node.model.member import Member, NodeRecord, NodeSpec, Role
 from shoal.node.state import transactions
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.state.view import View
 from shoal.node.swarm import joining, node_changes
 from shoal.node.swarm.joining import JoinRequest

@@ -19,8 +19,8 @@ from shoal.cluster.live.versions import NoVersion, dotted, parsed, version_of, v
 from shoal.cluster.record import ClusterError, home, make_directory
 from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.launcher import NoStart
-from shoal.node.edge.oci.root_trees import IMAGES_CACHE, prepare_all
-from shoal.node.edge.oci.trial import find_limits, run_one
+from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_all
+from shoal.node.edge.oci.probe import find_limits, run_one
 from shoal.node.errors import NodeError
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.runtime import Limit

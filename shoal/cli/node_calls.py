@@ -8,9 +8,9 @@ from typing import TypeVar
 
 from shoal.cluster.connections import certificate_problem, connect_node
 from shoal.cluster.record import ClusterError, NodeEntry
-from shoal.node.edge.client import NodeClient
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
-from shoal.node.seams import Unreachable
+from shoal.node.interfaces import Unreachable
 from shoal.suggestions import suggested
 
 Answer = TypeVar("Answer")

@@ -10,8 +10,8 @@ from typing import Any
 from shoal.cluster.connections import connect_node
 from shoal.cluster.record import NodeEntry
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Unreachable
 from shoal.node.model.status import NodeStatus
-from shoal.node.seams import Unreachable
 
 PATIENCE_S = 1.0
 

@@ -21,11 +21,11 @@ from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
-from shoal.node.edge.client import NodeClient
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Unreachable
 from shoal.node.model.address import format_ipv4, parse_ipv4
 from shoal.node.model.capture import CaptureFilter, Caught
-from shoal.node.seams import Unreachable
 from shoal.node.wire import arp, ethernet, show
 from shoal.node.wire.malformed import Malformed
 from shoal.scenario.fault_text import describe

@@ -20,9 +20,9 @@ from shoal.cluster.layout import etcd_address
 from shoal.cluster.record import AUTHORITY, BENCH, METRICS_PASSWORD, Cluster, ClusterError, store_name
 from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.config import AUTHORITIES, AUTHORITY_KEY, CERTIFICATE, KEY
+from shoal.node.edge.tls import x509
+from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, DAY_S, Subject
 from shoal.node.settings import NODE_NAME
-from shoal.node.wire import x509
-from shoal.node.wire.x509 import AUTHORITY_DAYS, DAY_S, Subject
 from shoal.suggestions import suggested_certs
 
 CLOCK_BACK_S = 365 * DAY_S

@@ -10,9 +10,9 @@ from shoal.cluster.live.etcd import EtcdFailed, find_binary
 from shoal.cluster.record import BENCH, RPC_SOCKET, Cluster, ClusterError, is_simulated
 from shoal.kvstore.etcd import EtcdStore
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
-from shoal.node.edge.client import TIMEOUT_S, NodeClient
-from shoal.node.edge.credentials import Credentials
-from shoal.node.edge.handshake import refusal
+from shoal.node.edge.grpc.client import TIMEOUT_S, NodeClient
+from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.edge.tls.handshake_errors import refusal
 
 
 def connect_node(config: NodeConfig, timeout_s: float = TIMEOUT_S) -> NodeClient:

@@ -17,8 +17,8 @@ import aiomqtt
 import msgspec
 
 from shoal.cluster.record import Cluster, ClusterError
-from shoal.node.edge.mqtt import AT_LEAST_ONCE
-from shoal.node.edge.mqtt_client import check_there, client
+from shoal.node.edge.telemetry.mqtt import AT_LEAST_ONCE
+from shoal.node.edge.telemetry.mqtt_client import check_there, client
 from shoal.node.model.telemetry import NodeState, Recent, TelemetryEvent, topic
 from shoal.node.model.times import stamp
 from shoal.node.settings import EXPECTED, complaint

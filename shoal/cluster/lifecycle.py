@@ -255,7 +255,7 @@ def delete(directory: Path) -> None:
 
 async def _delete_by_keeper(directory: Path) -> str:
     """Return why it has failed, or ""."""
-    from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
+    from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
     from shoal.node.errors import NodeError
 
     try:

@@ -2,7 +2,7 @@
 
 node.log.1 --> node.log --(it was renamed: read its rest)--> the new node.log --> ...
 
-What nodes open themselves, node.log, is bounded by node/edge/log_output.py. Other programs inherit the file
+What nodes open themselves, node.log, is bounded by node/edge/telemetry/log_output.py. Other programs inherit the file
 that they write to, output.log, and cannot begin a new one. When it is too big, its end goes to output.log.1,
 and it begins anew. A small process does this: the supervisor sometimes waits for others, and a cluster goes
 on when its supervisor has died.
@@ -19,7 +19,7 @@ from pathlib import Path
 
 from shoal.cluster import processes
 from shoal.node.config import NodeConfig
-from shoal.node.edge.log_output import OLDER, STANDARD_OUTPUT
+from shoal.node.edge.telemetry.log_output import OLDER, STANDARD_OUTPUT
 
 LOG_BYTES_MAX = 10 * 1024 * 1024
 """The largest size of a log; one older file of the same size is kept beside it."""

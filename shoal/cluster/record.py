@@ -101,7 +101,7 @@ class Cluster(msgspec.Struct, kw_only=True):
     """The cluster runs its own MQTT broker."""
     broker_process: ProcessIdentity | None = None
     fabric_process: ProcessIdentity | None = None
-    """It lets containers exchange frames through the kernel (node/edge/fabric)."""
+    """It lets containers exchange frames through the kernel (node/edge/fast_path)."""
 
     def node(self, name: str) -> NodeEntry:
         """Return a node by name. Raises ClusterError."""

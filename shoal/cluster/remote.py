@@ -14,8 +14,8 @@ from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, direct
 from shoal.kvstore.errors import StoreError, StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
-from shoal.node.edge.credentials import Credentials
-from shoal.node.edge.handshake import check_store
+from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.edge.tls.handshake_errors import check_store
 from shoal.node.errors import NodeError
 from shoal.node.model.member import Member, NodeRecord
 from shoal.node.state import keys

@@ -22,7 +22,7 @@ from shoal.course.lab import LabError
 from shoal.course.students import text_of
 from shoal.course.submissions import write_files
 from shoal.maelstrom.programs.jails import ENVIRONMENT
-from shoal.node.edge.http import HttpServer
+from shoal.node.edge.http.engine_server import HttpServer
 from shoal.packages import install_command
 from shoal.simulator.kernel.folders import give_to_programs, make_root, remove
 from shoal.simulator.kernel.fork_server import Execution, fork_server

@@ -6,7 +6,7 @@ import asyncio
 
 from shoal.maelstrom.messages import ERRORS, Body, Message, is_definite
 from shoal.maelstrom.network import Network
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 
 
 class Unanswered(Exception):

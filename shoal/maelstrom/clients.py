@@ -17,7 +17,7 @@ from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import Malformed
 from shoal.maelstrom.network import Network
 from shoal.maelstrom.workloads.workload import Request, Workload
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 from shoal.node.tasks import TaskScope
 
 LAST_TRIES = 3

@@ -11,7 +11,7 @@ from typing import Protocol
 
 from shoal.maelstrom.network import Link
 from shoal.maelstrom.result import ChangeKind
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 
 LOSS = 0.2
 """The part of the messages that the fault "loss" loses."""

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from shoal.maelstrom.messages import Message, is_client
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 
 SHORTEST_S = 0.000_1
 """Each message takes at least this long, so that two programs that talk without a pause let time pass."""

@@ -51,7 +51,7 @@ from shoal.maelstrom.steps import Repeat
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.workload import Judgement
 from shoal.node.edge.clock import SystemClock
-from shoal.node.seams import Clock, Timer
+from shoal.node.interfaces import Clock, Timer
 from shoal.node.tasks import TaskScope
 from shoal.process_pool import play_seeds
 from shoal.report.difference import first_difference

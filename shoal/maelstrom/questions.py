@@ -14,7 +14,7 @@ from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client, Refused, Unanswered
 from shoal.maelstrom.messages import Body
 from shoal.maelstrom.services import key_of
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 
 ANSWER_S = 2.0
 """The timeout of a request."""

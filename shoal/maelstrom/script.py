@@ -12,7 +12,7 @@ from shoal.maelstrom.client import Client
 from shoal.maelstrom.faults import Tell, Victims, Wires
 from shoal.maelstrom.network import Link, Network
 from shoal.maelstrom.questions import Questions, Unexpected
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 from shoal.node.tasks import TaskScope
 
 __all__ = ["Script", "Unexpected", "step_name"]

@@ -69,12 +69,12 @@ class EventLog:
 
 
 class NodeTelemetry:
-    """Sends the telemetry of one node to the log (Telemetry in node/seams.py)."""
+    """Sends the telemetry of one node to the log (Telemetry in node/interfaces.py)."""
 
     def __init__(self, log: EventLog, node: str) -> None:
         self._log = log
         self._node = node
 
     def emit(self, event: str, **fields: object) -> None:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         self._log.emit(self._node, event, fields)

@@ -16,7 +16,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from shoal.kvstore.errors import OutcomeUnknown, StoreError
 from shoal.kvstore.store import Batch, Store
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
-from shoal.node.seams import Clock, Control, ControlHandler, Unreachable
+from shoal.node.interfaces import Clock, Control, ControlHandler, Unreachable
 from shoal.scenario.exchanges import Exchange
 
 ABOUT = {"grant": "for {:g} s", "renew": "lease {}", "revoke": "lease {}", "compact": "to revision {}"}
@@ -95,7 +95,7 @@ class ReportingWatch:
 
 
 class ReportingControl:
-    """Passes all calls to another Control (node/seams.py), and reports them."""
+    """Passes all calls to another Control (node/interfaces.py), and reports them."""
 
     def __init__(self, inner: Control, names: Mapping[str, str], reporter: ExchangeReporter) -> None:
         self._inner = inner
@@ -103,25 +103,25 @@ class ReportingControl:
         self._reporter = reporter
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         call = self._inner.probe(address, sender=sender, timeout_s=timeout_s)
         return await self._reporter.call(self._name_of(address), "probe", "", call)
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         call = self._inner.announce(address, sender=sender, revision=revision, timeout_s=timeout_s)
         return await self._reporter.call(self._name_of(address), "announce", f"revision {revision}", call)
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/seams.py. The pieces are not reported."""
+        """See node/interfaces.py. The pieces are not reported."""
         to = self._name_of(address)
         self._reporter.report(Exchange(self._reporter.node, to, "read log", wanted.decode()))
         return self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         self._inner.serve(answers)
 
     def _name_of(self, address: str) -> str:

@@ -24,7 +24,7 @@ from contextvars import Context
 from heapq import heappop, heappush
 from typing import Any, TypeVar, TypeVarTuple
 
-from shoal.node.seams import Timer
+from shoal.node.interfaces import Timer
 from shoal.simulator.task_owner import TaskOwner, owner_of
 
 Result = TypeVar("Result")
@@ -186,7 +186,7 @@ def run(main: Coroutine[Any, Any, Result]) -> Result:
 
 
 class VirtualClock:
-    """Shows the time of an event loop (Clock in node/seams.py)."""
+    """Shows the time of an event loop (Clock in node/interfaces.py)."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -218,7 +218,7 @@ class NodeClock(VirtualClock):
         self._owner = owner
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         return _NodeTimer(self._loop, self._owner, when, callback)
 
 
@@ -236,7 +236,7 @@ class _NodeTimer:
         self._handle: asyncio.Handle = loop.call_at(when, self._fire)
 
     def cancel(self) -> None:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         self._handle.cancel()
 
     def _fire(self) -> None:

@@ -14,7 +14,7 @@ from typing import TypeAlias
 
 import msgspec
 
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 from shoal.report.difference import first_difference
 from shoal.scenario.chaos import drawn
 from shoal.scenario.director import Director, Emit, ignore

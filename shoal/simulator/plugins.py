@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from shoal.node.seams import ANSWER_BYTES_MAX, Clock, PluginResponse, PluginUnavailable
+from shoal.node.interfaces import ANSWER_BYTES_MAX, Clock, PluginResponse, PluginUnavailable
 
 Handler = Callable[[str, bytes], tuple[int, bytes]]
 """Answers a call: (method, body) -> (status, body)."""
@@ -46,7 +46,7 @@ class SimulatedPlugin:
 
 
 class SimulatedPlugins:
-    """The plugins of a world (Plugins in node/seams.py). All nodes find the same ones."""
+    """The plugins of a world (Plugins in node/interfaces.py). All nodes find the same ones."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock

@@ -38,7 +38,7 @@ class CachedFold:
 
 
 class SharedViews:
-    """Makes the views of all nodes that follow one store. ``fold`` is a Fold (node/state/ledger.py)."""
+    """Makes the views of all nodes that follow one store. ``fold`` is a Fold (node/state/store_cache.py)."""
 
     def __init__(self) -> None:
         self._folds: OrderedDict[tuple[int, int], CachedFold] = OrderedDict()

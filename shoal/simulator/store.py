@@ -19,7 +19,7 @@ from shoal.kvstore.live import Watch
 from shoal.kvstore.memory import MemoryStore
 from shoal.kvstore.store import Batch, CommitResult
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
-from shoal.node.seams import Clock
+from shoal.node.interfaces import Clock
 from shoal.simulator.latencies import Timing
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from shoal.kvstore.memory import MemoryCluster, MemoryStore
 from shoal.kvstore.store import Store
 from shoal.node.errors import Unavailable
-from shoal.node.seams import NoSwarmStores
+from shoal.node.interfaces import NoSwarmStores
 
 GIVEN = "simulated"
 """The address of the store that a world starts with."""

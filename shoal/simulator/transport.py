@@ -25,7 +25,7 @@ from typing import TypeVar
 
 from shoal.node.chaos.kinds import Delay
 from shoal.node.chaos.table import FaultTable
-from shoal.node.seams import Channel, Clock, ControlHandler, Unreachable
+from shoal.node.interfaces import Channel, Clock, ControlHandler, Unreachable
 
 IN_FLIGHT_MAX = 100_000
 """The number of datagrams on the way at one time. If there are more, a send fails, as with a full queue."""
@@ -229,7 +229,7 @@ class Fabric:
 
 
 class FabricUnderlay:
-    """Connects one node to the fabric (Underlay in node/seams.py), and counts its datagrams."""
+    """Connects one node to the fabric (Underlay in node/interfaces.py), and counts its datagrams."""
 
     def __init__(self, fabric: Fabric, address: str) -> None:
         self._fabric = fabric
@@ -243,7 +243,7 @@ class FabricUnderlay:
         self._gone = True
 
     def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         if self._gone:
             return False
         taken = self._fabric.carry(channel, self._address, destination, bytes(datagram))
@@ -251,7 +251,7 @@ class FabricUnderlay:
         return taken
 
     def listen(self, receive: Receive) -> None:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
 
         def count(channel: Channel, source: str, datagram: bytes) -> None:
             self.arrived += 1
@@ -261,21 +261,21 @@ class FabricUnderlay:
 
 
 class FabricControl:
-    """Makes the calls of one node (Control in node/seams.py). An address is "underlay address:port"."""
+    """Makes the calls of one node (Control in node/interfaces.py). An address is "underlay address:port"."""
 
     def __init__(self, fabric: Fabric, address: str) -> None:
         self._fabric = fabric
         self._address = address
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         node = await self._fabric.call(_host(address), timeout_s)
         assert node.answers is not None
         node.context.run(node.answers.probed, sender)
         return 2 * self._fabric.delay_s()
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         node = await self._fabric.call(_host(address), timeout_s)
         assert node.answers is not None
         return node.context.run(node.answers.announced, sender, revision)
@@ -283,7 +283,7 @@ class FabricControl:
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         node = await self._fabric.call(_host(address), timeout_s)
         assert node.answers is not None
         pieces = node.context.run(node.answers.log_asked, sender, wanted)
@@ -292,7 +292,7 @@ class FabricControl:
                 yield piece
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/seams.py."""
+        """See node/interfaces.py."""
         self._fabric.attach_answers(self._address, answers)
 
 

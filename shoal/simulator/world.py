@@ -25,10 +25,10 @@ from shoal.kvstore.memory import MemoryCluster, MemoryStore
 from shoal.node.agent import Agent
 from shoal.node.api.http import Request, Response
 from shoal.node.config import Neighbor, NodeConfig
+from shoal.node.dependencies import Interceptors, Seams
+from shoal.node.interfaces import NoOutside, Outside
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
-from shoal.node.seams import NoOutside, Outside
 from shoal.node.tasks import bug_fields
-from shoal.node.world import Interceptors, Seams
 from shoal.scenario.exchanges import OWN, SWARM, Exchange
 from shoal.simulator.event_log import WORLD, EventLog
 from shoal.simulator.exchange_reporter import ExchangeReporter, ReportingControl, ReportingStore

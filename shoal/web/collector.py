@@ -13,8 +13,8 @@ from shoal.cluster.connections import connect_node
 from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, existing
 from shoal.node.config import NodeConfig
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Unreachable
 from shoal.node.model.capture import CaptureFilter
-from shoal.node.seams import Unreachable
 from shoal.web.journal import Journal
 from shoal.web.recorder import Recorder
 from shoal.web.walks import Walks

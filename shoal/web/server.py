@@ -22,7 +22,7 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from shoal.cluster.record import ClusterError
-from shoal.node.edge.strangers import SILENT
+from shoal.node.edge.http.access_control import SILENT
 from shoal.node.errors import NodeError
 from shoal.web import document
 from shoal.web.journal import Record

@@ -15,6 +15,7 @@ from typing import Any
 import msgspec
 
 from shoal.node.errors import Conflict, Failed, Forbidden, InvalidParameter, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord, Ended, ExecRecord, WaitCondition
 from shoal.node.model.event import EngineEvent
 from shoal.node.model.facts import NodeSeen, SwarmFacts
@@ -26,7 +27,6 @@ from shoal.node.networks.network_services import ServiceInNetwork
 from shoal.node.networks.validate_endpoint import check_endpoint
 from shoal.node.networks.validate_network import validate_network
 from shoal.node.programs.archive import SimulatedFiles
-from shoal.node.seams import Clock
 from tests.api.memory_programs import Console, Program
 
 BRIDGE_OPTIONS = {

@@ -22,7 +22,7 @@ from shoal.node.services.service_logs import ServiceLogs
 from shoal.node.services.services import Services
 from shoal.node.services.shared_files import SharedFiles
 from shoal.node.services.task_list import Tasks
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.swarm import node_changes
 from tests.api.memory import MemoryNetworks, Node
 from tests.api.memory_containers import MemoryContainers, MemoryExecs, MemoryPrograms

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
+from shoal.node.interfaces import Clock
 from shoal.node.model.output import STDERR, STDOUT, Output
 from shoal.node.model.times import rfc3339
-from shoal.node.seams import Clock
 
 BACKLOG_MAX = 1000
 

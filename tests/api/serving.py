@@ -12,9 +12,9 @@ from shoal.kvstore.memory import MemoryCluster
 from shoal.node.agent import Agent
 from shoal.node.api.app import App
 from shoal.node.config import NodeConfig
+from shoal.node.dependencies import Seams
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.http import HttpServer
-from shoal.node.world import Seams
+from shoal.node.edge.http.engine_server import HttpServer
 from shoal.simulator.transport import Fabric
 from tests.api.memory import Node
 from tests.api.memory_backend import memory_backend
@@ -25,7 +25,7 @@ HOSTS: Sequence[str] = ("given",) if GIVEN_HOST else ("memory", "agent")
 
 
 class Silence:
-    """Telemetry that nobody reads (node/seams.py)."""
+    """Telemetry that nobody reads (node/interfaces.py)."""
 
     def emit(self, event: str, **fields: object) -> None: ...
 

@@ -21,11 +21,11 @@ from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.datapath.vtep import Vtep
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.messages import caught_message
+from shoal.node.edge.grpc.messages import caught_message
+from shoal.node.interfaces import Channel
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.observe.captures import Captures
-from shoal.node.seams import Channel
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.node.wire import ethernet, icmp, ipv4
 
 FRAMES = 100_000

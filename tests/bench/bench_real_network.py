@@ -28,11 +28,11 @@ from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.datapath.vtep import Vtep
-from shoal.node.edge import underlay
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.oci.wire import Wires
+from shoal.node.edge.sockets import underlay
+from shoal.node.edge.veth.wire import Wires
+from shoal.node.interfaces import Channel
 from shoal.node.model.address import address_mac, format_mac, parse_ipv4
-from shoal.node.seams import Channel
 from tests.veth import Container, Containers, outer_end
 
 MTU = 1450

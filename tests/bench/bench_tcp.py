@@ -15,9 +15,9 @@ from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.datapath.vtep import Vtep
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.underlay import UdpUnderlay
+from shoal.node.edge.sockets.underlay import UdpUnderlay
+from shoal.node.interfaces import Channel
 from shoal.node.model.address import address_mac, format_mac, parse_ipv4, parse_mac
-from shoal.node.seams import Channel
 from shoal.node.stack.sandbox import Sandbox
 
 VNI = 4097

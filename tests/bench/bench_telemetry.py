@@ -21,13 +21,13 @@ from shoal.kvstore.memory import MemoryCluster
 from shoal.node.agent import Agent
 from shoal.node.config import NodeConfig
 from shoal.node.datapath.segment import Port, Segment
+from shoal.node.dependencies import Seams
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.log_output import LogOutput
-from shoal.node.edge.telemetry import LogTelemetry
-from shoal.node.edge.underlay import UdpUnderlay
-from shoal.node.edge.watchers import Watchers
-from shoal.node.seams import Channel
-from shoal.node.world import Seams
+from shoal.node.edge.sockets.underlay import UdpUnderlay
+from shoal.node.edge.telemetry.event_log import LogTelemetry
+from shoal.node.edge.telemetry.exporters import Watchers
+from shoal.node.edge.telemetry.log_output import LogOutput
+from shoal.node.interfaces import Channel
 from shoal.simulator.transport import Fabric
 from tests.bench.bench_datapath import ONE, TWO, frame
 from tests.edge_places import free_port, some_address

@@ -24,7 +24,7 @@ from shoal.node.chaos.kinds import (
 )
 from shoal.node.chaos.outside import FaultyOutside, FaultyTelemetry
 from shoal.node.chaos.table import FaultTable
-from shoal.node.seams import Conversation, HostPort, NoOutside, RealPort
+from shoal.node.interfaces import Conversation, HostPort, NoOutside, RealPort
 from shoal.simulator.loop import VirtualClock, run
 
 

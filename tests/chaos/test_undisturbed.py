@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+from shoal.node.chaos.fast_path_policy import NONE, Permission, Undisturbed
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Delay, Partition, Plane
-from shoal.node.chaos.undisturbed import NONE, Permission, Undisturbed
+from shoal.node.interfaces import Clock, Timer
 from shoal.node.model.network import NetworkSpec
-from shoal.node.seams import Clock, Timer
 from shoal.simulator.loop import VirtualClock
 from shoal.simulator.world import World
 from tests.sim.play import play, start

@@ -15,7 +15,7 @@ from shoal.node.chaos.faults import Direction, Injection, Scope
 from shoal.node.chaos.kinds import Corrupt, Delay, Duplicate, Flows, Mode, Partition, Plane, default_planes
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
-from shoal.node.seams import Channel, Unreachable
+from shoal.node.interfaces import Channel, Unreachable
 from shoal.simulator.loop import VirtualClock, run
 from shoal.simulator.transport import Fabric
 

@@ -30,7 +30,7 @@ ALLOWED: dict[str, str] = {
     "node/containers/sandbox_builder.py: SandboxBuilder.__init__ has parameters": "one for each step",
     "node/networks/endpoints.py: EndpointLifecycle.__init__ has parameters": "a connect asks all of them",
     "node/containers/supervisor.py: ContainerSupervisor.__init__ has parameters": "it runs all steps",
-    "node/edge/client.py: NodeClient has methods": "one for each call in proto/",
+    "node/edge/grpc/client.py: NodeClient has methods": "one for each call in proto/",
     "node/stack/sandbox.py: Sandbox has methods": "one for each way to open a socket",
     "shoal/cluster/testbed/play.py: play has parameters": "four of them are optional callbacks",
     "shoal/simulator/kernel/runtime.py: VirtualTimeRuntime.__init__ has parameters": "four as for every runtime",

@@ -15,7 +15,7 @@ from shoal.cluster.authority import issue, make_authority
 from shoal.course.load import find
 from shoal.course.students import seed_of
 from shoal.course.verify import answer_of
-from shoal.node.wire.x509 import Subject
+from shoal.node.edge.tls.x509 import Subject
 from tests.compose.images import ROOT
 from tests.compose.project import Failed, Project
 

@@ -12,7 +12,7 @@ import pytest
 
 from shoal.cluster.in_container import certificates, relay
 from shoal.cluster.record import ClusterError
-from shoal.node.edge.strangers import server_context
+from shoal.node.edge.http.access_control import server_context
 from tests.patience import PATIENCE_S, until
 
 UPLOAD = bytes(range(256)) * 8192

@@ -13,8 +13,8 @@ import pytest
 
 from shoal.node.chaos.control import Unanswered
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.control import GrpcControl
-from shoal.node.seams import Control, Unreachable
+from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.interfaces import Control, Unreachable
 from shoal.simulator.transport import Fabric
 from tests.edge_places import free_port, some_address
 from tests.rpc_nodes import serving

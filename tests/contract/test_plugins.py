@@ -15,8 +15,8 @@ import pytest
 from aiohttp import web
 
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.plugins import MEDIA_TYPE, HttpPlugins
-from shoal.node.seams import ANSWER_BYTES_MAX, PluginResponse, Plugins, PluginUnavailable
+from shoal.node.edge.http.plugin_client import MEDIA_TYPE, HttpPlugins
+from shoal.node.interfaces import ANSWER_BYTES_MAX, PluginResponse, Plugins, PluginUnavailable
 from shoal.simulator.plugins import Misbehavior, SimulatedPlugins
 from tests.edge_places import free_port, some_address
 

@@ -16,11 +16,11 @@ import pytest
 
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.log_output import LogOutput
-from shoal.node.edge.mqtt import MqttTelemetry
-from shoal.node.edge.telemetry import LogTelemetry
+from shoal.node.edge.telemetry.event_log import LogTelemetry
+from shoal.node.edge.telemetry.log_output import LogOutput
+from shoal.node.edge.telemetry.mqtt import MqttTelemetry
+from shoal.node.interfaces import Telemetry
 from shoal.node.model.telemetry import TelemetryEvent
-from shoal.node.seams import Telemetry
 from shoal.simulator.event_log import EventLog
 from tests.patience import PATIENCE_S
 from tests.real_broker import running_broker, subscribed

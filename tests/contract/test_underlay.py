@@ -11,8 +11,8 @@ from dataclasses import dataclass
 import pytest
 
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.underlay import UdpUnderlay
-from shoal.node.seams import Channel, Underlay
+from shoal.node.edge.sockets.underlay import UdpUnderlay
+from shoal.node.interfaces import Channel, Underlay
 from shoal.simulator.transport import Fabric
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S

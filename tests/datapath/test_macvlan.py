@@ -10,8 +10,8 @@ from shoal.node.datapath.drops import Drop
 from shoal.node.datapath.macvlan import Role, obstacle
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.vtep import Vtep
+from shoal.node.interfaces import Channel
 from shoal.node.model.address import BROADCAST_MAC
-from shoal.node.seams import Channel
 from shoal.node.wire import ethernet, vlan, vxlan
 from tests.datapath.test_switchboard import Node, frame, mac
 

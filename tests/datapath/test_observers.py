@@ -8,7 +8,7 @@ from shoal.node.datapath.hop import Hop
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
 from shoal.node.datapath.vtep import Vtep
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 
 ONE, TWO, FAR = b"\x02\x42\x0a\0\1\2", b"\x02\x42\x0a\0\1\3", b"\x02\x42\x0a\0\1\4"
 

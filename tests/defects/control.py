@@ -12,7 +12,7 @@ from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Delete, Transaction
 from shoal.node.networks import reconciler
 from shoal.node.networks.endpoints import EndpointLifecycle
-from shoal.node.state import keys, ledger, transactions, view, vni
+from shoal.node.state import keys, store_cache, transactions, view, vni
 from shoal.node.swarm import membership
 from shoal.scenario.exchanges import SWARM
 from shoal.simulator.exchange_reporter import ReportingStore
@@ -213,7 +213,7 @@ def _tells_of_an_end(news: Snapshot | Batch) -> bool:
 def _twisted(stack: ExitStack, twist: Callable[[News], News]) -> None:
     swap(
         stack,
-        ledger,
+        store_cache,
         "follow",
         lambda _: (
             lambda store, *arguments, **options: (
@@ -291,4 +291,4 @@ def deaf_after_an_outage(stack: ExitStack) -> None:
 
         return deaf
 
-    swap(stack, ledger, "follow", make)
+    swap(stack, store_cache, "follow", make)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.node.edge.oci.trees.programs import installed
+from shoal.node.edge.builtin_images.programs import installed
 from shoal.packages import install_command
 
 NETWORK = """

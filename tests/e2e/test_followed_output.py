@@ -11,7 +11,7 @@ import shoal
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed.compose import ComposeWarning, warnings_in
 from shoal.cluster.testbed.play import play
-from shoal.node.edge.output_journal import JOURNALS
+from shoal.node.edge.telemetry.output_journal import JOURNALS
 from shoal.scenario.load import parse
 from tests.patience import wait_until
 

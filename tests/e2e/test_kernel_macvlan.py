@@ -20,13 +20,13 @@ import pytest
 from shoal.kvstore.memory import MemoryCluster
 from shoal.node.agent import Agent
 from shoal.node.config import CABLE_PORT, NodeConfig
+from shoal.node.dependencies import Seams
 from shoal.node.drivers.machine import LAN_VNI
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.underlay import UdpUnderlay
+from shoal.node.edge.sockets.underlay import UdpUnderlay
+from shoal.node.interfaces import Channel
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.node.seams import Channel
-from shoal.node.world import Seams
 from shoal.simulator.event_log import EventLog
 from shoal.simulator.transport import Fabric
 from shoal.simulator.world import World

@@ -23,14 +23,14 @@ import pytest
 from shoal.kvstore.memory import MemoryCluster
 from shoal.node.agent import Agent
 from shoal.node.config import NodeConfig
+from shoal.node.dependencies import Seams
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.underlay import UdpUnderlay
+from shoal.node.edge.sockets.underlay import UdpUnderlay
+from shoal.node.interfaces import Channel
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
-from shoal.node.seams import Channel
 from shoal.node.stack.echo import EchoReply
 from shoal.node.wire import icmp, ipv4
-from shoal.node.world import Seams
 from shoal.simulator.event_log import EventLog
 from shoal.simulator.transport import Fabric
 from tests.stack.kernel_peer import KernelPeer

@@ -20,7 +20,7 @@ import pytest
 from shoal.cluster.authority import issue, make_authority
 from shoal.cluster.live.etcd import EtcdMember, command_line, find_binary
 from shoal.kvstore.etcd_connection import SERVER_NAME
-from shoal.node.wire.x509 import DAY_S, Subject
+from shoal.node.edge.tls.x509 import DAY_S, Subject
 from tests.e2e.conftest import Docker
 from tests.e2e.room import Machine, Program, Room, ip, open_room
 from tests.patience import wait_until

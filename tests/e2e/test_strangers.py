@@ -17,8 +17,8 @@ from shoal.cluster.processes import marked_processes
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster
 from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.config import CONTROL_PORT, JOIN_PORT, METRICS_PORT
-from shoal.node.edge.client import NodeClient
-from shoal.node.seams import Unreachable
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.interfaces import Unreachable
 
 KNOWN_PORTS = {ETCD_CLIENT_PORT, ETCD_PEER_PORT, CONTROL_PORT, JOIN_PORT, METRICS_PORT}
 """Each is knocked at below; another one has to come with a test of what strangers get there."""

@@ -9,9 +9,9 @@ from collections.abc import AsyncIterator
 import pytest
 
 from shoal.node.chaos.table import FaultTable
-from shoal.node.edge.client import NodeClient
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.control import GrpcControl
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.grpc.control import GrpcControl
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S
 from tests.rpc_nodes import Bench, Shown, serving

@@ -12,11 +12,11 @@ from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition
 from shoal.node.datapath.segment import Port, Segment
-from shoal.node.edge.inspection import OBSERVERS_MAX
+from shoal.node.edge.grpc.inspection import OBSERVERS_MAX
 from shoal.node.errors import InvalidParameter, NotFound, Unavailable
+from shoal.node.interfaces import Channel
 from shoal.node.model.capture import CaptureFilter, Caught
 from shoal.node.observe.captures import FRAMES_WAITING_MAX, TAKEN_MIN
-from shoal.node.seams import Channel
 from shoal.node.wire import ethernet, icmp, ipv4
 from tests.patience import PATIENCE_S, until
 from tests.rpc_nodes import Bench

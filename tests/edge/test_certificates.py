@@ -19,16 +19,16 @@ from shoal.kvstore.errors import StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.kvstore.store import Put, Transaction
-from shoal.node.edge import rpc_server
-from shoal.node.edge.admission import Admission
-from shoal.node.edge.client import NodeClient
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.control import GrpcControl
-from shoal.node.edge.credentials import Credentials
-from shoal.node.edge.handshake import refusal
+from shoal.node.edge.grpc import server
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.edge.tls.authorization import Admission
+from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.edge.tls.handshake_errors import refusal
+from shoal.node.edge.tls.x509 import DAY_S, Subject
 from shoal.node.errors import Failed
-from shoal.node.seams import Unreachable
-from shoal.node.wire.x509 import DAY_S, Subject
+from shoal.node.interfaces import Unreachable
 from tests.contract.test_control import Answers
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S
@@ -245,8 +245,8 @@ async def test_callers_change_nothing_in_a_server_whose_files_are_the_same(
 async def test_strangers_who_only_connect_do_not_take_all_files_of_a_node(
     authority: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(rpc_server, "CONNECTIONS_MAX", 4)
-    monkeypatch.setattr(rpc_server, "HANDSHAKE_S", 0.2)
+    monkeypatch.setattr(server, "CONNECTIONS_MAX", 4)
+    monkeypatch.setattr(server, "HANDSHAKE_S", 0.2)
     host = some_address()
     async with served(node(authority, "node-1", host), host) as one:
         strangers = [await asyncio.open_connection(*one.address.split(":")) for _ in range(12)]

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.authority import issue, make_authority
-from shoal.node.wire.x509 import Part, Subject
+from shoal.node.edge.tls.x509 import Part, Subject
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S
 

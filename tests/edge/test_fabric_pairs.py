@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from shoal.node.edge.fabric.pairs import Port, Statement, Wanted, agreed
+from shoal.node.edge.fast_path.pairs import Port, Statement, Wanted, agreed
 
 ONE, TWO, THREE = "127.0.0.2", "127.0.0.3", "127.0.0.4"
 MAC = {node: f"02:42:0a:00:01:0{number}" for number, node in enumerate((ONE, TWO, THREE))}

@@ -18,10 +18,10 @@ ROOT = Path(__file__).parents[2]
 FORKED = """
 import asyncio, os, sys
 
-import shoal.node.edge.client, shoal.node.edge.process, shoal.node.edge.telemetry
+import shoal.node.edge.grpc.client, shoal.node.edge.process, shoal.node.edge.telemetry.event_log
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.control import GrpcControl
-from shoal.node.seams import Unreachable
+from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.interfaces import Unreachable
 from tests.contract.test_control import Answers
 from tests.rpc_nodes import serving
 

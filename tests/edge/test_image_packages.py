@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.node.edge.oci.root_trees import RootTrees
-from shoal.node.edge.oci.trees import programs
-from shoal.node.edge.oci.trees.programs import Packages, find
+from shoal.node.edge.builtin_images import programs
+from shoal.node.edge.builtin_images.programs import Packages, find
+from shoal.node.edge.builtin_images.root_trees import RootTrees
 from shoal.node.errors import Unavailable
 from shoal.node.model.image import ImageFiles
 from shoal.packages import install_command
@@ -24,7 +24,7 @@ NETSHOOT = """
 import asyncio, sys
 from pathlib import Path
 from shoal.node.edge.oci import root_trees
-from shoal.node.edge.oci.trees import tools
+from shoal.node.edge.builtin_images import tools
 from shoal.node.runtime.catalogue import find
 tools.NETWORK_TOOLS = {"a program that no machine has": sys.argv[2]}
 tree = asyncio.run(root_trees.root_tree(find("nicolaka/netshoot"), Path(sys.argv[1]), None))

@@ -8,9 +8,10 @@ import socket
 import pytest
 
 from shoal.kvstore.errors import StoreUnavailable
-from shoal.node.edge.client import NodeClient
-from shoal.node.edge.messages import message_of, record_of
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.grpc.messages import message_of, record_of
 from shoal.node.errors import NotFound
+from shoal.node.interfaces import Unreachable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.status import (
     BackEndRow,
@@ -24,7 +25,6 @@ from shoal.node.model.status import (
     SegmentTables,
 )
 from shoal.node.rpc.v1 import inspection_pb2 as rpc
-from shoal.node.seams import Unreachable
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S
 from tests.rpc_nodes import STATUS, Bench

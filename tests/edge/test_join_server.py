@@ -20,15 +20,15 @@ from shoal.cluster.authority import issue, make_authority
 from shoal.kvstore.store import Batch, Event, KeyValue, Put, Transaction
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.join_server import REFUSALS_MAX, JoinServer
-from shoal.node.edge.joining import joined
+from shoal.node.edge.http.join_client import joined
+from shoal.node.edge.http.join_server import REFUSALS_MAX, JoinServer
+from shoal.node.edge.tls import x509
 from shoal.node.errors import Unavailable
 from shoal.node.model.join_token import fingerprint
 from shoal.node.model.member import Role
 from shoal.node.state.view import View
 from shoal.node.swarm import joining
 from shoal.node.swarm.joining import JoinRequest
-from shoal.node.wire import x509
 from tests.edge_places import free_port, some_address
 from tests.rpc_nodes import Told
 

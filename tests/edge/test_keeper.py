@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from shoal.node.edge.keeper.user_ids import find
-from shoal.node.edge.oci.keeper_start import Failure, explained
+from shoal.node.edge.keeper_client.start import Failure, explained
 from shoal.packages import install_command
 from tests.machines import NOBODY, on
 from tests.patience import PATIENCE_S
@@ -22,7 +22,7 @@ AS_NOBODY = ("unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}")
 TRY = """
 import asyncio, pathlib, sys
 sys.path.append(sys.argv[1])
-from shoal.node.edge.oci.keeper_client import KeeperClient
+from shoal.node.edge.keeper_client.connection import KeeperClient
 from shoal.node.errors import NodeError
 
 async def main():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
-from shoal.node.edge.metrics import Collector
+from shoal.node.edge.telemetry.metrics import Collector
 from shoal.node.model.metrics import LATENCY_BOUNDS_S, Latency
 from shoal.node.model.status import DropCount
 from tests.snapshots import snapshot

@@ -12,9 +12,9 @@ import msgspec
 import pytest
 
 from shoal.node.config import NodeConfig
-from shoal.node.edge import mqtt
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.mqtt import QUEUE_MAX, MqttTelemetry
+from shoal.node.edge.telemetry import mqtt
+from shoal.node.edge.telemetry.mqtt import QUEUE_MAX, MqttTelemetry
 from shoal.node.model.metrics import NodeMetrics
 from shoal.node.model.telemetry import NodeState, Recent, TelemetryEvent
 from tests.patience import PATIENCE_S, until

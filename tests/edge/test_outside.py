@@ -11,10 +11,10 @@ from contextlib import contextmanager
 
 import pytest
 
-from shoal.node.edge import outside
-from shoal.node.edge.oci.name_sockets import KernelStream
-from shoal.node.edge.outside import RealOutside
-from shoal.node.seams import HostPort
+from shoal.node.edge.netns.name_sockets import KernelStream
+from shoal.node.edge.sockets import host_ports
+from shoal.node.edge.sockets.host_ports import RealOutside
+from shoal.node.interfaces import HostPort
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S, until
 
@@ -127,7 +127,7 @@ async def test_a_port_on_all_addresses_is_open_at_localhost_and_at_the_host_s_ow
 async def test_the_second_host_is_told_where_its_port_is_and_has_localhost_after_the_first(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(outside, "LOOK_S", 0.01)
+    monkeypatch.setattr(host_ports, "LOOK_S", 0.01)
     port = free_port("127.0.0.1", socket.SOCK_STREAM)
     address = some_address()
     first, second = host(), host(address)

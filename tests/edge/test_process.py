@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from shoal.node.edge.client import NodeClient
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import InvalidParameter
 from tests.edge_places import free_port, some_address
 from tests.patience import PATIENCE_S, until

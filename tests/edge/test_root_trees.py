@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.node.edge.oci.root_trees import RootTree, root_tree
-from shoal.node.edge.oci.trees import programs, small_images, tools
+from shoal.node.edge.builtin_images import programs, small_images, tools
+from shoal.node.edge.builtin_images.root_trees import RootTree, root_tree
 from shoal.node.errors import Failed, Unavailable
 from shoal.node.runtime import catalogue
 from tests.patience import PATIENCE_S

@@ -13,13 +13,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shoal.node.chaos.control import Unanswered
-from shoal.node.edge.channels import CHANNELS_MAX, Channels
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.control import GrpcControl
-from shoal.node.edge.messages import injection
+from shoal.node.edge.grpc.channels import CHANNELS_MAX, Channels
+from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.edge.grpc.messages import injection
 from shoal.node.errors import InvalidParameter, Unavailable
+from shoal.node.interfaces import Unreachable
 from shoal.node.rpc.v1 import chaos_pb2, chaos_pb2_grpc
-from shoal.node.seams import Unreachable
 from tests.contract.test_control import Answers
 from tests.patience import PATIENCE_S
 from tests.rpc_nodes import Bench, serving

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.node.edge.http import HttpServer
-from shoal.node.edge.metrics import MetricsServer
-from shoal.node.edge.strangers import CONNECTIONS_MAX, refusal
+from shoal.node.edge.http.access_control import CONNECTIONS_MAX, refusal
+from shoal.node.edge.http.engine_server import HttpServer
+from shoal.node.edge.telemetry.metrics import MetricsServer
 from tests.edge.engine_socket.bench import Bench, ask
 from tests.edge_places import free_port, some_address
 from tests.snapshots import snapshot

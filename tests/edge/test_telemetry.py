@@ -17,9 +17,9 @@ from hypothesis import strategies as st
 from shoal.cluster.log_files import LogFile
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.log_lines import UNREADABLE, json_line, read, text_line
-from shoal.node.edge.log_output import STANDARD_OUTPUT, LogOutput
-from shoal.node.edge.telemetry import LEVEL_OF, LogTelemetry
+from shoal.node.edge.telemetry.event_log import LEVEL_OF, LogTelemetry
+from shoal.node.edge.telemetry.log_lines import UNREADABLE, json_line, read, text_line
+from shoal.node.edge.telemetry.log_output import STANDARD_OUTPUT, LogOutput
 from shoal.node.errors import InvalidParameter
 
 ROOT = Path(__file__).parents[2]
@@ -155,7 +155,7 @@ def test_once_there_is_room_again_the_log_says_how_much_it_lacks(tmp_path: Path)
 def test_a_reader_of_standard_output_that_stands_still_stops_nobody(tmp_path: Path) -> None:
     program = f"""
 from pathlib import Path
-from shoal.node.edge.log_output import LogOutput
+from shoal.node.edge.telemetry.log_output import LogOutput
 output = LogOutput(Path("{STANDARD_OUTPUT}"))
 while not output.lost:
     output.write("x" * 1000)

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.node.edge.underlay import SENDERS, UdpUnderlay
+from shoal.node.edge.sockets.underlay import SENDERS, UdpUnderlay
 from shoal.node.errors import Unavailable
-from shoal.node.seams import Channel
+from shoal.node.interfaces import Channel
 from tests.edge_places import free_port, some_address
 from tests.patience import until
 from tests.session import need_command
@@ -127,8 +127,8 @@ def test_what_the_kernel_refuses_is_told(underlay: UdpUnderlay, destination: str
 
 
 CROWDED = """
-from shoal.node.edge.underlay import UdpUnderlay
-from shoal.node.seams import Channel
+from shoal.node.edge.sockets.underlay import UdpUnderlay
+from shoal.node.interfaces import Channel
 
 underlay = UdpUnderlay("127.0.0.2", {Channel.DATA: 4789, Channel.CABLE: 8472})
 sent = 0

@@ -16,8 +16,8 @@ import pytest
 
 from shoal.kvstore.memory import MemoryCluster
 from shoal.node.config import ConfigError
-from shoal.node.edge import whereabouts
-from shoal.node.edge.whereabouts import complete, lan_address, moved, own_address
+from shoal.node.edge.sockets import address_discovery
+from shoal.node.edge.sockets.address_discovery import complete, lan_address, moved, own_address
 from tests.patience import PATIENCE_S
 
 CONTAINER = "127.0.0.1"
@@ -82,7 +82,7 @@ def test_a_node_does_not_take_another_name_because_the_name_server_is_silent(
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as silent:
         silent.bind(("127.0.0.1", 0))
         monkeypatch.setattr(dns.resolver.get_default_resolver(), "port", silent.getsockname()[1])
-        monkeypatch.setattr(whereabouts, "ANSWER_S", 0.2)
+        monkeypatch.setattr(address_discovery, "ANSWER_S", 0.2)
         with pytest.raises(ConfigError, match=r"no name server tells the name of 192\.0\.2\.7"):
             complete({"name": "auto", "underlay_address": NOT_OURS})
 
@@ -115,7 +115,7 @@ def test_nodes_differ_on_the_lan_as_their_machines_do() -> None:
 async def test_a_node_has_moved_when_its_address_is_gone_and_the_store_answers(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(whereabouts, "LOOK_S", 0.01)
+    monkeypatch.setattr(address_discovery, "LOOK_S", 0.01)
     store = MemoryCluster(time.monotonic).session("node-1")
     await asyncio.wait_for(moved(NOT_OURS, store), PATIENCE_S)
     store.cut()

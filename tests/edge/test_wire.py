@@ -15,7 +15,7 @@ from scapy.layers.l2 import Ether
 from scapy.packet import Packet
 
 from shoal.node.datapath.drops import Drop
-from shoal.node.edge.oci.wire import Wires
+from shoal.node.edge.veth.wire import Wires
 from tests.patience import PATIENCE_S, until
 from tests.veth import Container, Containers, outer_end
 

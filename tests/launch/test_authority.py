@@ -10,7 +10,7 @@ import pytest
 
 from shoal.cluster.authority import issue, list_certificates, make_authority
 from shoal.cluster.record import ClusterError
-from shoal.node.wire.x509 import Subject
+from shoal.node.edge.tls.x509 import Subject
 
 NODE = Subject("node-1", "manager", (), ("10.0.0.1",))
 

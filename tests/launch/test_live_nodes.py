@@ -20,11 +20,11 @@ from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition
 from shoal.node.chaos.table import FaultTable
 from shoal.node.config import NodeConfig
-from shoal.node.edge.client import NodeClient
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.control import GrpcControl
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.grpc.control import GrpcControl
 from shoal.node.errors import Unavailable
-from shoal.node.seams import Unreachable
+from shoal.node.interfaces import Unreachable
 from tests.edge_places import free_port, some_address
 from tests.rpc_nodes import serving
 

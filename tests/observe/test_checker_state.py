@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.node.edge.messages import checker_state, checker_state_message
+from shoal.node.edge.grpc.messages import checker_state, checker_state_message
 from shoal.node.model.container import ContainerSpec
 from shoal.node.state import keys
 from shoal.simulator.world import World

@@ -24,8 +24,8 @@ from shoal.course.verify import wrong_answers
 from shoal.course.workplace import Workplace
 from shoal.kvstore.store import Put, Transaction
 from shoal.node import config
+from shoal.node.edge.http.join_client import joined
 from shoal.node.edge.images import store as layer_store
-from shoal.node.edge.joining import joined
 from shoal.node.errors import NodeError
 from shoal.node.images.content import BuiltStep
 from shoal.scenario.load import ScenarioError, parse

@@ -17,8 +17,8 @@ import pytest
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
+from shoal.node.edge.http.join_client import joined
 from shoal.node.edge.images.store import LayerStore
-from shoal.node.edge.joining import joined
 from tests.promises.engine_api import call, logs, request, shown, until
 from tests.real_etcd import running_etcd
 

@@ -30,7 +30,7 @@ from shoal.node.model.service_spec import (
 from shoal.node.model.times import rfc3339
 from shoal.node.services.orchestrator.decide import Decision, decide
 from shoal.node.services.orchestrator.moment import Moment
-from shoal.node.services.orchestrator.sightings import ORPHANED_AFTER_S, Sightings
+from shoal.node.services.orchestrator.observations import ORPHANED_AFTER_S, Sightings
 from shoal.node.services.orchestrator.task_facts import age
 from shoal.node.state import keys
 from shoal.node.state.codec import encode

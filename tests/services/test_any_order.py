@@ -15,7 +15,7 @@ from shoal.node.model.service_spec import (
     ServiceMode,
     TaskSpec,
 )
-from shoal.node.services.orchestrator.sightings import Sightings
+from shoal.node.services.orchestrator.observations import Sightings
 from tests.services.orchestra import Orchestra, template
 from tests.services.test_updates import config
 

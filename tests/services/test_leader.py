@@ -12,7 +12,7 @@ from shoal.node.model.member import NodeSpec
 from shoal.node.model.service import LeaderRecord, TaskRecord
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.node.state.ledger import Ledger
+from shoal.node.state.store_cache import Ledger
 from shoal.simulator.world import World
 from tests.services.asking import ask, wish
 from tests.sim.breaking import fault

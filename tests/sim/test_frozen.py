@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.node.seams import Channel, Unreachable
+from shoal.node.interfaces import Channel, Unreachable
 from shoal.simulator.testbed import SimStage
 from shoal.simulator.transport import DATAGRAM_OVERHEAD_BYTES, SOCKET_BUFFER_BYTES
 from shoal.simulator.world import World

@@ -12,7 +12,7 @@ from shoal.kvstore.memory import MemoryCluster
 from shoal.kvstore.store import Compare, Put, Transaction
 from shoal.node.errors import Unavailable
 from shoal.node.state import keys
-from shoal.node.state.ledger import CHANGE_TIMEOUT_S, Ledger
+from shoal.node.state.store_cache import CHANGE_TIMEOUT_S, Ledger
 from shoal.node.state.view import View
 from shoal.simulator import loop
 from shoal.simulator.loop import VirtualClock

@@ -9,8 +9,8 @@ import pytest
 from cryptography import x509 as fields
 from cryptography.x509.verification import PolicyBuilder, Store, VerificationError
 
-from shoal.node.wire import x509
-from shoal.node.wire.x509 import DAY_S, BadCertificate, Subject
+from shoal.node.edge.tls import x509
+from shoal.node.edge.tls.x509 import DAY_S, BadCertificate, Subject
 
 NOW = 1_800_000_000.0
 AUTHORITY = x509.new_authority("classroom", NOW)

@@ -16,9 +16,9 @@ from shoal.node.api.select_containers import CONTAINER_FILTERS, Listing
 from shoal.node.api.shapes import RESOURCES, kept
 from shoal.node.api.showing import Showing
 from shoal.node.errors import Conflict, InvalidParameter, NotFound, NotModified
+from shoal.node.interfaces import Clock
 from shoal.node.model import times
 from shoal.node.runtime.signals import number_of
-from shoal.node.seams import Clock
 
 
 class ContainerRoutes:

@@ -15,11 +15,11 @@ from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.api.router import route
 from shoal.node.api.routes.networks import prune_until
 from shoal.node.errors import Conflict, InvalidParameter, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model.image import ImageRecord, short_digest
 from shoal.node.model.pattern import wildcard
 from shoal.node.model.reference import parse_reference
 from shoal.node.runtime import catalogue
-from shoal.node.seams import Clock
 
 IMAGE_FILTERS = ("before", "dangling", "label", "reference", "since", "until")
 

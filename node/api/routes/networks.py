@@ -11,9 +11,9 @@ from shoal.node.api.parse_network import endpoint_spec, network_spec
 from shoal.node.api.router import route
 from shoal.node.api.timestamps import moment
 from shoal.node.errors import InvalidParameter, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model import times
 from shoal.node.model.network import NetworkRecord
-from shoal.node.seams import Clock
 from shoal.node.services.virtual_addresses import NODE_NETWORKS
 
 

@@ -26,9 +26,9 @@ from shoal.node.api.ps import listing
 from shoal.node.api.router import route
 from shoal.node.api.session import Manner, converse, parse_keys
 from shoal.node.errors import InvalidParameter, NotFound
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import Ended, WaitCondition
 from shoal.node.model.output import STDERR, STDOUT, AttachSpec, Output
-from shoal.node.seams import Clock
 
 CONDITIONS: dict[str, WaitCondition] = {name: name for name in get_args(WaitCondition)}
 SAMPLES_S = 1.0

@@ -11,8 +11,8 @@ from shoal.node.api.http import Answer, Request, Stream
 from shoal.node.api.log_options import log_spec, stream_type
 from shoal.node.api.router import route
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Clock
 from shoal.node.model.service import TaskRecord
-from shoal.node.seams import Clock
 from shoal.node.services.service_logs import TaskLine
 
 LABEL = "com.docker.swarm."

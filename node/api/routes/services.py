@@ -15,9 +15,9 @@ from shoal.node.api.parse_image import credentials_of
 from shoal.node.api.parse_service import service_spec, version_of
 from shoal.node.api.router import route
 from shoal.node.images.content import ANONYMOUS
+from shoal.node.interfaces import HostPort
 from shoal.node.model.network import ANY_IPV4
 from shoal.node.model.service_spec import ServiceSpec
-from shoal.node.seams import HostPort
 from shoal.node.services.default_values import with_defaults
 
 NO_CREDENTIALS = "hosts keep no credentials: if the image is private, run docker pull on each host"

@@ -18,9 +18,9 @@ from shoal.node.api.router import route
 from shoal.node.api.showing import Showing
 from shoal.node.api.timestamps import moment
 from shoal.node.errors import InvalidParameter
+from shoal.node.interfaces import Clock
 from shoal.node.model.event import EngineEvent
 from shoal.node.model.times import NANOSECONDS, rfc3339
-from shoal.node.seams import Clock
 
 
 class SystemRoutes:

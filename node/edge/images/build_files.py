@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 from shoal.node.builder.dockerfile import Mistake
+from shoal.node.edge.builtin_images.root_trees import RootTree
 from shoal.node.edge.images.manifests import file_digest
 from shoal.node.edge.images.workspace import DISK_FULL, Workspace, file_in
-from shoal.node.edge.oci.keeper_client import KeeperError
-from shoal.node.edge.oci.root_trees import RootTree
+from shoal.node.edge.keeper_client.connection import KeeperError
 from shoal.node.errors import InvalidParameter, NotFound
 from shoal.node.images.content import BuiltStep, Folder, Permissions, Selection
 from shoal.node.model.image import ImageFiles, Layer, digest_of

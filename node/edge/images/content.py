@@ -11,6 +11,7 @@ from pathlib import Path
 
 from shoal.node.config import NodeConfig
 from shoal.node.containers.defaults import BUILD_LABEL
+from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.edge.images import archives, web
 from shoal.node.edge.images.build_files import DiskBuildFiles
 from shoal.node.edge.images.pull import pull
@@ -19,7 +20,6 @@ from shoal.node.edge.images.registry import RegistryClient
 from shoal.node.edge.images.store import LayerStore, NewerFile
 from shoal.node.edge.images.workspace import DISK_FULL, Workspace
 from shoal.node.edge.keeper import user_ids
-from shoal.node.edge.oci.root_trees import IMAGES_CACHE
 from shoal.node.edge.oci.runtime import CrunRuntime
 from shoal.node.edge.oci.seccomp import GO_ARCHITECTURES
 from shoal.node.errors import Failed, NodeError, Unavailable

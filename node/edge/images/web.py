@@ -14,7 +14,7 @@ from contextvars import ContextVar
 import aiohttp
 from yarl import URL
 
-from shoal.node.edge.internet import OWN_ADDRESS, check_foreign
+from shoal.node.edge.sockets.internet import OWN_ADDRESS, check_foreign
 from shoal.node.errors import Failed
 from shoal.node.model.reference import is_loopback
 

@@ -18,7 +18,7 @@ from typing import Any
 from shoal.linux import syscalls
 from shoal.node.edge.images.compression import BYTES_MAX, PIECE_BYTES, compression_of, pieces_of
 from shoal.node.edge.images.store import LayerStore, StoredLayer, encoded, lock
-from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
+from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
 from shoal.node.edge.oci.streams import write_input
 from shoal.node.errors import Failed, InvalidParameter
 from shoal.node.model.image import Layer

@@ -1,6 +1,6 @@
 """Gives the containers of a node control groups, if systemd has made a group for the keeper.
 
-    shoal-keeper-N.scope     made by systemd-run with Delegate=yes (node/edge/oci/keeper_start.py)
+    shoal-keeper-N.scope     made by systemd-run with Delegate=yes (node/edge/keeper_client/start.py)
       |-- keeper             the keeper: a group with limited children has no processes of its own
       `-- CONTAINER ...      made by crun, with the container's limits
 

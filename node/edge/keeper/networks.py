@@ -1,6 +1,6 @@
 """Makes the networks of containers in the kernel.
 
-    container's namespace       the keeper's namespace: its own, or the fabric's (node/edge/fabric)
+    container's namespace       the keeper's namespace: its own, or the fabric's (node/edge/fast_path)
       eth0 ===== veth ========== n1p2 --+
       eth0 ===== veth ========== n1p3 --+-- packet sockets --> the node's switchboard
       127.0.0.11:53 --(nftables)--> sockets that the node's name server reads
@@ -174,7 +174,7 @@ class Networks:
         return f"n{self.node}p{self._made}", self.node << 16 | self._made
 
     def end_direct_traffic(self) -> None:
-        """Empty the fabric's map (node/edge/fabric/process.py). Raises OSError."""
+        """Empty the fabric's map (node/edge/fast_path/process.py). Raises OSError."""
         if self._filter is not None:
             self._filter.run("flush map netdev shoal direct")
 

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from shoal.node.edge.builtin_images.root_trees import RootTree
 from shoal.node.edge.keeper.files import private_file
 from shoal.node.edge.oci.bind_sources import in_keeper
 from shoal.node.edge.oci.confinement import Confinement, confinement
 from shoal.node.edge.oci.machine import Machine
-from shoal.node.edge.oci.root_trees import RootTree
 from shoal.node.edge.oci.settings import (
     devices,
     group_limits,

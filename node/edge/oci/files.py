@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from shoal.node.edge.builtin_images.root_trees import RootTree
+from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
 from shoal.node.edge.oci.bind_sources import in_keeper
-from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
-from shoal.node.edge.oci.root_trees import RootTree
 from shoal.node.edge.oci.streams import read_pieces, write_input
 from shoal.node.errors import Failed, InvalidParameter, NotFound, Unavailable
 from shoal.node.model.container import ContainerRecord
@@ -21,16 +21,6 @@ from shoal.node.model.mount import VolumeRecord
 from shoal.node.runtime.runtime import Change, PathStat
 
 NewKeeper = Callable[[], Awaitable[KeeperClient]]
-
-
-def write(file: Path, text: str) -> None:
-    """Write a file that a container sees or is made from. Raises Failed, such as for a full disk."""
-    try:
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(text)  # in place: the container may have mounted it
-        file.chmod(0o644)
-    except OSError as error:
-        raise Failed(f"cannot write {file}: {error.strerror}") from None
 
 
 def _make_open(directory: Path) -> None:

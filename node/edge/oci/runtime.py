@@ -15,30 +15,31 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from shoal.node.chaos.undisturbed import Undisturbed
+from shoal.node.chaos.fast_path_policy import Undisturbed
 from shoal.node.datapath.counters import Counters
+from shoal.node.edge.builtin_images.programs import find_init
+from shoal.node.edge.builtin_images.root_trees import RootTrees
+from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
+from shoal.node.edge.keeper_client.files import write
+from shoal.node.edge.keeper_client.start import expected_controllers
+from shoal.node.edge.keeper_client.traffic import start_keeper
+from shoal.node.edge.netns.host_network import HostNetwork
+from shoal.node.edge.netns.sandbox import KernelSandbox
 from shoal.node.edge.oci import bundle
 from shoal.node.edge.oci.bind_sources import BindSources, in_keeper
-from shoal.node.edge.oci.files import KernelFiles, KernelVolumes, write
-from shoal.node.edge.oci.host_network import HostNetwork
-from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
-from shoal.node.edge.oci.keeper_start import expected_controllers
-from shoal.node.edge.oci.keeper_traffic import start_keeper
+from shoal.node.edge.oci.files import KernelFiles, KernelVolumes
 from shoal.node.edge.oci.machine import Machine
-from shoal.node.edge.oci.root_trees import RootTrees
-from shoal.node.edge.oci.sandbox import KernelSandbox
 from shoal.node.edge.oci.settings import group_limits
 from shoal.node.edge.oci.supported import supported
 from shoal.node.edge.oci.task import KernelTask
-from shoal.node.edge.oci.trees.programs import find_init
 from shoal.node.errors import Failed, InvalidParameter, NodeError, Unavailable
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord, ContainerSpec
 from shoal.node.model.ids import short
 from shoal.node.model.mount import MountPoint
 from shoal.node.runtime import users
 from shoal.node.runtime.catalogue import Image
 from shoal.node.runtime.runtime import Limit, ProgramSpec
-from shoal.node.seams import Clock
 from shoal.node.stack.sandbox import Sandbox
 
 PAUSE_S = 5.0

@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Any
 
 from shoal.linux import syscalls
+from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
 from shoal.node.edge.oci.bundle import capability_sets, merged, user_ids
 from shoal.node.edge.oci.confinement import allowed
-from shoal.node.edge.oci.keeper_client import KeeperClient, KeeperError
 from shoal.node.edge.oci.machine import Machine
 from shoal.node.edge.oci.streams import copy_output, empty_pipe, write_input
 from shoal.node.errors import Failed

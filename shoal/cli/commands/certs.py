@@ -152,7 +152,7 @@ def list_all(directory: Path, as_json: bool) -> None:
     shoal certs list --json | jq -r '.[] | select(.days_left < 14) | .name'
     """
     from shoal.cluster.authority import list_certificates
-    from shoal.node.wire.x509 import day
+    from shoal.node.edge.tls.x509 import day
 
     now = time.time()
     found = list_certificates(directory)
@@ -173,7 +173,7 @@ def list_all(directory: Path, as_json: bool) -> None:
 
 def _issue(name: str, part: Any, *, directory: Path, days: int, replace: bool, **places: Any) -> Path:
     from shoal.cluster.authority import issue
-    from shoal.node.wire.x509 import BadCertificate, Subject
+    from shoal.node.edge.tls.x509 import BadCertificate, Subject
 
     try:
         subject = Subject(name, part, **places)

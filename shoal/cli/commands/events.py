@@ -15,7 +15,7 @@ from shoal.cli.output import name_option
 from shoal.cli.parameter_types import NODE
 from shoal.cli.terminal import styled
 from shoal.cluster.record import Cluster, ClusterError, live
-from shoal.node.edge.log_lines import field
+from shoal.node.edge.telemetry.log_lines import field
 from shoal.node.model.telemetry import TelemetryEvent
 from shoal.node.model.telemetry import schema as described
 

@@ -12,7 +12,7 @@ from shoal.cli.parameter_types import NODE
 from shoal.cli.terminal import styled
 from shoal.cluster.log_files import LogFile
 from shoal.cluster.record import existing
-from shoal.node.edge.log_lines import json_line, read, text_line
+from shoal.node.edge.telemetry.log_lines import json_line, read, text_line
 from shoal.node.settings import LOG_LEVELS
 from shoal.suggestions import suggested
 

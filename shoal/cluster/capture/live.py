@@ -24,10 +24,10 @@ from shoal.cluster.connections import connect_node
 from shoal.cluster.record import ClusterError, NodeEntry, load
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.table import ActiveFault
-from shoal.node.edge.client import NodeClient
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Unreachable
 from shoal.node.model.capture import CaptureFilter, Caught
-from shoal.node.seams import Unreachable
 
 ROUND_S = 0.15
 """Longer than nodes buffer packets, so that two rounds are enough to sort them."""

@@ -24,7 +24,7 @@ from pathlib import Path
 from shoal.cluster.in_container import certificates
 from shoal.cluster.in_container.relay import relay_engine, relay_port
 from shoal.cluster.record import ClusterError, existing
-from shoal.node.edge.strangers import server_context
+from shoal.node.edge.http.access_control import server_context
 from shoal.suggestions import DEFAULT_CLUSTER, SCRIPT
 from shoal.web.address import PORTS_VARIABLE, port_range
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from shoal.cluster.authority import CLOCK_BACK_S, issue, make_authority
 from shoal.cluster.record import AUTHORITY
-from shoal.node.wire.x509 import AUTHORITY_DAYS, Subject
+from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, Subject
 
 SERVER = Subject("server", "manager", ("localhost",), ("127.0.0.1",))
 CLIENT = Subject("client", "client")

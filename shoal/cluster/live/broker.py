@@ -17,7 +17,7 @@ from pathlib import Path
 
 from shoal.cluster.processes import identify
 from shoal.cluster.record import Cluster
-from shoal.node.edge import unix_socket
+from shoal.node.edge.sockets import unix_socket
 
 KINDNESS = 10
 """Its priority is this much lower than that of nodes and etcd (nice(1))."""

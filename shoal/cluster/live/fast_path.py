@@ -1,4 +1,4 @@
-"""Starts the process of the fabric (node/edge/fabric), and speaks to it for a node that is frozen."""
+"""Starts the process of the fabric (node/edge/fast_path), and speaks to it for a node that is frozen."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from shoal.cluster import processes
-from shoal.node.edge.fabric.process import SOCKET, listen, serve
+from shoal.node.edge.fast_path.client import FabricConnection
+from shoal.node.edge.fast_path.process import SOCKET, listen, serve
 from shoal.node.edge.keeper import messages
-from shoal.node.edge.oci.direct import FabricConnection
 
 ANSWER_S = 2.0
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from shoal.cluster.live import fast_path
 from shoal.cluster.processes import ProcessIdentity, identify, send_signal, wait_gone
 from shoal.cluster.record import NodeEntry
-from shoal.node.edge.oci.keeper_start import is_keeper_of
+from shoal.node.edge.keeper_client.start import is_keeper_of
 
 GONE_S = 5.0
 """How long killed processes may take to end."""

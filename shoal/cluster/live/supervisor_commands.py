@@ -22,7 +22,7 @@ import msgspec
 
 from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.record import ClusterError
-from shoal.node.edge import unix_socket
+from shoal.node.edge.sockets import unix_socket
 
 COMMAND_BYTES_MAX = 4096
 UNFINISHED_MAX = 64

@@ -35,7 +35,7 @@ class SwarmStores:
             raise ClusterError(f"a cluster has at most {SWARMS_MAX} swarms: leave one of them first")
         if member.certificates is not None and not member.certificates.exists():
             from shoal.cluster.authority import CLOCK_BACK_S, issue
-            from shoal.node.wire.x509 import AUTHORITY_DAYS, Subject
+            from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, Subject
 
             assert self._cluster.certificates is not None
             subject = Subject(member.name, "store", (SERVER_NAME,), (member.address, "127.0.0.1"))

@@ -16,7 +16,7 @@ SECRET_HEADERS = ("x-registry-auth", "x-registry-config")
 
 
 class SimulatedEngine:
-    """See Application (node/edge/http.py)."""
+    """See Application (node/edge/http/engine_server.py)."""
 
     def __init__(self, driver: Driver, node: str) -> None:
         self._driver = driver

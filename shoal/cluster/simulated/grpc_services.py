@@ -13,11 +13,11 @@ from shoal.cluster.simulated.recording import Heal, Inject
 from shoal.node.agent import Agent
 from shoal.node.chaos.faults import Fault, Injection
 from shoal.node.chaos.table import ActiveFault, FaultCount
-from shoal.node.edge.chaos import ChaosService
-from shoal.node.edge.inspection import InspectionService, LogService
-from shoal.node.edge.messages import injection_message
-from shoal.node.edge.rpc_server import CALLS_MAX, OPTIONS
-from shoal.node.edge.telemetry import LogTelemetry
+from shoal.node.edge.grpc.chaos import ChaosService
+from shoal.node.edge.grpc.inspection import InspectionService, LogService
+from shoal.node.edge.grpc.messages import injection_message
+from shoal.node.edge.grpc.server import CALLS_MAX, OPTIONS
+from shoal.node.edge.telemetry.event_log import LogTelemetry
 from shoal.node.model.status import CheckerState
 from shoal.node.rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
 from shoal.node.rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
@@ -26,7 +26,7 @@ from shoal.simulator.loop import VirtualClock
 
 
 class RecordedFaults:
-    """Changes the faults of a node by inputs. See Faults (node/edge/chaos.py)."""
+    """Changes the faults of a node by inputs. See Faults (node/edge/grpc/chaos.py)."""
 
     is_bypassed = False
 

@@ -18,10 +18,10 @@ from msgspec.structs import replace
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.exchange import COMMAND_S, Conversation, Demand, Notice, Output
 from shoal.node.api.http import Request, json_response
-from shoal.node.edge.messages import injection
+from shoal.node.edge.grpc.messages import injection
 from shoal.node.errors import Conflict, Failed
+from shoal.node.interfaces import HostPort, NoOutside
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
-from shoal.node.seams import HostPort, NoOutside
 from shoal.scenario.load import parse
 from shoal.scenario.sequence import prepare
 from shoal.simulator.loop import SteppedLoop
@@ -38,7 +38,7 @@ NO_BROWSER = "this cluster is simulated, so your browser does not reach"
 
 
 class Unpublished(NoOutside):
-    """Tells users that published ports exist only inside the simulation. See Outside (node/seams.py)."""
+    """Tells users that published ports exist only inside the simulation. See Outside (node/interfaces.py)."""
 
     def __init__(self, lan_address: str) -> None:
         self._address = lan_address.partition("/")[0]

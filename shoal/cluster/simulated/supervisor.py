@@ -37,10 +37,10 @@ from shoal.cluster.simulated import grpc_services, recording
 from shoal.cluster.simulated.driver import Driver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngine
 from shoal.cluster.simulated.lifecycle import SAVED_MAX, START, WAIT_S_MAX, saved_names, saved_path
-from shoal.node.edge import unix_socket
-from shoal.node.edge.http import HttpServer
-from shoal.node.edge.log_output import LogOutput
-from shoal.node.edge.telemetry import LogTelemetry
+from shoal.node.edge.http.engine_server import HttpServer
+from shoal.node.edge.sockets import unix_socket
+from shoal.node.edge.telemetry.event_log import LogTelemetry
+from shoal.node.edge.telemetry.log_output import LogOutput
 from shoal.node.errors import NodeError
 
 COMMAND_BYTES_MAX = 4096

@@ -8,7 +8,7 @@ from datetime import datetime
 from shoal.cluster.log_files import LogFile
 from shoal.cluster.record import Cluster
 from shoal.judge.verdict import Verdict
-from shoal.node.edge.log_lines import read
+from shoal.node.edge.telemetry.log_lines import read
 from shoal.scenario.crashes import Crashes
 
 

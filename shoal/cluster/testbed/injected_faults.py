@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable
 
 from shoal.node.chaos.faults import Injection
-from shoal.node.edge.client import NodeClient
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, Unavailable
-from shoal.node.seams import Unreachable
+from shoal.node.interfaces import Unreachable
 
 ARRIVAL_S = 10.0
 """How late an injection can arrive whose answer was lost."""

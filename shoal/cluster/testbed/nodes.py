@@ -19,9 +19,9 @@ from shoal.cluster.record import Cluster, ClusterError, NodeEntry, existing
 from shoal.cluster.testbed.injected_faults import InjectedFaults
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
-from shoal.node.edge.client import NodeClient
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, Unavailable
-from shoal.node.seams import Unreachable
+from shoal.node.interfaces import Unreachable
 from shoal.scenario.testbed import NotHere
 from shoal.suggestions import suggested
 

@@ -1,6 +1,6 @@
 """Follows what the containers of a live cluster print, through a journal on each node.
 
-node/edge/output_journal.py writes the journals. Output that still waits in a pipe would end with its node. So
+node/edge/telemetry/output_journal.py writes the journals. Output that still waits in a pipe would end with its node. So
 before a node is killed or frozen, its programs are stopped, and it empties their pipes. If a node ends in any
 other way, the logs of its running containers have a gap.
 """
@@ -23,10 +23,18 @@ from shoal.cluster.connections import connect_node
 from shoal.cluster.processes import alive, is_stopped
 from shoal.cluster.record import NodeEntry
 from shoal.node.config import NodeConfig
-from shoal.node.edge.output_journal import FILE_BYTES_MAX, JOURNALS, Closed, Opened, Record, Resumed, append
+from shoal.node.edge.telemetry.output_journal import (
+    FILE_BYTES_MAX,
+    JOURNALS,
+    Closed,
+    Opened,
+    Record,
+    Resumed,
+    append,
+)
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Unreachable
 from shoal.node.model.output_events import Named, Wrote
-from shoal.node.seams import Unreachable
 from shoal.scenario.commands import STARTING_S
 from shoal.scenario.transcript import Gap, Printed, Transcript
 

@@ -13,11 +13,11 @@ from typing import Protocol
 
 from shoal.node.datapath.drops import Drop
 from shoal.node.datapath.hop import Hop, ObservationPoint
-from shoal.node.edge.client import NodeClient
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Unreachable
 from shoal.node.model import capture
 from shoal.node.model.capture import CaptureFilter
-from shoal.node.seams import Unreachable
 from shoal.scenario.testbed import StageObserver
 
 AGAIN_S = 0.5

@@ -16,11 +16,11 @@ from shoal.kvstore.errors import StoreError
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import KeyValue, Listing
 from shoal.node.config import NodeConfig
-from shoal.node.edge.client import NodeClient
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
+from shoal.node.interfaces import Unreachable
 from shoal.node.model.status import SegmentTables, StoredItem
 from shoal.node.observe.status import TUNNEL
-from shoal.node.seams import Unreachable
 from shoal.node.state import keys
 from shoal.scenario.invariants.records import StoreRecords, combine, fault_snapshot, node_snapshot
 from shoal.scenario.invariants.snapshot import (

@@ -12,10 +12,10 @@ from collections import defaultdict
 from shoal.maelstrom.programs.jails import Jails
 from shoal.maelstrom.programs.launcher import Lines, Output, Program, Start, ending
 from shoal.node.datapath.counters import Counters
+from shoal.node.interfaces import Clock
 from shoal.node.programs.files import Files
 from shoal.node.programs.process import Handlers, Process, Userland
 from shoal.node.programs.streams import Pipe, Writer
-from shoal.node.seams import Clock
 from shoal.node.stack.sandbox import Sandbox
 from shoal.simulator.kernel.fork_server import Description, ProgramProcess
 from shoal.simulator.kernel.guest import Guest

@@ -20,7 +20,7 @@ import msgspec
 
 from shoal.maelstrom.messages import LINE_BYTES_MAX
 from shoal.maelstrom.programs.launcher import Execute, Output, Program, Start, ending
-from shoal.node.seams import Clock, Timer
+from shoal.node.interfaces import Clock, Timer
 from shoal.simulator.kernel.processes import has_ended
 
 JAVASCRIPT_SHIM = Path(__file__).with_name("shim.js")

@@ -21,7 +21,7 @@ from shoal.judge.search import Search, TooManySteps
 from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Delete, Put
 from shoal.node.state import keys
-from shoal.node.state.ledger import CHANGE_TIMEOUT_S
+from shoal.node.state.store_cache import CHANGE_TIMEOUT_S
 from shoal.scenario.invariants.checker import Checker, Operation
 from shoal.scenario.invariants.leaks import is_reserved
 from shoal.scenario.invariants.snapshot import SwarmSnapshot

@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary
 
 from shoal.node.datapath.counters import Counters
 from shoal.node.errors import InvalidParameter, Unavailable
+from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord
 from shoal.node.model.mount import MountPoint
 from shoal.node.programs.archive import SimulatedFiles
@@ -21,7 +22,6 @@ from shoal.node.programs.files import Files
 from shoal.node.programs.process import Process
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.runtime.catalogue import Image
-from shoal.node.seams import Clock
 from shoal.simulator.kernel.container_files import of_machine
 from shoal.simulator.kernel.disk import Disk
 from shoal.simulator.kernel.fork_server import Description, fork_server

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.node.edge.http import HttpServer
+from shoal.node.edge.http.engine_server import HttpServer
 from tests.edge.engine_socket.bench import Bench
 
 

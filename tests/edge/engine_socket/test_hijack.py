@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from shoal.node.api.http import Connection
-from shoal.node.edge import unread
-from shoal.node.edge.hijack import HEAD_PAUSE_S, UNREAD_MAX, Hijacked
-from shoal.node.edge.http import HttpServer
+from shoal.node.edge.http import send_queue
+from shoal.node.edge.http.engine_server import HttpServer
+from shoal.node.edge.http.hijack import HEAD_PAUSE_S, UNREAD_MAX, Hijacked
 from tests.edge.engine_socket.bench import HEAD_101, UPGRADE, Bench, client
 from tests.patience import until
 
@@ -81,12 +81,12 @@ async def test_the_kernel_knows_what_lies_unread_while_both_ends_are_open() -> N
         own_end = listening.accept()[0]
         with own_end:
             own_end.sendall(b"12345")
-            assert unread.by_client(own_end) == 5
+            assert send_queue.by_client(own_end) == 5
             client_end.recv(5)
-            assert unread.by_client(own_end) == 0
+            assert send_queue.by_client(own_end) == 0
             client_end.close()
             own_end.close()
-            assert unread.by_client(own_end) is None
+            assert send_queue.by_client(own_end) is None
 
 
 async def test_a_client_that_vanishes_is_noticed_though_nobody_writes(path: Path, bench: Bench) -> None:

@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 from aiohttp.web_protocol import RequestHandler
 
-from shoal.node.edge import http
-from shoal.node.edge.http import BODY_BYTES_MAX, HttpServer
+from shoal.node.edge.http import engine_server
+from shoal.node.edge.http.engine_server import BODY_BYTES_MAX, HttpServer
 from tests.edge.engine_socket.bench import HEAD_101, UPGRADE, Bench, ask, client
 from tests.patience import PATIENCE_S, until
 
@@ -110,7 +110,7 @@ async def test_headers_have_limits(path: Path) -> None:
 
 
 async def test_connections_have_a_limit(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http, "CONNECTIONS_MAX", 2)
+    monkeypatch.setattr(engine_server, "CONNECTIONS_MAX", 2)
     async with client(path) as first, client(path) as second:
         for caller in (first, second):
             caller.request("GET", "/x")

@@ -1,0 +1,128 @@
+"""Says which containers may exchange frames past the switchboard: nobody looks on, and nothing is broken.
+
+    an observer -----------------------------------> no container of this node
+    a fault of containers -------------------------> none that has it
+    a fault between this node and another one -----> none with containers of that node
+    else: all on the same segment
+
+The answer depends only on what the node knows at this moment. Listeners hear of observers and faults, but not
+of nodes that come.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from shoal.node.chaos.container_ports import ContainerFaults
+from shoal.node.chaos.faults import Direction, Traffic
+from shoal.node.chaos.kinds import Plane
+from shoal.node.chaos.table import FaultTable
+from shoal.node.chaos.underlay import Names
+from shoal.node.datapath.segment import Segment
+from shoal.node.datapath.switchboard import Switchboard
+from shoal.node.interfaces import Channel, Clock, Timer
+
+
+@dataclass(frozen=True, slots=True)
+class Permission:
+    """What a node permits. A node is named by its underlay address."""
+
+    ports: Mapping[str, tuple[str, bytes]] = field(default_factory=dict)
+    """Segment and hardware address of each port. The name of a segment is the same on all nodes."""
+    nodes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """By segment: the nodes with which its ports may exchange frames."""
+
+    def exceeds(self, earlier: Permission) -> bool:
+        """Whether a segment has a node that it did not have earlier."""
+        return any(set(now) - set(earlier.nodes.get(segment, ())) for segment, now in self.nodes.items())
+
+
+NONE = Permission()
+
+
+class Undisturbed:
+    """Watches the observers and faults of a node. ``address`` is the node's own underlay address."""
+
+    def __init__(
+        self,
+        board: Switchboard,
+        faults: FaultTable,
+        of_containers: ContainerFaults,
+        clock: Clock,
+        names: Names,
+        address: str,
+    ) -> None:
+        self.listeners: list[Callable[[], None]] = []
+        self._board = board
+        self._faults = faults
+        self._of_containers = of_containers
+        self._clock = clock
+        self._names = names
+        self.address = address
+        self._end: Timer | None = None
+        faults.listeners.append(self._change)
+        of_containers.listeners.append(self._tell)
+        board.observers.listeners.append(self._tell)
+
+    def _change(self) -> None:
+        """Faults have begun or ended. Those that end by themselves tell nobody, so wait for them."""
+        if self._end is not None:
+            self._end.cancel()
+            self._end = None
+        # Listeners may wait long for the kernel. A fault that ends meanwhile must not be forgotten.
+        end = self._faults.next_change(self._clock.now())
+        if end < math.inf:
+            self._end = self._clock.call_at(end, self._change)
+        self._tell()
+
+    def _tell(self) -> None:
+        for listener in self.listeners:
+            listener()
+
+    def set_bypassed(self, is_bypassed: bool) -> None:
+        """Say whether the kernel may still follow an earlier permission."""
+        self._faults.is_bypassed = is_bypassed
+
+    def permission(self) -> Permission:
+        """What the node permits now."""
+        if self._board.observers.emit is not None:
+            return NONE
+        ports, nodes, disturbed = {}, {}, self._of_containers.disturbed_ports()
+        for segment in self._board.segments.values():
+            if segment.vtep is not None and segment.vtep.flood:
+                continue  # the LAN between the hosts: who is where is learned from frames
+            name = self._name(segment)
+            for port in segment.bridge.ports.values():
+                if port.up and not port.isolated and port.macvlan is None and port.name not in disturbed:
+                    ports[port.name] = name, port.mac
+            others = () if segment.vtep is None else segment.vtep.peers
+            nodes[name] = (self.address, *(one for one in others if not self._is_disturbed(segment, one)))
+        return Permission(ports, nodes)
+
+    def destination(self, port_name: str, mac: bytes) -> str:
+        """The node to which the switchboard sends frames of a port for a hardware address; "" if to none."""
+        for segment in self._board.segments.values():
+            if port_name in segment.bridge.ports:
+                if mac in segment.bridge.static:
+                    return self.address
+                return segment.vtep.static.get(mac, "") if segment.vtep is not None else ""
+        return ""
+
+    def _name(self, segment: Segment) -> str:
+        return f"{self.address} {segment.id}" if segment.vtep is None else f"vni {segment.vtep.vni}"
+
+    def _is_disturbed(self, segment: Segment, address: str) -> bool:
+        """Whether a fault can touch frames between this node and another one."""
+        if self._faults.empty:
+            return False
+        assert segment.vtep is not None, "it has peers"
+        vni = segment.vtep.vni
+        node, network = self._names.node_at(address), self._names.network_of(Channel.DATA, vni)
+        ways = [
+            Traffic(Plane.DATA, direction, node, 0, network, vni)
+            for direction in (Direction.OUTGOING, Direction.INCOMING)
+        ]
+        active = self._faults.list(self._clock.now())
+        return any(one.fault.scope.covers(way) for one in active for way in ways)

@@ -1,0 +1,72 @@
+"""All seams of one node together: its whole contact with the world."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from shoal.kvstore.store import Store
+from shoal.node.chaos.fast_path_policy import Undisturbed
+from shoal.node.datapath.counters import Counters
+from shoal.node.images.content import Content, NoContent
+from shoal.node.interfaces import (
+    Clock,
+    Control,
+    Internet,
+    NoOutside,
+    NoPlugins,
+    NoSwarmStores,
+    Outside,
+    Plugins,
+    SwarmStores,
+    Telemetry,
+    Underlay,
+)
+from shoal.node.programs.simulated_runtime import SimulatedRuntime
+from shoal.node.runtime.runtime import Runtime
+from shoal.node.state.store_cache import Fold, fold_in_place
+
+
+@dataclass(frozen=True, slots=True)
+class Interceptors:
+    """Wraps the stores and calls of a node. A simulated world watches its nodes in this way."""
+
+    own: Callable[[Store], Store] = lambda store: store
+    swarm: Callable[[Store], Store] = lambda store: store
+    control: Callable[[Control], Control] = lambda control: control
+    fold: Fold = fold_in_place
+    """Updates the view of the swarm's store."""
+
+
+NewRuntime = Callable[[Clock, random.Random, Counters, Undisturbed], Runtime]
+
+
+NewSimulatedRuntime = Callable[
+    [Clock, random.Random, Counters, Callable[[str, Exception], None]], SimulatedRuntime
+]
+
+
+@dataclass(frozen=True, slots=True)
+class Seams:
+    """A node's whole contact with the world. ``store`` is that of the swarm which its settings name."""
+
+    clock: Clock
+    underlay: Underlay
+    control: Control
+    store: Store | None
+    own: Store
+    telemetry: Telemetry
+    outside: Outside = NoOutside()  # noqa: RUF009 - it has no state
+    plugins: Plugins = NoPlugins()  # noqa: RUF009 - likewise
+    new_runtime: NewRuntime | None = None
+    """Makes the runtime for real programs; None where only simulated ones run."""
+    new_simulated_runtime: NewSimulatedRuntime = SimulatedRuntime
+    """Makes the runtime for simulated programs. A simulated world has one that also runs users' programs."""
+    key_rng: random.Random = random.SystemRandom()  # noqa: RUF009 - it has no state
+    """Makes keys: nobody can guess what it gives."""
+    swarm_stores: SwarmStores = NoSwarmStores()  # noqa: RUF009 - it has no state
+    content: Content = NoContent()  # noqa: RUF009 - it has no state
+    internet: Internet | None = None
+    """None: the hosts' LAN has no gateway."""
+    interceptors: Interceptors = Interceptors()

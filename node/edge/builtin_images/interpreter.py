@@ -1,0 +1,91 @@
+"""Finds what a Python interpreter needs in a container: its environment, its base, and editable packages.
+
+All are shown at their own paths:
+
+    .venv/bin/python --> pyvenv.cfg --> ~/.pyenv/versions/3.12.1
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.node.edge.builtin_images.commands import output_of
+from shoal.node.edge.builtin_images.machine import READ_ONLY
+from shoal.node.errors import Unavailable
+
+PROBE = """
+import json, os, site, sys
+from urllib.parse import unquote, urlparse
+try:
+    from importlib.metadata import distributions
+except ImportError:
+    distributions = list
+paths = [path for path in sys.path if os.path.isdir(path)]
+editable = []
+for package in distributions():
+    origin = json.loads(package.read_text("direct_url.json") or "{}")
+    if origin.get("dir_info", {}).get("editable"):
+        editable.append(unquote(urlparse(origin["url"]).path))
+user_base = site.getuserbase() if site.getusersitepackages() in paths else ""
+folders = [sys.prefix, sys.base_prefix, sys.exec_prefix] + editable
+is_environment = sys.prefix != sys.base_prefix
+executable = sys.executable if is_environment else os.path.realpath(sys.executable)
+print(json.dumps([executable, folders, paths, user_base]))
+"""
+"""Runs in the user's interpreter, which may be as old as Python 3.6."""
+
+
+@dataclass(frozen=True, slots=True)
+class Interpreter:
+    """Describes a Python interpreter."""
+
+    executable: Path
+    folders: tuple[Path, ...]
+    """What it reads outside /usr and /opt. None of them is within another."""
+    user_base: str
+    """Where `pip install --user` puts packages; "" if there are none."""
+
+
+_known: dict[Path, tuple[Sequence[tuple[Path, int]], Interpreter]] = {}
+"""Interpreters that were asked already, and the times of their packages' folders then."""
+
+
+def interpreter(path: Path) -> Interpreter:
+    """Ask an interpreter about itself, again if packages came or went. Raises Unavailable."""
+    path = Path(os.path.abspath(path))  # not resolve: an environment is known by the place of its link
+    times, known = _known.get(path, ((), None))
+    if known is not None and times == _times(folder for folder, _ in times):
+        return known
+    try:
+        answer = output_of(path, "-E", "-c", PROBE)
+        executable, folders, paths, user_base = json.loads(answer)
+    except (Unavailable, ValueError) as error:
+        raise Unavailable(f"this Python does not run: {error}. Name another with --python") from None
+    needed = [Path(folder) for folder in (*folders, *paths, Path(executable).resolve().parent)]
+    found = Interpreter(Path(executable), _outside(needed), user_base)
+    _known[path] = _times(map(Path, paths)), found
+    return found
+
+
+def _times(folders: Iterable[Path]) -> Sequence[tuple[Path, int]]:
+    return [(folder, folder.stat().st_mtime_ns) for folder in folders if folder.is_dir()]
+
+
+def _outside(folders: Sequence[Path]) -> tuple[Path, ...]:
+    """The outermost of these folders that containers do not see anyway. Raises Unavailable."""
+    system = [Path("/", name) for name in READ_ONLY]
+    kept: list[Path] = []
+    for folder in sorted({*folders, *(folder.resolve() for folder in folders)}):
+        if any(folder.is_relative_to(outer) for outer in (*system, *kept)):
+            continue
+        if Path.home().is_relative_to(folder):
+            raise Unavailable(
+                f"this Python needs all of {folder}, which containers must not see: "
+                "make an environment in a folder of its own (python3 -m venv .venv) and name it with --python"
+            )
+        kept.append(folder)
+    return tuple(kept)

@@ -1,0 +1,126 @@
+"""Copies programs with their libraries into an image: this machine's, or those of the system's packages.
+
+    nginx installed?  yes ------------------------------------> copy /usr/sbin/nginx and what ldd names
+                      no --> apt-get download, dpkg-deb -x ---> the same from the unpacked packages
+
+Nothing of it needs root, and nothing changes on the machine.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.node.edge.builtin_images.commands import SYSTEM_PATH, output_of
+from shoal.node.edge.builtin_images.layers import made_once
+from shoal.node.errors import Unavailable
+from shoal.packages import install_command
+
+DOWNLOAD_SECONDS_MAX = 120
+PATIENCE = ("-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=10", "-o", "Acquire::https::Timeout=10")
+LIBRARY = re.compile(r"^\s+(?:(\S+) => )?(/\S+|not found)", re.MULTILINE)
+"""A line of ldd: "libz.so.1 => /lib/libz.so.1 (0x...)", or "/lib64/ld-linux-x86-64.so.2 (0x...)"."""
+
+
+@dataclass(frozen=True, slots=True)
+class Program:
+    """A program of this machine, or of unpacked packages: then ``root`` is their folder."""
+
+    path: Path
+    root: Path = Path("/")
+
+
+@dataclass(frozen=True, slots=True)
+class Packages:
+    """The system's packages, unpacked in ``cache``. Without ``downloads``, only those that are there."""
+
+    cache: Path
+    downloads: bool = True
+
+    def unpacked(self, names: Sequence[str]) -> Path:
+        """Unpack packages, and those that they need and the machine lacks. Raises Unavailable."""
+        folder = self.cache / f"package-{'+'.join(names)}"
+        if not (self.downloads or folder.is_dir()):
+            raise Unavailable("this cluster has no internet")
+        return made_once(folder, lambda new: _unpack(names, new))
+
+
+def installed(name: str) -> Program | None:
+    """Find a program of this machine."""
+    found = shutil.which(name, path=SYSTEM_PATH)
+    return Program(Path(found)) if found else None
+
+
+def find(name: str, package: str, packages: Packages) -> Program:
+    """Find a program, or download its package.
+
+    Raises Unavailable with the command that installs the package.
+    """
+    if program := installed(name):
+        return program
+    try:
+        root = packages.unpacked([package])
+    except Unavailable as error:
+        raise Unavailable(
+            f"it needs {name}, which this machine does not have and cannot download ({error}): "
+            f"{install_command(package)}"
+        ) from None
+    found = shutil.which(name, path=":".join(f"{root}{folder}" for folder in SYSTEM_PATH.split(":")))
+    if found is None:
+        raise Unavailable(f"the package {package} has no program {name}")
+    return Program(Path(found), root)
+
+
+def find_init(cache: Path, *, downloads: bool = True) -> Path:
+    """Find a program that starts another one, passes signals on to it and waits for orphans (`--init`).
+
+    It needs no libraries, so it runs in every image. Raises Unavailable.
+    """
+    found = installed("docker-init") or installed("tini-static")
+    return (found or find("catatonit", "catatonit", Packages(cache, downloads))).path
+
+
+def _unpack(packages: Sequence[str], folder: Path) -> None:
+    install = ("install", "--simulate", "--no-install-recommends")
+    plan = output_of("apt-get", *install, *packages, timeout_s=DOWNLOAD_SECONDS_MAX)
+    wanted = dict.fromkeys((*packages, *re.findall(r"^Inst (\S+)", plan, re.MULTILINE)))
+    output_of("apt-get", *PATIENCE, "download", *wanted, folder=folder, timeout_s=DOWNLOAD_SECONDS_MAX)
+    for archive in sorted(folder.glob("*.deb")):
+        output_of("dpkg-deb", "--extract", archive, folder)
+        archive.unlink()
+
+
+def copy_program(program: Program, folder: Path, name: str = "") -> None:
+    """Copy a program into /usr/bin of an image, and its libraries to where it looks for them."""
+    target = folder / "usr/bin" / (name or program.path.name)
+    shutil.copy(program.path, target)
+    for library in _libraries(program):
+        inside = program.root if library.is_relative_to(program.root) else Path("/")
+        copy = folder / library.relative_to(inside)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        if not copy.exists():
+            shutil.copy(library, copy)
+
+
+def _libraries(program: Program) -> Sequence[Path]:
+    own = {str(path.parent) for path in program.root.glob("**/*.so*")} if program.root != Path("/") else ()
+    try:
+        listed = output_of("ldd", program.path, variables={"LD_LIBRARY_PATH": os.pathsep.join(own)})
+    except Unavailable as error:
+        if "not a dynamic executable" in str(error):
+            return ()
+        raise
+    libraries = LIBRARY.findall(listed)
+    if lacking := [name for name, path in libraries if path == "not found"]:
+        raise Unavailable(f"{program.path.name} needs the library {lacking[0]}, which this machine lacks")
+    return [Path(path) for _, path in libraries]
+
+
+def applets(busybox: Program) -> Sequence[str]:
+    """The names of all tools that BusyBox can stand for."""
+    listed = output_of(busybox.path, "--list")
+    return [name for name in listed.split() if name != "busybox"]

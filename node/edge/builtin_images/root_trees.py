@@ -1,0 +1,176 @@
+"""Makes the root file systems of the built-in images, from real programs.
+
+    host, debian, ubuntu          this machine's /usr, read-only, below a small /etc
+    python, traefik/whoami        the same, with a Python interpreter and its packages at their own paths
+    nicolaka/netshoot             the same, with the network tools that the machine lacks
+    alpine, busybox, hello-world  BusyBox
+    nginx, redis and iperf3       BusyBox, with copies of the program and its libraries
+
+None needs a registry or root. A program that the machine lacks is downloaded with apt, if that is allowed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+from shoal.node.edge.builtin_images import machine, small_images
+from shoal.node.edge.builtin_images.commands import SYSTEM_PATH
+from shoal.node.edge.builtin_images.interpreter import Interpreter, interpreter
+from shoal.node.edge.builtin_images.layers import digest, made_once, write_skeleton
+from shoal.node.edge.builtin_images.programs import Packages, find_init
+from shoal.node.edge.builtin_images.tools import (
+    network_packages,
+    network_packages_in_reach,
+    write_network_tools,
+    write_python_names,
+    write_whoami,
+)
+from shoal.node.errors import Failed, NodeError
+from shoal.node.model.image import ImageFiles
+from shoal.node.runtime import catalogue
+from shoal.node.runtime.catalogue import Image
+
+IMAGES_CACHE = Path.home() / ".cache" / "shoal" / "images"
+"""Shared by all nodes of a user."""
+
+
+@dataclass(frozen=True, slots=True)
+class Bind:
+    """A folder of this machine, shown read-only, without devices and setuid programs."""
+
+    source: Path
+    destination: str
+
+
+@dataclass(frozen=True, slots=True)
+class RootTree:
+    """The files of an image."""
+
+    layers: tuple[Path, ...]
+    """Folders for overlayfs, the top one first. They have a place for each bind."""
+    binds: tuple[Bind, ...]
+    environment: tuple[str, ...] = ()
+    """NAME=value. The image's own variables win."""
+
+
+class RootTrees:
+    """Finds the files of all images, also of those with layers. See root_tree for the arguments."""
+
+    def __init__(self, cache: Path, python: Path | None) -> None:
+        self._cache, self._python = cache, python
+        self.find_layer: Callable[[str], Path] = cache.joinpath
+        """Returns the folder of a layer. The store of layers sets it."""
+        self.downloads = True
+        """Whether apt may download a missing program. A node without the internet turns it off."""
+
+    async def of_files(self, files: ImageFiles) -> RootTree:
+        """The layers of an image, on its built-in base if it has one."""
+        base = catalogue.find(files.base)
+        below = RootTree((), ())
+        if base:
+            below = await root_tree(base, self._cache, self._python, downloads=self.downloads)
+        # The kernel takes no folder twice. Of two equal layers, the upper one hides the other.
+        own = [self.find_layer(layer) for layer in dict.fromkeys(reversed(files.layers))]
+        if not all(folder.is_dir() for folder in own):
+            raise Failed("the files of the image are gone: pull, load or build it again")
+        return replace(below, layers=(*own, *below.layers))
+
+    async def of_container(self, image: Image) -> RootTree:
+        """The same, with places for what each container mounts (moby: daemon/initlayer)."""
+        tree = await self.of_files(image.files)
+        if image.files.base:
+            return tree
+        places = await asyncio.to_thread(made_once, self._cache / "places-1", _write_places)
+        return replace(tree, layers=(places, *tree.layers))
+
+
+def _write_places(folder: Path) -> None:
+    for name in ("dev", "etc", "proc", "sys"):
+        (folder / name).mkdir()
+    for name in (".dockerenv", "etc/hostname", "etc/hosts", "etc/resolv.conf"):
+        (folder / name).touch()
+    (folder / "etc/mtab").symlink_to("/proc/mounts")
+
+
+async def root_tree(image: Image, cache: Path, python: Path | None, *, downloads: bool = True) -> RootTree:
+    """Make the files of an image, unless they are there.
+
+    ``cache`` is a folder for all nodes of the user. ``python`` is the interpreter of the image python; None
+    means the one that runs Shoal. Without ``downloads``, it uses only what the machine or the cache has.
+    Raises Failed and Unavailable with a sentence that says what to do.
+    """
+    return await asyncio.to_thread(_root_tree, image, Packages(cache, downloads), python)
+
+
+def prepare_all(cache: Path, *, downloads: bool = True) -> list[str]:
+    """Make all built-in images, and find the program of `--init`. After that, none needs the internet.
+
+    Returns a sentence for each that cannot be had.
+    """
+    packages = Packages(cache, downloads)
+    parts: dict[str, Callable[[], object]] = {
+        image.name: partial(_root_tree, image, packages, None) for image in catalogue.IMAGES
+    }
+    parts["network tools"] = partial(network_packages, packages)
+    parts["docker run --init"] = partial(find_init, cache, downloads=downloads)
+    lacking = []
+    for name, prepare in parts.items():
+        try:
+            prepare()
+        except (NodeError, OSError) as error:
+            lacking.append(f"{name}: {error}")
+    return lacking
+
+
+def _root_tree(image: Image, packages: Packages, python: Path | None) -> RootTree:
+    cache = packages.cache
+    if write := small_images.WRITERS.get(image.name):
+        folder = _folder(cache, image, digest())
+        return RootTree((made_once(folder, lambda new: write(image, packages, new)),), ())
+    if image.name == "python":
+        found = interpreter(python or Path(sys.executable))
+        tree = _machine_tree(image, cache, lambda new: write_python_names(new, found), found.folders, found)
+        return replace(tree, environment=_python_environment(found))
+    if image.name == "traefik/whoami":
+        found = interpreter(Path(sys.executable).resolve())  # it needs no packages
+        return _machine_tree(image, cache, lambda new: write_whoami(new, found), found.folders, found)
+    if image.name == "nicolaka/netshoot":
+        tools = network_packages_in_reach(packages)
+        made_of = tools.name if tools else ""
+        return _machine_tree(image, cache, lambda new: write_network_tools(new, packages, tools), (), made_of)
+    return _machine_tree(image, cache, lambda _: None)
+
+
+def _python_environment(found: Interpreter) -> tuple[str, ...]:
+    path = f"PATH=/tools/bin:{found.executable.parent}:{SYSTEM_PATH}"
+    return (path, f"PYTHONUSERBASE={found.user_base}") if found.user_base else (path,)
+
+
+def _machine_tree(
+    image: Image,
+    cache: Path,
+    add: Callable[[Path], None],
+    folders: Sequence[Path] = (),
+    made_of: object = None,
+) -> RootTree:
+    """This machine's programs, further ``folders``, and what ``add`` writes: that depends on ``made_of``."""
+    shown = (*machine.mounted(), *folders)
+
+    def write(new: Path) -> None:
+        write_skeleton(new, image)
+        machine.write_machine(new)
+        for folder in shown:
+            (new / folder.relative_to("/")).mkdir(parents=True, exist_ok=True)
+        add(new)
+
+    layer = made_once(_folder(cache, image, digest(machine.state(), shown, made_of)), write)
+    return RootTree((layer,), tuple(Bind(folder, str(folder)) for folder in shown))
+
+
+def _folder(cache: Path, image: Image, made_of: str) -> Path:
+    return cache / f"{image.name.replace('/', '-')}-{made_of}"

@@ -1,0 +1,165 @@
+"""Writes the small images: BusyBox, for some with a copy of one real program and its libraries."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+from shoal.node.edge.builtin_images.layers import write_program, write_skeleton
+from shoal.node.edge.builtin_images.programs import Packages, applets, copy_program, find, installed
+from shoal.node.errors import Unavailable
+from shoal.node.runtime.catalogue import Image
+from shoal.packages import install_command
+
+Writer = Callable[[Image, Packages, Path], None]
+"""Takes the image, the packages, and the folder to write."""
+
+LINKS = {"bin": "usr/bin", "sbin": "usr/bin", "usr/sbin": "bin", "lib": "usr/lib", "lib64": "usr/lib64"}
+
+HELLO = """\
+#!/bin/sh
+cat <<END
+
+Hello from Shoal!
+This message shows that your Docker host works: the docker CLI asked it for a container
+($(hostname)), it made one, and this program ran in it.
+
+END
+"""
+
+NGINX_FOLDERS = (
+    "etc/nginx/conf.d",
+    "usr/share/nginx/html",
+    "var/cache/nginx",
+    "var/lib/nginx",
+    "var/log/nginx",
+)
+NGINX_CONF = """\
+user root;
+worker_processes 1;
+pid /run/nginx.pid;
+error_log /dev/stderr notice;
+
+events {
+    worker_connections 1024;
+}
+
+http {
+    include /etc/nginx/mime.types;
+    default_type application/octet-stream;
+    log_format main '$remote_addr - $remote_user [$time_local] "$request" '
+                    '$status $body_bytes_sent "$http_referer" '
+                    '"$http_user_agent" "$http_x_forwarded_for"';
+    access_log /dev/stdout main;
+    sendfile on;
+    keepalive_timeout 65;
+    include /etc/nginx/conf.d/*.conf;
+}
+"""
+"""As in the original image. Only the user differs: a container may have no other than root."""
+
+NGINX_SITE = """\
+server {
+    listen 80;
+    server_name localhost;
+    root /usr/share/nginx/html;
+
+    location = / {
+        try_files /index.html @request;
+    }
+    location @request {
+        default_type text/plain;
+        return 200 "Server name: $hostname
+Server address: $server_addr:$server_port
+Client address: $remote_addr:$remote_port
+
+$request
+Host: $http_host
+User-Agent: $http_user_agent
+";
+    }
+}
+"""
+"""Without an index.html, the first page tells who asked which server for what."""
+
+REDIS_ENTRYPOINT = """\
+#!/bin/sh
+case "$1" in -*|*.conf) set -- redis-server "$@" ;; esac
+case "$*" in
+    *protected-mode*) ;;
+    redis-server*) set -- "$@" --protected-mode no ;;
+esac
+exec "$@"
+"""
+"""As in the original image: options alone start the server, and other containers may use it."""
+
+
+def write_busybox(image: Image, packages: Packages, folder: Path) -> None:
+    """Write an image that has BusyBox only."""
+    write_skeleton(folder, image)
+    for name in ("usr/bin", "usr/lib", "usr/lib64"):
+        (folder / name).mkdir()
+    for name, target in LINKS.items():
+        (folder / name).symlink_to(target)
+    shutil.copy("/etc/ld.so.cache", folder / "etc")
+    busybox = find("busybox", "busybox-static", packages)
+    copy_program(busybox, folder)
+    for name in applets(busybox):
+        (folder / "usr/bin" / name).symlink_to("busybox")
+
+
+def _write_alpine(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
+    said = "The built-in alpine has no packages. Get the original: docker pull alpine"
+    write_program(folder / "usr/bin/apk", f"#!/bin/sh\necho '{said}' >&2\nexit 1\n")
+
+
+def _write_hello(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
+    write_program(folder / "hello", HELLO)
+
+
+def _write_iperf3(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
+    copy_program(find("iperf3", "iperf3", packages), folder)
+
+
+def _write_nginx(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
+    nginx = find("nginx", "nginx", packages)
+    copy_program(nginx, folder)
+    for name in ("bash", "curl"):  # people use them to look into the container, and in health checks
+        if program := installed(name):
+            copy_program(program, folder)
+    for name in NGINX_FOLDERS:
+        (folder / name).mkdir(parents=True)
+    types = [path for root in (nginx.root, Path("/")) if (path := root / "etc/nginx/mime.types").is_file()]
+    if not types:
+        raise Unavailable(f"nginx lacks its file /etc/nginx/mime.types: {install_command('nginx-common')}")
+    shutil.copy(types[0], folder / "etc/nginx")
+    (folder / "etc/nginx/nginx.conf").write_text(NGINX_CONF)
+    (folder / "etc/nginx/conf.d/default.conf").write_text(NGINX_SITE)
+    for name, stream in (("access.log", "stdout"), ("error.log", "stderr")):
+        (folder / "var/log/nginx" / name).symlink_to(f"/dev/{stream}")
+    write_program(folder / "docker-entrypoint.sh", '#!/bin/sh\nexec "$@"\n')
+
+
+def _write_redis(image: Image, packages: Packages, folder: Path) -> None:
+    write_busybox(image, packages, folder)
+    # Debian's redis-server is a link to redis-check-rdb of redis-tools, a package that starts no service.
+    server = installed("redis-server") or find("redis-check-rdb", "redis-tools", packages)
+    copy_program(server, folder, "redis-server")
+    copy_program(find("redis-cli", "redis-tools", packages), folder)
+    (folder / "data").mkdir(exist_ok=True)
+    write_program(folder / "usr/bin/docker-entrypoint.sh", REDIS_ENTRYPOINT)
+
+
+WRITERS: Mapping[str, Writer] = {
+    "alpine": _write_alpine,
+    "busybox": write_busybox,
+    "hello-world": _write_hello,
+    "networkstatic/iperf3": _write_iperf3,
+    "nginx": _write_nginx,
+    "redis": _write_redis,
+}

@@ -1,0 +1,84 @@
+"""Adds programs to images whose /usr is this machine's: they lie in folders of their own."""
+
+from __future__ import annotations
+
+import contextlib
+import shlex
+import shutil
+from pathlib import Path
+
+from shoal.node.edge.builtin_images.interpreter import Interpreter
+from shoal.node.edge.builtin_images.layers import write_program
+from shoal.node.edge.builtin_images.programs import Packages, applets, copy_program, find, installed
+from shoal.node.errors import Unavailable
+from shoal.packages import install_command
+
+NETWORK_TOOLS = {
+    "ip": "iproute2",
+    "ping": "iputils-ping",
+    "curl": "curl",
+    "dig": "bind9-dnsutils",
+    "iperf3": "iperf3",
+    "nc": "netcat-openbsd",
+    "nft": "nftables",
+    "socat": "socat",
+    "tcpdump": "tcpdump",
+}
+"""What the image nicolaka/netshoot must have, and the package of each."""
+_out_of_reach: set[Packages] = set()
+
+
+def network_packages(packages: Packages) -> Path | None:
+    """Unpack the network tools that this machine lacks; None if it has all. Raises Unavailable."""
+    lacking = [package for name, package in NETWORK_TOOLS.items() if not installed(name)]
+    try:
+        return packages.unpacked(lacking) if lacking else None
+    except Unavailable as error:
+        raise Unavailable(f"cannot download them ({error}): {install_command(*lacking)}") from None
+
+
+def network_packages_in_reach(packages: Packages) -> Path | None:
+    """The same, but None without the internet. A process fails only once, because that takes seconds."""
+    if packages not in _out_of_reach:
+        with contextlib.suppress(Unavailable):
+            return network_packages(packages)
+        _out_of_reach.add(packages)
+    return None
+
+
+def write_network_tools(new: Path, packages: Packages, unpacked: Path | None) -> None:
+    """Write into /tools/bin the programs of the folder ``unpacked``, and BusyBox for all others."""
+    tools = new / "tools"
+    for name in ("bin", "usr/bin"):
+        (tools / name).mkdir(parents=True)
+    if unpacked is not None:
+        shutil.copytree(unpacked, tools / "packages", symlinks=True)
+    folders = sorted({f"/{path.parent.relative_to(new)}" for path in tools.glob("packages/**/*.so*")})
+    for program in tools.glob("packages/**/*bin/*"):
+        command = f'LD_LIBRARY_PATH={":".join(folders)} exec /{program.relative_to(new)} "$@"'
+        name = program.name.removesuffix(".openbsd")  # installed, nc would be a link to nc.openbsd
+        write_program(tools / "bin" / name, f"#!/bin/sh\n{command}\n")
+    busybox = find("busybox", "busybox-static", packages)
+    copy_program(busybox, tools)
+    for name in applets(busybox):
+        if not (tools / "bin" / name).exists():
+            (tools / "bin" / name).symlink_to("../usr/bin/busybox")
+
+
+def write_whoami(new: Path, found: Interpreter) -> None:
+    """Write /whoami, the web server."""
+    shutil.copy(Path(__file__).with_name("whoami.py"), new / "whoami.py")
+    python = shlex.quote(str(found.executable))
+    write_program(new / "whoami", f'#!/bin/sh\nexec {python} -I -S /whoami.py "$@"\n')
+
+
+def write_python_names(new: Path, found: Interpreter) -> None:
+    """Write links in /tools/bin, so that "python" and "python3" mean this interpreter.
+
+    An environment has both names. It must have no links from outside: Python would not find its packages.
+    """
+    names = new / "tools/bin"
+    names.mkdir(parents=True)
+    for name in ("python", "python3"):
+        if found.executable.with_name(name).resolve() != found.executable.resolve():
+            (names / name).symlink_to(found.executable)

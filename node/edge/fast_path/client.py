@@ -1,0 +1,269 @@
+"""Lets the frames of a node's containers go through the kernel while nothing disturbs them.
+
+    Undisturbed (node/chaos) --- what is permitted ---+
+    Wires --- who has just sent to whom --------------+--> a statement --> the fabric (node/edge/fast_path)
+
+Nothing is direct before a frame has gone through the switchboard. When less is permitted than before, this
+waits until the kernel has changed its map: whoever looks on afterwards misses no frame. It waits only
+briefly, because the whole node stands still meanwhile. If the fabric is later, faults count as bypassed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import select
+import socket
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from shoal.node.chaos.fast_path_policy import NONE, Undisturbed
+from shoal.node.datapath.counters import Counters
+from shoal.node.edge.fast_path.pairs import Port, Statement, Wanted
+from shoal.node.edge.fast_path.process import SOCKET
+from shoal.node.edge.keeper import messages
+from shoal.node.edge.veth.wire import End, Wires
+from shoal.node.stack.interface import TrafficCounter
+
+ANSWER_S = 15.0
+"""The fabric answers within a millisecond or two, but on an overloaded machine it may wait for a processor.
+Who gives it up never gets it back."""
+BLOCK_S = 0.1
+"""The longest wait that blocks the event loop: well below the shortest lease, 0.5 s."""
+GATHER_S = 0.01
+"""New pairs wait so long for others."""
+COUNT_S = 1.0
+"""Direct frames are counted so often."""
+DESTINATIONS_MAX = 4096
+"""Of one node. When the table is full, all are forgotten, and found again."""
+
+
+class FabricConnection:
+    """The connection to the fabric, with the namespaces in which the node's keeper lives."""
+
+    def __init__(self, connection: socket.socket, greeting: dict[str, Any], opened: list[int]) -> None:
+        self.number: int = greeting["number"]
+        self.lacking: str = greeting["lacking"]
+        self.user, self.network, self._totals = opened
+        self.socket = connection
+
+    @classmethod
+    async def open(cls, cluster: Path, node: str) -> FabricConnection:
+        """Connect a node, named by its underlay address. Raises OSError with what the system forbids."""
+        connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        try:
+            connection.connect(str(cluster / SOCKET))
+            messages.send(connection, {"node": node}, ())
+            greeting, opened = await asyncio.to_thread(messages.receive, connection)
+            if greeting is None or "error" in greeting:
+                raise OSError("the fabric has ended" if greeting is None else greeting["error"])
+        except OSError:
+            connection.close()
+            raise
+        return cls(connection, greeting, opened)
+
+    def totals(self) -> Iterator[tuple[str, Sequence[int]]]:
+        """The names of all interfaces in the fabric, each with its row of /proc/net/dev (proc(5))."""
+        os.lseek(self._totals, 0, os.SEEK_SET)
+        text = b"".join(iter(lambda: os.read(self._totals, 1 << 16), b""))
+        for line in text.decode().splitlines()[2:]:
+            name, _, row = line.partition(":")
+            yield name.strip(), [int(number) for number in row.split()]
+
+    def close(self) -> None:
+        """The fabric forgets the node, and its pairs."""
+        self.socket.close()
+        for file in (self.user, self.network, self._totals):
+            os.close(file)
+
+
+def _raise(counter: TrafficCounter, packets: int, size: int) -> tuple[int, int]:
+    """Raise a counter to the kernel's totals; return by how many packets and bytes.
+
+    Frames on their way from the kernel are in the totals already: so a few may be taken for direct ones, and
+    the next ones make up for it.
+    """
+    more, more_bytes = max(0, packets - counter.packets), max(0, size - counter.bytes)
+    counter.packets += more
+    counter.bytes += more_bytes
+    return more, more_bytes
+
+
+class DirectTraffic:
+    """Says to the fabric what the node permits and wants, and counts what goes past the switchboard.
+
+    ``use_hardware`` lets an interface send large frames or not. ``lost`` is told why there is no fabric now.
+    """
+
+    def __init__(
+        self,
+        fabric: FabricConnection,
+        undisturbed: Undisturbed,
+        wires: Wires,
+        counters: Counters,
+        use_hardware: Callable[[End, bool], None],
+        lost: Callable[[str], None],
+    ) -> None:
+        """Needs the running event loop."""
+        self._use_hardware = use_hardware
+        self._lost = lost
+        self._fabric = fabric
+        self._undisturbed = undisturbed
+        self._wires = wires
+        self._counters = counters
+        self._direct: set[int] = set()
+        self._permitted = NONE
+        self._asked = self._answered = self._awaited = 0
+        self._giving_up: asyncio.TimerHandle | None = None
+        """Runs while the answer to statement ``_awaited`` is overdue."""
+        self._loop = asyncio.get_running_loop()
+        self._gathering: asyncio.TimerHandle | None = None
+        self._counting = self._loop.call_later(COUNT_S, self._count_again)
+        fabric.socket.setblocking(False)
+        self._poll = select.poll()
+        self._poll.register(fabric.socket, select.POLLIN)
+        self._loop.add_reader(fabric.socket.fileno(), self._hear)
+        undisturbed.listeners.append(self.state_now)
+        wires.noticed = self._state_soon
+
+    def _state_soon(self) -> None:
+        if self._gathering is None:
+            self._gathering = self._loop.call_later(GATHER_S, self._state)
+
+    def _state(self) -> None:
+        """Tell the fabric all that is permitted and wanted now."""
+        if self._gathering is not None:
+            self._gathering.cancel()
+            self._gathering = None
+        permission = self._permitted = self._undisturbed.permission()
+        own = {number: end for number, end in self._wires.ends.items() if end.port in permission.ports}
+        ports = {number: permission.ports[end.port] for number, end in own.items()}
+        if len(self._wires.destinations) > DESTINATIONS_MAX:
+            self._wires.destinations.clear()
+        wanted = []
+        for number, mac in list(self._wires.destinations):
+            if number not in self._wires.ends:
+                del self._wires.destinations[number, mac]
+            elif number not in own or mac[0] & 1:
+                continue  # somebody looks on, or it is a group
+            elif node := self._undisturbed.destination(own[number].port, mac):
+                wanted.append(Wanted(number, mac.hex(":"), node))
+            else:  # nobody is there: a program that invents addresses must not fill the table
+                del self._wires.destinations[number, mac]
+        self._asked += 1
+        statement = Statement(
+            number=self._asked,
+            ports={number: Port(segment, mac.hex(":")) for number, (segment, mac) in ports.items()},
+            nodes={segment: permission.nodes[segment] for segment, _ in ports.values()},
+            wanted=tuple(wanted),
+        )
+        try:
+            messages.send(self._fabric.socket, msgspec.to_builtins(statement, str_keys=True), ())
+        except OSError as error:
+            self._lose(f"it takes no messages: {error.strerror}")
+
+    def state_now(self) -> None:
+        """The same, and if the permission has changed, wait up to BLOCK_S until the kernel follows it."""
+        before = self._permitted
+        self._state()
+        if self._permitted == before:
+            return
+        self._awaited = self._asked
+        if self._giving_up is None and not self._wait(BLOCK_S):  # a fabric that is late blocks only once
+            self._undisturbed.set_bypassed(True)
+            self._giving_up = self._loop.call_later(ANSWER_S, self._give_up)
+
+    def _wait(self, seconds: float) -> bool:
+        """Block until the awaited answer has come or the fabric has gone; False after the timeout."""
+        deadline = time.monotonic() + seconds
+        while not self.is_closed and self._answered < self._awaited:
+            if not self._poll.poll(max(0.0, deadline - time.monotonic()) * 1000):
+                return False
+            self._hear()
+        return True
+
+    def _give_up(self) -> None:
+        if not self._wait(BLOCK_S):  # this node may have been frozen, and not the fabric
+            self._lose(f"it does not answer within {ANSWER_S:g} s")
+
+    def _end_waiting(self) -> None:
+        if self._giving_up is not None:
+            self._giving_up.cancel()
+            self._giving_up = None
+            self._undisturbed.set_bypassed(False)
+
+    def _hear(self) -> None:
+        try:
+            message, _ = messages.receive(self._fabric.socket)
+        except BlockingIOError:
+            return
+        except OSError:
+            message = None
+        if message is None or "error" in message:
+            self._lose("it has ended" if message is None else message["error"])
+        elif "direct" in message:
+            self._follow(set(message["direct"]))
+        else:
+            self._answered = message["number"]
+            if self._answered >= self._awaited:
+                self._end_waiting()
+
+    def _follow(self, direct: set[int]) -> None:
+        """Interfaces with direct traffic may send large frames: cutting them here would cost much time."""
+        for number in direct ^ self._direct:
+            if (end := self._wires.ends.get(number)) is not None:
+                self._use_hardware(end, number in direct)
+        self._direct = direct
+
+    def _lose(self, reason: str) -> None:
+        if not self.is_closed:
+            self.close()
+            self._lost(reason)
+
+    # -- counting ---------------------------------------------------------------------------------
+
+    def _count_again(self) -> None:
+        self._counting = self._loop.call_later(COUNT_S, self._count_again)
+        if self._wires.destinations:
+            self.count()
+        # Nobody tells that a network has come to another node. Containers that only receive need this.
+        if self._wires.ends and self._undisturbed.permission().exceeds(self._permitted):
+            self._state_soon()
+
+    def count(self) -> None:
+        """Add the frames that have gone past the switchboard to all counters.
+
+        The kernel counts all that passes an interface. What the node has not carried itself went past it.
+        """
+        for name, row in self._fabric.totals():
+            end = self._wires.ends.get(self._wires.numbers.get(name, 0))
+            if end is None:
+                continue
+            sent_bytes, sent, received_bytes, received = row[0], row[1], row[8], row[9]
+            out = _raise(end.interface.sent, sent, sent_bytes)
+            got = _raise(end.interface.received, received, received_bytes)
+            self._counters.pass_by(*out, got[0])
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether there is no fabric any more: all traffic goes through the switchboard."""
+        return self._fabric.socket.fileno() < 0
+
+    def close(self) -> None:
+        """Leave the fabric."""
+        if self.is_closed:
+            return
+        self._counting.cancel()
+        self._end_waiting()
+        if self._gathering is not None:
+            self._gathering.cancel()
+        self._wires.noticed = None
+        with suppress(ValueError):
+            self._undisturbed.listeners.remove(self.state_now)
+        self._loop.remove_reader(self._fabric.socket.fileno())
+        self._fabric.close()

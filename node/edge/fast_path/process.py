@@ -1,0 +1,241 @@
+"""The process that holds the fabric: a network namespace with the outer ends of all containers' interfaces.
+
+    container of node 1             the fabric                          container of node 2
+    eth0 === veth === n1p2 --+-- in the map: straight to ------------> n2p2 === veth === eth0
+                             '-- else: packet sockets of node 1 --- its switchboard --- node 2 --^
+
+Each node says what it permits and wants (pairs.py). Each change of the map is one transaction of the kernel:
+no frame is lost, and connections live through it. Frames that the map does not name go to the nodes, as if it
+did not exist.
+
+The keepers of all nodes live in the same user namespace, so that they can put interfaces here. When a node
+ends, its pairs end too. Source: nft(8), "map" and "fwd statement".
+"""
+
+from __future__ import annotations
+
+import os
+import select
+import socket
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from shoal.linux import crun, namespaces, syscalls
+from shoal.node.edge.fast_path.pairs import Pairs, Statement, agreed, ends
+from shoal.node.edge.keeper import messages, user_ids
+from shoal.node.edge.keeper.nftables import Nftables
+
+SOCKET = "fabric.sock"
+"""Its name in the directory of a cluster."""
+LOOK_MS = 1000
+"""Between two looks whether the cluster still exists."""
+NODES_MAX = 32_767
+"""Also counts nodes that have started again. The interfaces of each have numbers from NUMBER << 16 on."""
+_TABLE = "netdev shoal"
+_MAP = f"add table {_TABLE}; add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; }}"
+
+
+class Fabric:
+    """Keeps the kernel's map equal to what the nodes have agreed on."""
+
+    def __init__(self, lacking: str) -> None:
+        """Needs a network namespace of its own. Raises OSError."""
+        self._lacking = lacking
+        self._filter = Nftables()
+        self._filter.run(_MAP)
+        _try_out(self._filter)
+        self._given = [os.open(f"/proc/self/{name}", os.O_RDONLY) for name in ("ns/user", "ns/net")]
+        self._number = 0
+        self._nodes: dict[socket.socket, str] = {}
+        self._statements: dict[str, Statement] = {}
+        self._frozen: set[str] = set()
+        self._pairs: Pairs = {}
+        self._chains: set[int] = set()
+        self._told: dict[str, list[int]] = {}
+
+    def answer(self, connection: socket.socket, message: dict[str, Any]) -> None:
+        """Process one message. Raises msgspec.ValidationError, OSError."""
+        match message:
+            case {"node": str(node)}:
+                if self._number == NODES_MAX:
+                    raise OSError(f"the fabric has seen {NODES_MAX} nodes: start the cluster again")
+                self._number += 1
+                self._nodes[connection] = node
+                self._frozen.discard(node)
+                totals = os.open("/proc/self/net/dev", os.O_RDONLY)  # a new one, because it has a position
+                greeting = {"number": self._number, "lacking": self._lacking}
+                messages.send(connection, greeting, [*self._given, totals])
+                os.close(totals)
+            case {"freeze": str(node), "on": bool(is_frozen)}:
+                (self._frozen.add if is_frozen else self._frozen.discard)(node)
+                self._settle()
+                messages.send(connection, {}, ())
+            case _:
+                said = msgspec.convert(message, Statement, str_keys=True)
+                self._statements[self._nodes[connection]] = said
+                self._settle()
+                messages.send(connection, {"number": said.number}, ())
+
+    def leave(self, connection: socket.socket) -> None:
+        """A node has ended, or somebody else."""
+        if (node := self._nodes.pop(connection, None)) is not None and node not in self._nodes.values():
+            self._statements.pop(node, None)
+            self._told.pop(node, None)
+            self._settle()
+
+    def _settle(self) -> None:
+        wanted = agreed({node: said for node, said in self._statements.items() if node not in self._frozen})
+        kept = {pair: to for pair, to in self._pairs.items() if wanted.get(pair) == to}
+        if gone := self._pairs.keys() - kept.keys():
+            self._filter.run(f"delete element {_TABLE} direct {{ {_listed(gone)} }}")
+        for interface in [one for one in self._chains if not _exists(one)]:
+            self._chains.remove(interface)
+            with suppress(OSError):  # older kernels have removed it with the interface
+                self._filter.run(f"delete chain {_TABLE} p{interface}")
+        new = {pair: to for pair, to in wanted.items() if pair not in kept}
+        self._pairs = kept
+        if new:
+            with suppress(OSError):  # an interface has just gone, and its node is about to say so
+                for interface in ends(new) - self._chains:
+                    self._filter.run(_chain(interface))
+                    self._chains.add(interface)
+                elements = ", ".join(f"{interface} . {mac} : {to}" for (interface, mac), to in new.items())
+                self._filter.run(f"add element {_TABLE} direct {{ {elements} }}")
+                self._pairs = {**kept, **new}
+        self._tell()
+
+    def _tell(self) -> None:
+        """Tell each node which of its interfaces send frames directly, if that has changed."""
+        direct = ends(self._pairs)
+        for connection, node in self._nodes.items():
+            said = self._statements.get(node)
+            own = sorted(direct.intersection(said.ports)) if said is not None else []
+            if self._told.get(node, []) != own:
+                with suppress(OSError):  # it is frozen or has ended
+                    messages.send(connection, {"direct": own}, ())
+                    self._told[node] = own
+
+
+def _exists(interface: int) -> bool:
+    try:
+        return bool(socket.if_indextoname(interface))
+    except OSError:
+        return False
+
+
+def _listed(pairs: Iterable[tuple[int, str]]) -> str:
+    return ", ".join(f"{interface} . {mac}" for interface, mac in pairs)
+
+
+def _chain(interface: int) -> str:
+    """The commands that ask the map about all frames from an interface. Raises OSError if it has gone."""
+    name, chain = socket.if_indextoname(interface), f"{_TABLE} p{interface}"
+    return (
+        f'add chain {chain} {{ type filter hook ingress device "{name}" priority 0; }}\n'
+        f"add rule {chain} fwd to iif . ether daddr map @direct\n"
+    )
+
+
+def _try_out(packet_filter: Nftables) -> None:
+    """Find out whether the kernel has all that is needed. Raises OSError."""
+    packet_filter.run(_chain(socket.if_nametoindex("lo")))
+    packet_filter.run(f"delete chain {_TABLE} p{socket.if_nametoindex('lo')}")
+
+
+def _enter_namespaces(maps: namespaces.IdMaps) -> None:
+    """Move this process into a new user and a new network namespace. Raises OSError with the remedy."""
+
+    def by_itself() -> None:
+        namespaces.enter_new_user(maps)
+        namespaces.unshare(syscalls.NEW_NETWORK)
+
+    if refusal := namespaces.attempt(by_itself):
+        try:
+            made = crun.open_user_namespace(maps)
+        except OSError as error:
+            raise OSError(namespaces.why_forbidden(os.strerror(refusal), str(error.strerror))) from None
+        namespaces.join_user(made)
+        os.close(made)
+        namespaces.unshare(syscalls.NEW_NETWORK)
+    else:
+        by_itself()
+    namespaces.become_root()
+
+
+class Door:
+    """Takes nodes in, and hands their messages to the fabric. The first node lets it be made."""
+
+    def __init__(self, door: socket.socket) -> None:
+        self._door = door
+        self._fabric: Fabric | None = None
+        self._obstacle = ""
+        self._poll = select.poll()
+        self._poll.register(self._door, select.POLLIN)
+        self._connections: dict[int, socket.socket] = {}
+
+    def serve_once(self) -> None:
+        """Process what has come, or return after LOOK_MS."""
+        for ready, _ in self._poll.poll(LOOK_MS):
+            if ready == self._door.fileno():
+                connection, _ = self._door.accept()
+                connection.setblocking(False)
+                self._connections[connection.fileno()] = connection
+                self._poll.register(connection, select.POLLIN)
+            elif not self._answer(self._connections[ready]):
+                connection = self._connections.pop(ready)
+                self._poll.unregister(connection)
+                if self._fabric is not None:
+                    self._fabric.leave(connection)
+                connection.close()
+
+    def _answer(self, connection: socket.socket) -> bool:
+        """Process one message; return False if the connection has ended, or must end."""
+        try:
+            message, _ = messages.receive(connection)
+            if message is None:
+                return False
+            if self._fabric is None and "freeze" in message:
+                messages.send(connection, {}, ())  # no node has real containers
+            else:
+                self._made().answer(connection, message)
+        except (OSError, msgspec.ValidationError, KeyError, ValueError) as error:
+            with suppress(OSError):
+                messages.send(connection, {"error": str(error)}, ())
+            return False
+        return True
+
+    def _made(self) -> Fabric:
+        """The fabric. Raises OSError if this system forbids it."""
+        if self._fabric is None and not self._obstacle:
+            try:
+                ids = user_ids.find()
+                _enter_namespaces(ids.maps)
+                self._fabric = Fabric(ids.lacking)
+            except OSError as error:
+                self._obstacle = error.strerror or str(error)
+        if self._fabric is None:
+            raise OSError(self._obstacle)
+        return self._fabric
+
+
+def listen(directory: Path) -> socket.socket:
+    """Make the socket of a cluster's fabric. Only its user can open it. Raises OSError."""
+    listening = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    before = os.umask(0o177)
+    try:
+        listening.bind(str(directory / SOCKET))
+    finally:
+        os.umask(before)
+    listening.listen(64)
+    return listening
+
+
+def serve(directory: Path, listening: socket.socket) -> None:
+    """Answer nodes as long as the cluster's directory exists."""
+    door = Door(listening)
+    while directory.exists():
+        door.serve_once()

@@ -1,0 +1,1 @@
+"""The gRPC server of a node, its services, and their clients (proto/)."""

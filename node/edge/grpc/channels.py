@@ -1,0 +1,95 @@
+"""Keeps gRPC connections to other nodes open, so that calls can reuse them."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from typing import Any
+
+import grpc
+
+from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.interfaces import Clock
+
+CHANNELS_MAX = 128
+"""Connections kept open; only connections in use may exceed this number."""
+IDLE_S = 60.0
+"""The next call closes connections that were unused for so long."""
+ANSWER_BYTES_MAX = 16 * 1024 * 1024
+"""Enough for the tables of a node with thousands of endpoints."""
+
+OPTIONS = (
+    ("grpc.enable_http_proxy", 0),  # nodes talk to each other directly, whatever the environment says
+    ("grpc.max_receive_message_length", ANSWER_BYTES_MAX),
+    # Calls reach a returned node within a second; gRPC's own pauses grow to two minutes.
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.min_reconnect_backoff_ms", 500),
+    ("grpc.max_reconnect_backoff_ms", 1_000),
+    # A frozen peer, or one whose machine has failed, does not close its connections.
+    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_timeout_ms", 5_000),
+    ("grpc.http2.ping_timeout_ms", 5_000),  # without this, gRPC waits a minute despite the line above
+)
+
+
+def connect(address: str, credentials: Any = None) -> Any:
+    """Return a channel to "IPv4 address:port" or "unix:PATH"; it connects when it is first used.
+
+    With gRPC ``credentials`` both sides show certificates, and the other's must contain its address.
+    """
+    if credentials is None:
+        target = address if address.startswith("unix:") else f"ipv4:{address}"
+        return grpc.aio.insecure_channel(target, options=OPTIONS)
+    return grpc.aio.secure_channel(f"ipv4:{address}", credentials, options=OPTIONS)
+
+
+@dataclass(slots=True)
+class _Kept:
+    channel: Any
+    users: int
+    used_at: float
+
+
+class Channels:
+    """Keeps a limited number of open gRPC connections."""
+
+    def __init__(self, clock: Clock, credentials: Credentials | None = None) -> None:
+        self._clock = clock
+        self._credentials = credentials
+        self._kept: dict[tuple[str, Any], _Kept] = {}
+        """Channels by address and credentials, the last used one last; old credentials leave idle ones."""
+
+    def __len__(self) -> int:
+        return len(self._kept)
+
+    @asynccontextmanager
+    async def use(self, address: str) -> AsyncIterator[Any]:
+        """Provide the channel to an address for one call."""
+        credentials = self._credentials.for_calls() if self._credentials is not None else None
+        key = address, credentials
+        kept = self._kept.pop(key, None) or _Kept(connect(address, credentials), 0, 0.0)
+        self._kept[key] = kept
+        kept.users += 1
+        try:
+            await self._tidy()
+            yield kept.channel
+        finally:
+            kept.users -= 1
+            kept.used_at = self._clock.now()
+
+    async def _tidy(self) -> None:
+        """Close connections that are unused for too long, or too many."""
+        long_ago = self._clock.now() - IDLE_S
+        idle = [key for key, kept in self._kept.items() if not kept.users]
+        surplus = len(self._kept) - CHANNELS_MAX
+        for position, key in enumerate(idle):
+            if position >= surplus and self._kept[key].used_at > long_ago:
+                return
+            await self._kept.pop(key).channel.close()
+
+    async def close(self) -> None:
+        """Close all connections; running calls end with CANCELLED."""
+        while self._kept:
+            _, kept = self._kept.popitem()
+            await kept.channel.close()

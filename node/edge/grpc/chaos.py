@@ -1,0 +1,117 @@
+"""Injects, lists and heals the faults of a node over gRPC (proto/node/rpc/v1/chaos.proto)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Any, Protocol
+
+from shoal.node.chaos.container_ports import unreached
+from shoal.node.chaos.faults import Fault, Injection, is_hidden
+from shoal.node.chaos.kinds import Plane
+from shoal.node.chaos.table import ActiveFault, FaultCount
+from shoal.node.edge.grpc.errors import errors_told
+from shoal.node.edge.grpc.messages import active_fault_message, fault_count_message, injection
+from shoal.node.interfaces import Clock, Telemetry, Timer
+from shoal.node.model.container import ContainerRecord
+from shoal.node.rpc.v1 import chaos_pb2
+
+IN_FORCE_S = 2.0
+"""How long Inject waits for the kernel. Its callers wait 3 s (client.py)."""
+POLL_S = 0.01
+BYPASSED = "the kernel still forwards packets past this fault, because the machine is overloaded: try again"
+
+
+class Faults(Protocol):
+    """The faults of a node. See FaultTable (node/chaos/table.py)."""
+
+    @property
+    def is_bypassed(self) -> bool:
+        """Whether the kernel may still forward frames past the newest faults."""
+
+    def inject(self, injection: Injection, now: float) -> Fault:
+        """Start a fault."""
+
+    def heal(self, ids: Sequence[str], now: float) -> tuple[str, ...]:
+        """End faults early."""
+
+    def list(self, now: float) -> tuple[ActiveFault, ...]:
+        """Return the faults in force."""
+
+    def counts(self, now: float) -> tuple[FaultCount, ...]:
+        """Return how much each fault has touched, also those that have ended."""
+
+
+class ChaosService:
+    """Injects, lists and heals the faults of a node. ``containers()`` lists what it has."""
+
+    def __init__(
+        self,
+        table: Faults,
+        clock: Clock,
+        telemetry: Telemetry,
+        containers: Callable[[], Iterable[ContainerRecord]],
+    ) -> None:
+        self._containers = containers
+        self._table = table
+        self._clock = clock
+        self._telemetry = telemetry
+        self._ends: dict[str, Timer] = {}
+        """Timers by fault id: each emits an event when its fault ends by itself."""
+
+    async def Inject(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See chaos.proto."""
+        response = chaos_pb2.InjectResponse()
+        async with errors_told(context):
+            fault = self._table.inject(injection(request), self._clock.now())
+            response.fault_id = fault.id
+            if fault.is_hidden:
+                return response
+            self._telemetry.emit(
+                "fault.injected",
+                fault=fault.id,
+                planes=",".join(fault.scope.planes),
+                direction=fault.scope.direction,
+                peers=",".join(fault.scope.peers),
+                containers=",".join(fault.scope.containers),
+                kind=type(fault.kind).__name__,
+                duration_s=request.duration_s,
+            )
+            self._ends[fault.id] = self._clock.call_at(fault.end, partial(self._ended, fault.id))
+            response.warning = unreached(fault, self._containers()) or await self._bypassed(fault)
+        return response
+
+    async def _bypassed(self, fault: Fault) -> str:
+        """Wait until all frames of a fault come to the node. Return a warning if they do not in time."""
+        deadline = self._clock.now() + IN_FORCE_S
+        while self._table.is_bypassed and {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes}:
+            if self._clock.now() >= deadline:
+                return BYPASSED
+            await self._clock.sleep(POLL_S)
+        return ""
+
+    async def List(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See chaos.proto."""
+        counts = self._table.counts(self._clock.now()) if request.with_counts else ()
+        return chaos_pb2.ListResponse(
+            faults=[active_fault_message(seen) for seen in self._shown()],
+            counts=[fault_count_message(count) for count in counts if not is_hidden(count.id)],
+        )
+
+    async def Heal(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See chaos.proto."""
+        now = self._clock.now()
+        every = [seen.fault.id for seen in self._shown()]
+        healed = self._table.heal(every if request.all else request.fault_ids, now)
+        for fault_id in healed:
+            if fault_id in self._ends:
+                self._ends.pop(fault_id).cancel()
+            self._telemetry.emit("fault.healed", fault=fault_id)
+        return chaos_pb2.HealResponse(fault_ids=healed)
+
+    def _shown(self) -> list[ActiveFault]:
+        return [seen for seen in self._table.list(self._clock.now()) if not seen.fault.is_hidden]
+
+    def _ended(self, fault_id: str) -> None:
+        self._ends.pop(fault_id, None)
+        self._telemetry.emit("fault.ended", fault=fault_id)

@@ -1,0 +1,176 @@
+"""Calls the chaos, log and inspection services of one node."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager
+from types import TracebackType
+from typing import Any, NamedTuple
+
+import msgspec
+
+from shoal.node.chaos.changes import FaultChange
+from shoal.node.chaos.faults import Injection
+from shoal.node.chaos.table import ActiveFault, FaultCount
+from shoal.node.edge.grpc.channels import connect
+from shoal.node.edge.grpc.errors import errors_raised
+from shoal.node.edge.grpc.messages import (
+    active_fault,
+    checker_state,
+    fault_changes,
+    fault_count,
+    injection_message,
+    message_of,
+    record_of,
+)
+from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.interfaces import Unreachable
+from shoal.node.model.capture import CaptureFilter, Caught
+from shoal.node.model.overview import Overview
+from shoal.node.model.status import CheckerState, DropCount, NodeStatus, SegmentTables
+from shoal.node.rpc.v1 import (
+    chaos_pb2,
+    chaos_pb2_grpc,
+    inspection_pb2,
+    inspection_pb2_grpc,
+    log_pb2,
+    log_pb2_grpc,
+)
+
+TIMEOUT_S = 3.0
+
+
+class Injected(NamedTuple):
+    """Holds the id of a new fault, and a sentence about what it does not reach, or ""."""
+
+    id: str
+    warning: str
+
+
+class NodeClient:
+    """Calls the node at "IPv4 address:port"; use it as an async context manager.
+
+    Every method raises Unreachable if no answer comes within ``timeout_s``, and a NodeError if the node
+    reports an error.
+    """
+
+    def __init__(
+        self, address: str, timeout_s: float = TIMEOUT_S, credentials: Credentials | None = None
+    ) -> None:
+        self.address = address
+        self._timeout_s = timeout_s
+        self._channel = connect(address, credentials.for_calls() if credentials is not None else None)
+        self._chaos = chaos_pb2_grpc.ChaosServiceStub(self._channel)
+        self._log = log_pb2_grpc.LogServiceStub(self._channel)
+        self._inspection = inspection_pb2_grpc.InspectionServiceStub(self._channel)
+
+    async def __aenter__(self) -> NodeClient:
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Close the connection."""
+        await self._channel.close()
+
+    async def _call(self, method: Callable[..., Awaitable[Any]], request: Any) -> Any:
+        with errors_raised(self.address):
+            return await method(request, timeout=self._timeout_s)
+
+    # -- chaos ------------------------------------------------------------------------------------
+
+    async def inject(self, injection: Injection) -> Injected:
+        """Inject a fault. Raises InvalidParameter, Conflict, Unavailable."""
+        request = injection_message(injection)
+        response = await self._call(self._chaos.Inject, request)
+        return Injected(response.fault_id, response.warning)
+
+    async def faults(self) -> tuple[ActiveFault, ...]:
+        """Return the active faults, oldest first."""
+        response = await self._call(self._chaos.List, chaos_pb2.ListRequest())
+        return tuple(active_fault(fault) for fault in response.faults)
+
+    async def fault_counts(self) -> tuple[FaultCount, ...]:
+        """Return how much each fault has touched, also those that have ended, oldest first."""
+        response = await self._call(self._chaos.List, chaos_pb2.ListRequest(with_counts=True))
+        return tuple(fault_count(count) for count in response.counts)
+
+    async def heal(self, ids: Sequence[str]) -> tuple[str, ...]:
+        """End these faults and return the ids of those that were active."""
+        response = await self._call(self._chaos.Heal, chaos_pb2.HealRequest(fault_ids=ids))
+        return tuple(response.fault_ids)
+
+    async def heal_all(self) -> tuple[str, ...]:
+        """End all faults and return their ids."""
+        response = await self._call(self._chaos.Heal, chaos_pb2.HealRequest(all=True))
+        return tuple(response.fault_ids)
+
+    # -- log --------------------------------------------------------------------------------------
+
+    async def set_log_level(self, level: str) -> str:
+        """Set the lowest level that the node logs, and return the former one. Raises InvalidParameter."""
+        response = await self._call(self._log.SetLevel, log_pb2.SetLevelRequest(level=level))
+        return str(response.before)
+
+    async def sync_output(self) -> None:
+        """Let the node write all that its containers have printed so far to its output journals."""
+        await self._call(self._log.SyncOutput, log_pb2.SyncOutputRequest())
+
+    # -- inspection -------------------------------------------------------------------------------
+
+    async def status(self) -> NodeStatus:
+        """Return the node's status."""
+        response = await self._call(self._inspection.Status, inspection_pb2.StatusRequest())
+        return record_of(NodeStatus, response)
+
+    async def overview(self) -> tuple[Overview, tuple[ActiveFault, ...], float]:
+        """Return what the live page shows, the active faults, and the seconds of the node's clock."""
+        response = await self._call(self._inspection.Overview, inspection_pb2.OverviewRequest())
+        faults = tuple(active_fault(fault) for fault in response.faults)
+        return msgspec.json.decode(response.overview, type=Overview), faults, response.now
+
+    async def tables(self, segment: str = "") -> tuple[SegmentTables, ...]:
+        """Return the forwarding tables of one segment, or with "" of all. Raises NotFound."""
+        response = await self._call(self._inspection.Tables, inspection_pb2.TablesRequest(segment=segment))
+        return tuple(record_of(SegmentTables, segment) for segment in response.segments)
+
+    async def drops(self) -> tuple[DropCount, ...]:
+        """Return the node's drop counters that are not zero."""
+        response = await self._call(self._inspection.Drops, inspection_pb2.DropsRequest())
+        return tuple(record_of(DropCount, drop) for drop in response.drops)
+
+    async def checker_state(self) -> CheckerState:
+        """Return the node's current state for the checker."""
+        response = await self._call(self._inspection.CheckerState, inspection_pb2.CheckerStateRequest())
+        return checker_state(response)
+
+    @asynccontextmanager
+    async def capture(
+        self, wanted: CaptureFilter
+    ) -> AsyncIterator[AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]]:
+        """Provide matching frames and fault changes; the context opens once the node captures."""
+        call = self._inspection.Capture(message_of(inspection_pb2.CaptureRequest, wanted))
+        try:
+            await self._standing(call)
+            yield _caught(call, self.address)
+        finally:
+            call.cancel()
+
+    async def _standing(self, call: Any) -> None:
+        """Wait until the node has sent its initial metadata, or has refused."""
+        try:
+            async with asyncio.timeout(self._timeout_s):
+                with errors_raised(self.address):
+                    await call.wait_for_connection()
+        except TimeoutError:
+            raise Unreachable(f"no node answers at {self.address} in time") from None
+
+
+async def _caught(call: Any, address: str) -> AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]:
+    with errors_raised(address):
+        async for response in call:
+            yield record_of(Caught, response), fault_changes(response)

@@ -1,0 +1,162 @@
+"""Exchanges probes and announcements with other nodes over gRPC (NodeService)."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncGenerator, AsyncIterator
+from typing import Any
+
+import grpc
+
+from shoal.node.chaos.control import Unanswered
+from shoal.node.edge.grpc.channels import Channels
+from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.edge.tls.handshake_errors import refusal
+from shoal.node.interfaces import Clock, ControlHandler, Telemetry, Unreachable
+from shoal.node.rpc.v1 import node_pb2, node_pb2_grpc
+
+NAME_LENGTH_MAX = 63
+UNANSWERED_S_MAX = 5.0
+"""How long a fault can leave a call without an answer; callers give up sooner."""
+LOOKS_APART_S = 10.0
+"""Time between two checks why a call failed: each check makes a new handshake."""
+
+
+class GrpcControl:
+    """Calls other nodes over gRPC; NodeService answers their calls (see node/interfaces.py).
+
+    With ``credentials``, ``telemetry`` gets an event when a side refuses a certificate.
+    """
+
+    def __init__(
+        self, clock: Clock, credentials: Credentials | None = None, telemetry: Telemetry | None = None
+    ) -> None:
+        self.clock = clock
+        self.answers: ControlHandler | None = None
+        self._channels = Channels(clock, credentials)
+        self._credentials = credentials
+        self._telemetry = telemetry
+        self._looked_at = -LOOKS_APART_S
+
+    async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
+        """See node/interfaces.py. The first round trip to an address includes connecting."""
+        began = self.clock.now()
+        await self._call(address, "Probe", node_pb2.ProbeRequest(sender=sender), timeout_s)
+        return self.clock.now() - began
+
+    async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
+        """See node/interfaces.py."""
+        request = node_pb2.AnnounceRequest(sender=sender, revision=revision)
+        response = await self._call(address, "Announce", request, timeout_s)
+        return int(response.revision)
+
+    async def read_log(
+        self, address: str, *, sender: str, wanted: bytes, timeout_s: float
+    ) -> AsyncGenerator[bytes, None]:
+        """See node/interfaces.py."""
+        request = node_pb2.ReadLogRequest(sender=sender, wanted=wanted)
+        async with self._channels.use(address) as channel:
+            call = node_pb2_grpc.NodeServiceStub(channel).ReadLog(request)
+            try:
+                async with asyncio.timeout(timeout_s):
+                    await call.initial_metadata()
+                async for response in call:
+                    yield response.lines
+            except TimeoutError:
+                raise Unreachable(f"no answer from {address} within {timeout_s:g} s") from None
+            except grpc.aio.AioRpcError as error:
+                raise await self._unreachable(address, error) from error
+            finally:
+                call.cancel()
+
+    def serve(self, answers: ControlHandler) -> None:
+        """See node/interfaces.py."""
+        self.answers = answers
+
+    async def close(self) -> None:
+        """Close all connections."""
+        await self._channels.close()
+
+    async def _call(self, address: str, method: str, request: Any, timeout_s: float) -> Any:
+        async with self._channels.use(address) as channel:
+            try:
+                return await getattr(node_pb2_grpc.NodeServiceStub(channel), method)(
+                    request, timeout=timeout_s
+                )
+            except grpc.aio.AioRpcError as error:
+                raise await self._unreachable(address, error) from error
+
+    async def _unreachable(self, address: str, error: Any) -> Unreachable:
+        code = error.code().name.lower().replace("_", " ")
+        await self._look(address, error)
+        return Unreachable(f"no answer from {address}: {code}: {error.details()}")
+
+    async def _look(self, address: str, error: Any) -> None:
+        """Emit why a call failed if certificates are the reason."""
+        now = self.clock.now()
+        if self._credentials is None or self._telemetry is None or now - self._looked_at < LOOKS_APART_S:
+            return
+        self._looked_at = now
+        if error.code() is grpc.StatusCode.PERMISSION_DENIED:
+            reason = f"{address} refuses the call: {error.details()}"
+        else:
+            reason = await refusal(address, self._credentials, self.clock.wall())
+        if reason:
+            self._telemetry.emit("call.refused", reason=reason)
+
+
+class NodeService:
+    """Answers the calls of other nodes (proto/node/rpc/v1/node.proto)."""
+
+    def __init__(self, control: GrpcControl) -> None:
+        self._control = control
+
+    async def Probe(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See node.proto."""
+        answers = await self._admit(request.sender, context)
+        try:
+            answers.probed(request.sender)
+        except Unreachable as fault:
+            await self._refuse(fault, context)
+        return node_pb2.ProbeResponse()
+
+    async def Announce(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See node.proto."""
+        answers = await self._admit(request.sender, context)
+        revision = 0
+        try:
+            revision = answers.announced(request.sender, request.revision)
+        except Unreachable as fault:
+            await self._refuse(fault, context)
+        return node_pb2.AnnounceResponse(revision=revision)
+
+    async def ReadLog(self, request: Any, context: Any) -> AsyncIterator[Any]:  # noqa: N802 - likewise
+        """See node.proto."""
+        answers = await self._admit(request.sender, context)
+        try:
+            pieces = answers.log_asked(request.sender, request.wanted)
+        except Unreachable as fault:
+            await self._refuse(fault, context)
+            return
+        await context.send_initial_metadata(())
+        async with contextlib.aclosing(pieces):
+            async for piece in pieces:
+                yield node_pb2.ReadLogResponse(lines=piece)
+
+    async def _admit(self, sender: str, context: Any) -> ControlHandler:
+        if not 0 < len(sender) <= NAME_LENGTH_MAX:
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, "the sender's name is missing or too long")
+        if self._control.answers is None:
+            await context.abort(grpc.StatusCode.UNAVAILABLE, "this node is not ready yet")
+        assert self._control.answers is not None
+        return self._control.answers
+
+    async def _refuse(self, fault: Unreachable, context: Any) -> None:
+        """End the call as the fault demands: at once, or after the caller's time is over."""
+        if isinstance(fault, Unanswered):
+            remaining_s = context.time_remaining()
+            await self._control.clock.sleep(
+                UNANSWERED_S_MAX if remaining_s is None else min(remaining_s, UNANSWERED_S_MAX)
+            )
+        await context.abort(grpc.StatusCode.UNAVAILABLE, str(fault))

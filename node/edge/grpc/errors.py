@@ -1,0 +1,43 @@
+"""Converts errors of a node to gRPC status codes and back."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager
+from typing import Any
+
+import grpc
+
+from shoal.node.errors import Conflict, Failed, InvalidParameter, NodeError, NotFound, Unavailable
+from shoal.node.interfaces import Unreachable
+
+# UNAVAILABLE is not here: gRPC itself uses it for a node that it cannot reach.
+CODES: dict[type[NodeError], grpc.StatusCode] = {
+    InvalidParameter: grpc.StatusCode.INVALID_ARGUMENT,
+    NotFound: grpc.StatusCode.NOT_FOUND,
+    Conflict: grpc.StatusCode.ALREADY_EXISTS,
+    Unavailable: grpc.StatusCode.RESOURCE_EXHAUSTED,
+    Failed: grpc.StatusCode.INTERNAL,
+}
+_KINDS = {code: kind for kind, code in CODES.items()}
+_UNREACHABLE = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
+
+
+@asynccontextmanager
+async def errors_told(context: Any) -> AsyncIterator[None]:
+    """End a call with a status code and message when its handler raises a NodeError."""
+    try:
+        yield
+    except NodeError as error:
+        await context.abort(CODES[type(error)], str(error))
+
+
+@contextmanager
+def errors_raised(address: str) -> Iterator[None]:
+    """Convert the status of a failed call to Unreachable or a NodeError."""
+    try:
+        yield
+    except grpc.aio.AioRpcError as error:
+        if error.code() in _UNREACHABLE:
+            raise Unreachable(f"no node answers at {address}: {error.details()}") from error
+        raise _KINDS.get(error.code(), Failed)(error.details() or error.code().name) from error

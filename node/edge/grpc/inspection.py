@@ -1,0 +1,159 @@
+"""Serves the status, tables, drops and captures of a node over gRPC (proto/node/rpc/v1/inspection.proto)."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import grpc
+import msgspec
+
+from shoal.kvstore.errors import StoreError
+from shoal.node.chaos.changes import FaultChanges
+from shoal.node.chaos.table import FaultTable
+from shoal.node.edge.grpc.errors import errors_told
+from shoal.node.edge.grpc.messages import (
+    active_fault_message,
+    caught_message,
+    checker_state_message,
+    message_of,
+    record_of,
+)
+from shoal.node.edge.telemetry.event_log import LogTelemetry
+from shoal.node.errors import Unavailable
+from shoal.node.interfaces import Clock, Telemetry
+from shoal.node.model.capture import CaptureFilter
+from shoal.node.model.overview import Overview
+from shoal.node.model.status import CheckerState, DropCount
+from shoal.node.observe.captures import Captures
+from shoal.node.observe.status import StatusReader
+from shoal.node.rpc.v1 import inspection_pb2 as rpc
+from shoal.node.rpc.v1 import log_pb2
+
+OBSERVERS_MAX = 16
+CAPTURE_PAUSE_S = 0.05
+"""How long frames are collected before they are sent."""
+SILENT_PAUSES_MAX = 2
+"""A capture without news sends a response after so many pauses, so that observers know that nothing came."""
+
+OVERRUN = "underlay_overrun"
+"""The name of the counter for datagrams that the kernel dropped because the node read too late."""
+
+
+@dataclass(eq=False)
+class InspectionService:
+    """Answers calls about the node's state; inspection.proto describes each call."""
+
+    _status: StatusReader
+    _checker_state: Callable[[], Awaitable[CheckerState]]
+    _faults: FaultTable
+    _clock: Clock
+    _overrun: Callable[[], int]
+    """Counts the datagrams that the kernel dropped before the node saw them."""
+    _captures: Captures
+    _overview: Callable[[], Overview]
+    _observers: int = 0
+
+    async def Overview(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See inspection.proto."""
+        now = self._clock.now()
+        faults = [active_fault_message(one) for one in self._faults.list(now) if not one.fault.is_hidden]
+        return rpc.OverviewResponse(overview=msgspec.json.encode(self._overview()), faults=faults, now=now)
+
+    async def Status(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See inspection.proto."""
+        status = msgspec.structs.replace(
+            self._status.read(), memory_bytes=resident_bytes(), now=self._clock.now()
+        )
+        return message_of(rpc.StatusResponse, status)
+
+    async def Tables(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See inspection.proto."""
+        response = rpc.TablesResponse()
+        async with errors_told(context):
+            segments = self._status.tables(request.segment)
+            response.segments.extend(message_of(rpc.SegmentTables, segment) for segment in segments)
+        return response
+
+    async def Drops(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See inspection.proto."""
+        drops = [*self._status.drops()]
+        if overrun := self._overrun():
+            drops.append(DropCount(name=OVERRUN, count=overrun))
+        return rpc.DropsResponse(drops=[message_of(rpc.DropCount, drop) for drop in drops])
+
+    async def CheckerState(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See inspection.proto."""
+        try:
+            return checker_state_message(await self._checker_state())
+        except StoreError as error:
+            await context.abort(grpc.StatusCode.UNAVAILABLE, str(error))
+
+    async def Capture(self, request: Any, context: Any) -> AsyncIterator[Any]:  # noqa: N802
+        """See inspection.proto."""
+        async with errors_told(context):
+            self._check_room()
+            capture = await self._captures.begin(record_of(CaptureFilter, request))
+        self._observers += 1
+        try:
+            await context.send_initial_metadata(())
+            left_out, pauses, told_until = dict[str, int](), SILENT_PAUSES_MAX, 0.0
+            faults = FaultChanges(self._faults)
+            while True:
+                now = self._clock.now()
+                caught, changes = capture.take(), faults.take(now)
+                told_until = told_until if capture.is_behind else now
+                is_news = caught.where or caught.interfaces or changes or caught.left_out != left_out
+                if is_news or pauses >= SILENT_PAUSES_MAX:
+                    left_out, pauses = caught.left_out, 0
+                    yield caught_message(caught, changes, told_until)
+                if not caught.where:
+                    pauses += 1
+                    await self._clock.sleep(CAPTURE_PAUSE_S)
+        finally:
+            self._observers -= 1
+            capture.close()
+
+    def _check_room(self) -> None:
+        if self._observers >= OBSERVERS_MAX:
+            raise Unavailable(f"{OBSERVERS_MAX} observers look at this node already: end one first")
+
+
+def resident_bytes() -> int:
+    """Return the memory of this process in bytes, with its part of shared pages (PSS, proc(5)).
+
+    Forked nodes share most pages: if each counted them in full, the sum would be far too high.
+    """
+    for line in Path("/proc/self/smaps_rollup").read_text().splitlines():
+        if line.startswith("Pss:"):
+            return int(line.split()[1]) * 1024
+    raise AssertionError("smaps_rollup without Pss")
+
+
+class LogService:
+    """Controls the log and the output journals of a running node (proto/node/rpc/v1/log.proto)."""
+
+    def __init__(
+        self, log: LogTelemetry, telemetry: Telemetry, sync_output: Callable[[], None] | None = None
+    ) -> None:
+        self._sync_output = sync_output
+        self._log = log
+        self._telemetry = telemetry
+
+    async def SetLevel(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See log.proto."""
+        response = log_pb2.SetLevelResponse()
+        async with errors_told(context):
+            response.before = self._log.set_level(request.level)
+            self._telemetry.emit("log.level", level_from=response.before, level_to=request.level)
+        return response
+
+    async def SyncOutput(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        """See log.proto."""
+        async with errors_told(context):
+            if self._sync_output is None:
+                raise Unavailable("a simulated node has no output journals")
+            self._sync_output()
+        return log_pb2.SyncOutputResponse()

@@ -1,0 +1,103 @@
+"""Serves the gRPC calls of other nodes and of clients."""
+
+from __future__ import annotations
+
+import errno
+import socket
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import grpc
+
+from shoal.node.edge.tls.authorization import Admission
+from shoal.node.errors import Unavailable
+
+REQUEST_BYTES_MAX = 64 * 1024
+CALLS_MAX = 256
+"""Calls under way at one time; more are refused with RESOURCE_EXHAUSTED."""
+STREAMS_PER_CONNECTION_MAX = 64
+CONNECTIONS_MAX = 512
+"""More are closed at once: anybody on the machine can connect, and each connection needs a file."""
+HANDSHAKE_S = 5.0
+"""How long a caller may take for the TLS handshake."""
+
+OPTIONS = (
+    ("grpc.so_reuseport", 0),  # two nodes on one port would take each other's calls: an error instead
+    ("grpc.max_receive_message_length", REQUEST_BYTES_MAX),
+    ("grpc.max_send_message_length", -1),  # bounded by the tables that answers are made of
+    ("grpc.max_concurrent_streams", STREAMS_PER_CONNECTION_MAX),
+    ("grpc.max_metadata_size", 8 * 1024),
+    # Detects callers that are gone without closing, and lets callers check this node in the same way.
+    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_timeout_ms", 5_000),
+    ("grpc.http2.min_recv_ping_interval_without_data_ms", 5_000),
+)
+
+Services = Mapping[Callable[[Any, Any], None], object]
+"""Services, each with the generated function that adds it to a server."""
+
+
+class RpcServer:
+    """Serves the gRPC services of a node on one port."""
+
+    def __init__(
+        self,
+        address: str,
+        port: int,
+        services: Services,
+        admission: Admission | None = None,
+    ) -> None:
+        """Without ``admission`` it answers everybody, unencrypted."""
+        self._address = address
+        self._port = port
+        self._services = services
+        self._admission = admission
+        self._server: Any = None
+
+    async def start(self) -> None:
+        """Start to answer calls. Raises Unavailable, with advice, if the port cannot be opened."""
+        admission = self._admission
+        strangers = (
+            ("grpc.max_allowed_incoming_connections", CONNECTIONS_MAX),
+            ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_S * 1000)),
+        )
+        server = grpc.aio.server(
+            options=OPTIONS + strangers,
+            maximum_concurrent_rpcs=CALLS_MAX,
+            interceptors=() if admission is None else (admission,),
+        )
+        for register, service in self._services.items():
+            register(service, server)
+        place = f"{self._address}:{self._port}"
+        try:
+            if admission is None:
+                server.add_insecure_port(place)
+            else:
+                server.add_secure_port(place, admission.credentials.for_answers())
+        except RuntimeError as error:
+            raise Unavailable(_explain(self._address, self._port)) from error
+        await server.start()
+        self._server = server
+
+    async def stop(self, grace_s: float) -> None:
+        """Take no more calls, and give running calls ``grace_s`` seconds to end."""
+        if self._server is not None:
+            server, self._server = self._server, None
+            await server.stop(grace_s)
+
+
+def _explain(address: str, port: int) -> str:
+    """Bind again to find out why it failed, because gRPC does not say."""
+    with socket.socket() as attempt:
+        attempt.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            attempt.bind((address, port))
+            attempt.listen()
+        except OSError as error:
+            if error.errno == errno.EADDRINUSE:
+                return (
+                    f"TCP port {port} of {address} is in use: stop what uses it"
+                    f" (see `ss -ltnp src {address}`), or give the node another underlay_address"
+                )
+            return f"cannot open TCP port {port} of {address}: {error.strerror}"
+    return f"cannot open TCP port {port} of {address}: try again"

@@ -1,0 +1,1 @@
+"""The HTTP servers and clients of a node: the Engine API, joining a swarm, and plugins."""

@@ -1,0 +1,320 @@
+"""Serves the Engine API over HTTP, on a unix socket and optionally on a TCP port.
+
+    connection --> aiohttp --> Request --> app.handle --> Response | Stream | Hijack --> connection
+
+When a client disconnects, its streams end. A request that creates, starts or removes something still runs
+to its end. When the server stops, it ends streams and hijacked connections.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ssl
+from collections.abc import AsyncIterator, Coroutine
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Protocol
+
+from aiohttp import WSMsgType, web
+
+from shoal.node.api.http import Answer, Hijack, Request, Response, Stream, json_bytes, json_response
+from shoal.node.edge.http import access_control
+from shoal.node.edge.http.access_control import server_context
+from shoal.node.edge.http.hijack import Finished, hijack
+from shoal.node.edge.sockets import unix_socket
+from shoal.node.edge.tls.authorization import engine_refusal
+from shoal.node.errors import InvalidParameter
+
+BODY_BYTES_MAX = 4 * 1024 * 1024
+HEADER_LINE_BYTES_MAX = 32 * 1024
+"""Limit for the request line, which contains the filters, and for each header."""
+HEADERS_MAX = 100
+CONNECTIONS_MAX = 512
+BODY_S = 30.0
+"""How long the body of a request may take to arrive."""
+IDLE_S = 75.0
+"""How long a connection without a request stays open."""
+LINGER_S = 1.0
+"""How long a refused body is still read, so that the client can read the reason."""
+MESSAGE_BYTES_MAX = 64 * 1024
+"""Limit for the messages of websockets."""
+STOP_S = 1.5
+"""How long running requests may take when the server stops."""
+
+
+class Application(Protocol):
+    """Answers the requests of the Engine API. See App (node/api/app.py)."""
+
+    def streams(self, request: Request) -> bool:
+        """Whether the body of a request is to be given piece by piece."""
+
+    async def handle(self, request: Request) -> Answer:
+        """Answer a request."""
+
+
+class HttpServer:
+    """Serves the Engine API on a unix socket, and over TCP if an address is given."""
+
+    def __init__(
+        self, app: Application, path: Path, address: str = "", certificates: Path | None = None
+    ) -> None:
+        """``address`` is the host:port for TCP; "" means no TCP.
+
+        With a directory of ``certificates``, only clients with a certificate can connect there.
+        """
+        self._certificates = certificates
+        self._app = app
+        self._path = path
+        self._address = address
+        self._listening: list[asyncio.Server] = []
+        self._file: tuple[int, int] | None = None
+        self._http: web.Server | None = None
+        self._stopping = asyncio.Event()
+        self._working: dict[asyncio.Task[Answer], None] = {}
+        """Requests that are being answered, whether or not their client is still there."""
+
+    async def start(self) -> None:
+        """Start to listen. Raises OSError, with a message that names the path or address."""
+        listening = unix_socket.listen(self._path)
+        self._file = unix_socket.identity(self._path)
+        self._http = web.Server(
+            self._serve,
+            handler_cancellation=True,
+            access_log=None,
+            logger=access_control.SILENT,
+            tcp_keepalive=False,
+            keepalive_timeout=IDLE_S,
+            max_line_size=HEADER_LINE_BYTES_MAX,
+            max_field_size=HEADER_LINE_BYTES_MAX,
+            max_headers=HEADERS_MAX,
+            lingering_time=LINGER_S,
+            auto_decompress=False,
+        )
+        loop = asyncio.get_running_loop()
+        self._listening.append(await loop.create_unix_server(self._accept, sock=listening))
+        if self._address:
+            host, _, port = self._address.rpartition(":")
+            context = (
+                server_context(self._certificates, verifies_clients=True) if self._certificates else None
+            )
+            self._listening.append(await loop.create_server(self._accept, host, int(port), ssl=context))
+
+    def _accept(self) -> asyncio.Protocol:
+        """Return the protocol for a new connection."""
+        assert self._http is not None
+        if len(self._http.connections) >= CONNECTIONS_MAX:
+            return _Refusal()
+        return self._http()
+
+    async def stop(self) -> None:
+        """Stop listening, end all streams, and wait a short time for other requests."""
+        if self._http is None:
+            return
+        for each in self._listening:
+            each.close()
+        if self._file is not None and unix_socket.identity(self._path) == self._file:
+            self._path.unlink(missing_ok=True)
+        self._stopping.set()
+        self._http.pre_shutdown()
+        await self._http.shutdown(STOP_S)
+        for task in list(self._working):
+            task.cancel()
+        if self._working:
+            await asyncio.wait(list(self._working), timeout=STOP_S)
+
+    # -- one request ------------------------------------------------------------------------------
+
+    async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
+        # Browsers cannot reach the unix socket, and its clients send any text as Host.
+        name = self._address.rpartition(":")[0]
+        if request.remote and (reason := access_control.refusal(request.headers, name)):
+            return _refused(403, reason)
+        if reason := _certificate_refusal(request):
+            return _refused(403, reason)
+        asked = Request.of(request.method, request.raw_path, request.headers, b"")
+        if self._app.streams(asked):
+            return await self._reply(request, replace(asked, pieces=_pieces(request)))
+        try:
+            async with asyncio.timeout(BODY_S):
+                body = await _read_body(request)
+        except (TimeoutError, web.RequestPayloadError):
+            return _refused(400, "the body of the request did not arrive, or not whole")
+        if body is None:
+            return _refused(413, f"the body of the request has more than {BODY_BYTES_MAX} bytes")
+        return await self._reply(request, replace(asked, body=body))
+
+    async def _reply(self, request: web.BaseRequest, asked: Request) -> web.StreamResponse:
+        answer = await self._ask(asked)
+        if isinstance(answer, Response):
+            return web.Response(status=answer.status, body=answer.body, headers=answer.headers)
+        try:
+            if isinstance(answer, Hijack) and answer.websocket:
+                socket = await open_websocket(request)
+                await self._until_stopped(_talk(socket, answer))
+                return socket
+            if isinstance(answer, Hijack):
+                await self._until_stopped(hijack(request, answer))
+                return Finished()
+            return await self._stream(request, answer)
+        finally:
+            answer.close()
+
+    async def _ask(self, request: Request) -> Answer:
+        """Return the app's answer. If the client disconnects, the work still continues."""
+        loop = asyncio.get_running_loop()
+        work = loop.create_task(self._app.handle(request))
+        self._working[work] = None
+        work.add_done_callback(self._done)
+        try:
+            await asyncio.wait((work,))
+        except asyncio.CancelledError:
+            work.add_done_callback(_discard)
+            raise
+        if work.cancelled():
+            return json_response({"message": "the node stops"}, 503)
+        if (error := work.exception()) is not None:
+            place = f"{request.method} {request.path}"
+            loop.call_exception_handler({"message": f"{place} failed", "exception": error})
+            return json_response({"message": f"{place} met a bug in the node: {error!r}"}, 500)
+        return work.result()
+
+    def _done(self, work: asyncio.Task[Answer]) -> None:
+        self._working.pop(work, None)
+
+    async def _stream(self, request: web.BaseRequest, answer: Stream) -> web.StreamResponse:
+        """Send the head at once, then the content piece by piece."""
+        response = web.StreamResponse(headers=answer.headers)
+        await response.prepare(request)
+        await self._until_stopped(_pump(response, answer))
+        await response.write_eof()
+        return response
+
+    async def _until_stopped(self, work: Coroutine[Any, Any, None]) -> None:
+        """Run ``work`` until it ends or the server stops."""
+        loop = asyncio.get_running_loop()
+        working, stopping = loop.create_task(work), loop.create_task(self._stopping.wait())
+        try:
+            await asyncio.wait((working, stopping), return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            stopping.cancel()
+            working.cancel()
+            await asyncio.wait((working,))
+        if working.cancelled() or (error := working.exception()) is None:
+            return
+        if not isinstance(error, ConnectionError):
+            loop.call_exception_handler({"message": "a stream broke off", "exception": error})
+
+
+async def _read_body(request: web.BaseRequest) -> bytes | None:
+    """Return the whole body, or None if it is too large. Raises RequestPayloadError."""
+    body = bytearray()
+    async for chunk in request.content.iter_any():
+        body += chunk
+        if len(body) > BODY_BYTES_MAX:
+            return None
+    return bytes(body)
+
+
+async def _pieces(request: web.BaseRequest) -> AsyncIterator[bytes]:
+    """Give the body piece by piece. Raises InvalidParameter if the client sends nothing more."""
+    while True:
+        try:
+            async with asyncio.timeout(BODY_S):
+                piece = await request.content.readany()
+        except (TimeoutError, web.RequestPayloadError):
+            raise InvalidParameter("the body of the request did not arrive, or not whole") from None
+        if not piece:
+            return
+        yield piece
+
+
+async def _pump(response: web.StreamResponse, answer: Stream) -> None:
+    async with contextlib.aclosing(answer.pieces) as pieces:
+        async for piece in pieces:
+            await response.write(piece)
+
+
+async def _talk(socket: web.WebSocketResponse, answer: Hijack) -> None:
+    await answer.talk(WebSocket(socket))
+    await socket.close()
+
+
+def _certificate_refusal(request: web.BaseRequest) -> str:
+    """Return why a caller over TLS is refused, or ""."""
+    connection = request.get_extra_info("ssl_object")
+    if connection is None:
+        return ""
+    return engine_refusal(ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True)).encode())
+
+
+def _refused(status: int, sentence: str) -> web.Response:
+    """Return an error for a request that does not reach the app."""
+    answer = json_response({"message": sentence}, status)
+    response = web.Response(status=status, body=answer.body, headers=answer.headers)
+    response.force_close()
+    return response
+
+
+def _discard(work: asyncio.Task[Answer]) -> None:
+    """Close an answer whose client is gone; report an error."""
+    if work.cancelled():
+        return
+    if (error := work.exception()) is not None:
+        work.get_loop().call_exception_handler({"message": "a request failed", "exception": error})
+    elif not isinstance(answer := work.result(), Response):
+        answer.close()
+
+
+class _Refusal(asyncio.Protocol):
+    """Answers that there are too many connections, and closes."""
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Answer without waiting for a request. Input is still read, or the answer would be lost."""
+        body = json_bytes({"message": "too many connections to this node: close some and try again"})
+        head = (
+            "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\n"
+            f"Connection: close\r\nContent-Length: {len(body)}\r\n\r\n"
+        )
+        assert isinstance(transport, asyncio.Transport)
+        transport.write(head.encode() + body)
+        transport.write_eof()
+        asyncio.get_running_loop().call_later(LINGER_S, transport.close)
+
+
+class WebSocket:
+    """Connects a client to a program's terminal (RFC 6455; see Connection in node/api/http.py).
+
+    It has no half-close.
+    """
+
+    def __init__(self, socket: web.WebSocketResponse) -> None:
+        self._socket = socket
+        self._gone = asyncio.Event()
+
+    async def read(self) -> bytes:
+        """Return the client's next message; b"" once it is gone."""
+        while not self._gone.is_set():
+            message = await self._socket.receive()
+            if message.type not in (WSMsgType.BINARY, WSMsgType.TEXT):
+                self._gone.set()
+            elif message.data:
+                return message.data.encode() if isinstance(message.data, str) else bytes(message.data)
+        return b""
+
+    async def write(self, data: bytes) -> None:
+        """Send a message, waiting while the client is slow. Raises ConnectionResetError when it is gone."""
+        if self._socket.closed:
+            raise ConnectionResetError("the client is gone")
+        await self._socket.send_bytes(data)
+
+    async def gone(self) -> None:
+        """Return when the client neither sends nor receives any more."""
+        await self._gone.wait()
+
+
+async def open_websocket(request: web.BaseRequest) -> web.WebSocketResponse:
+    """Accept a websocket. Raises HTTPBadRequest if the request does not ask for one."""
+    socket = web.WebSocketResponse(max_msg_size=MESSAGE_BYTES_MAX)
+    await socket.prepare(request)
+    return socket

@@ -1,0 +1,177 @@
+"""Carries raw bytes between a client and a program's terminal after an HTTP request.
+
+    client ---- POST .../attach, Upgrade: tcp ----> aiohttp
+    client <--- HTTP/1.1 101 UPGRADED ------------- here on: Hijacked, its own asyncio.Protocol
+    client <================ bytes ===============> Hijacked <== talk ==> a program's terminal
+
+It has its own protocol, because aiohttp's closes the connection after the client's last byte (half-close),
+when the program may still answer. Input that a client sends before it has the 101 is lost: no client does
+that, and aiohttp would read it as another request.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import select
+
+from aiohttp import web
+
+from shoal.node.api.http import Hijack
+from shoal.node.edge.http import send_queue
+
+UNREAD_MAX = 64 * 1024
+"""Unread bytes of the client; above this its socket is not read until the program catches up."""
+HEAD_PAUSE_S = 0.01
+"""Pause between the head and the first output: docker-py loses output that it receives together with the
+head."""
+HEAD_PAUSE_ELSEWHERE_S = 0.1
+"""The same for a client on another machine, which may read the head later. A real engine takes about as long
+to begin."""
+LINGER_S = 2.0
+"""How long a client may take to close after the last output. If this side closed at once while input is on
+its way, the client would lose output that it has not read yet."""
+
+_UPGRADED = "HTTP/1.1 101 UPGRADED\r\nContent-Type: {}\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"
+_PLAIN = "HTTP/1.1 200 OK\r\nContent-Type: {}\r\n\r\n"
+
+
+class Hijacked(asyncio.Protocol):
+    """Reads and writes the bytes of a hijacked connection (see Connection in node/api/http.py)."""
+
+    def __init__(self, transport: asyncio.Transport) -> None:
+        self._transport = transport
+        self._unread = bytearray()
+        self._at_end = False
+        self._readable = asyncio.Event()
+        self._writable = asyncio.Event()
+        self._gone = asyncio.Event()
+        self._hangup: select.epoll | None = None
+        self._writable.set()
+        transport.set_protocol(self)
+        transport.resume_reading()
+
+    # -- called by the event loop -----------------------------------------------------------------
+
+    def data_received(self, data: bytes) -> None:
+        """Keep bytes from the client; pause reading when there are too many."""
+        self._unread += data
+        if len(self._unread) > UNREAD_MAX:
+            self._transport.pause_reading()
+        self._readable.set()
+
+    def eof_received(self) -> bool:
+        """Note that the client sends no more; it may still read."""
+        self._at_end = True
+        self._readable.set()
+        self._watch_hangup()
+        return True
+
+    def _watch_hangup(self) -> None:
+        """Notice when the client disconnects: after its last byte the event loop does not."""
+        if self._hangup is None and not self._gone.is_set():
+            self._hangup = select.epoll()
+            self._hangup.register(self._transport.get_extra_info("socket").fileno(), 0)  # hang-ups only
+            asyncio.get_running_loop().add_reader(self._hangup.fileno(), self._leave)
+
+    def pause_writing(self) -> None:
+        """Make ``write`` wait, because the client reads too slowly."""
+        self._writable.clear()
+
+    def resume_writing(self) -> None:
+        """Let ``write`` continue."""
+        self._writable.set()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Note that the connection is closed."""
+        self._leave()
+
+    def _leave(self) -> None:
+        self._at_end = True
+        for condition in (self._gone, self._readable, self._writable):
+            condition.set()
+        if self._hangup is not None:
+            asyncio.get_running_loop().remove_reader(self._hangup.fileno())
+            self._hangup.close()
+            self._hangup = None
+
+    # -- called by the conversation ---------------------------------------------------------------
+
+    async def read(self) -> bytes:
+        """Return the client's next bytes; b"" once it sends no more, or is gone."""
+        while not self._unread and not self._at_end:
+            self._readable.clear()
+            await self._readable.wait()
+        data = bytes(self._unread)
+        self._unread.clear()
+        if not self._at_end:
+            self._transport.resume_reading()
+        return data
+
+    async def write(self, data: bytes) -> None:
+        """Send, waiting while the client is slow. Raises ConnectionResetError when it is gone."""
+        if not self._gone.is_set():
+            self._transport.write(data)
+            await self._writable.wait()
+        if self._gone.is_set():
+            raise ConnectionResetError("the client is gone")
+
+    async def gone(self) -> None:
+        """Return when the client neither sends nor receives any more."""
+        await self._gone.wait()
+
+    async def finish(self) -> None:
+        """End the output, and give the client time to read it and close."""
+        if self._gone.is_set():
+            return
+        self._transport.write_eof()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(LINGER_S):
+                while await self.read():
+                    pass  # late input is dropped
+
+    def close(self) -> None:
+        """Close the connection without waiting for the client."""
+        self._transport.close()
+        self._leave()
+
+
+class Finished(web.StreamResponse):
+    """Tells aiohttp that the answer was sent already."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.force_close()
+
+    async def prepare(self, request: web.BaseRequest) -> None:
+        """Send no head."""
+
+    async def write_eof(self, data: bytes = b"") -> None:
+        """Send no end."""
+
+
+async def _head_read(client: object) -> None:
+    """Wait until the client has read the head; where this is unknown, wait for a fixed time."""
+    await asyncio.sleep(HEAD_PAUSE_S)
+    while left := send_queue.by_client(client):  # noqa: ASYNC110 - nothing tells when it has been read
+        await asyncio.sleep(HEAD_PAUSE_S)
+    if left is None:
+        await asyncio.sleep(HEAD_PAUSE_ELSEWHERE_S - HEAD_PAUSE_S)
+
+
+async def hijack(request: web.BaseRequest, answer: Hijack) -> None:
+    """Take the connection over from aiohttp, and return when it has ended."""
+    handler, transport = request.protocol, request.transport
+    if transport is None:
+        return
+    connection = Hijacked(transport)
+    try:
+        head = _UPGRADED if answer.upgrades else _PLAIN
+        transport.write(head.format(answer.content_type).encode())
+        await _head_read(transport.get_extra_info("socket"))
+        await answer.talk(connection)
+        await connection.finish()
+    finally:
+        connection.close()
+        # aiohttp counts the connection as open until its own protocol hears that it is lost.
+        asyncio.get_running_loop().call_soon(handler.connection_lost, None)

@@ -1,0 +1,110 @@
+"""Joins a swarm with a join token, once, and stores the certificates and settings that it gets.
+
+    token --> GET /authority, from any server: does the fingerprint match?
+          --> POST /certificate, to a manager with a certificate of that authority: secret, signing request
+          --> directory/certificates/, directory/swarm.json
+
+Nobody else gets the secret, and the key never leaves the node.
+"""
+
+from __future__ import annotations
+
+import ssl
+from pathlib import Path
+
+import aiohttp
+import msgspec
+
+from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
+from shoal.node.errors import InvalidParameter, Unavailable
+from shoal.node.model.join_token import fingerprint, parse
+from shoal.node.model.member import Role
+from shoal.node.swarm.joining import JoinRequest, JoinResponse
+from shoal.stored_formats import JOINED_SWARM, UnknownFormat
+
+ANSWER_BYTES_MAX = 64 * 1024
+TIMEOUT_S = 10.0
+
+
+class Joined(msgspec.Struct, frozen=True):
+    """Holds what a node stores about its swarm, besides the certificates."""
+
+    role: Role
+    store: tuple[str, ...]
+
+
+async def joined(config: NodeConfig) -> NodeConfig:
+    """Return the configuration with the swarm's settings; join first if necessary. Raises NodeError."""
+    kept = config.directory / "swarm.json"
+    if config.store or not (kept.exists() or config.join):
+        return config
+    certificates = config.directory / "certificates"
+    if not kept.exists():
+        response = await _join(config, certificates)
+        draft = kept.with_suffix(".new")
+        draft.write_bytes(JOINED_SWARM.marked(msgspec.json.encode(Joined(response.role, response.store))))
+        draft.replace(kept)
+    try:
+        swarm = msgspec.json.decode(JOINED_SWARM.checked(kept.read_bytes(), kept), type=Joined)
+    except UnknownFormat as error:
+        raise Unavailable(str(error)) from None
+    except (OSError, msgspec.MsgspecError) as error:
+        raise Unavailable(f"{kept} cannot be read ({error}): remove it, and join again") from None
+    return msgspec.structs.replace(config, store=swarm.store, role=swarm.role, certificates=certificates)
+
+
+async def _join(config: NodeConfig, certificates: Path) -> JoinResponse:
+    from shoal.node.edge.tls import x509  # slow to import, and needed only to join
+
+    token = parse(config.join_token)
+    if token is None:
+        raise InvalidParameter('invalid join token: "docker swarm join-token worker" on a manager shows one')
+    expected, secret = token
+    timeout = aiohttp.ClientTimeout(total=TIMEOUT_S)
+    try:
+        async with aiohttp.ClientSession(f"https://{config.join}", timeout=timeout) as session:
+            async with session.get("/authority", ssl=False) as answer:
+                authority = await _body(answer)
+            if fingerprint(authority) != expected:
+                raise InvalidParameter(
+                    f"remote CA does not match fingerprint. Expected: {int(expected, 36):064x}"
+                )
+            key = x509.new_key()
+            signing_request = x509.signing_request(key, config.name).decode()
+            request = JoinRequest(secret, config.name, config.underlay_address, signing_request)
+            context = ssl.create_default_context(cadata=authority.decode())
+            async with session.post(
+                "/certificate", data=msgspec.json.encode(request), ssl=context, server_hostname=x509.MANAGER
+            ) as answer:
+                body = await _body(answer)
+                if answer.status != 200:
+                    raise InvalidParameter(f"{config.join} does not let this node in: {_message(body)}")
+                response = msgspec.json.decode(body, type=JoinResponse)
+    except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
+        raise Unavailable(f"cannot join the swarm at {config.join}: {error or 'no answer in time'}") from None
+    _keep(certificates, {AUTHORITIES: authority, KEY: key, CERTIFICATE: response.certificate.encode()})
+    return response
+
+
+async def _body(answer: aiohttp.ClientResponse) -> bytes:
+    """Return the body of an answer. Raises ValueError if it is too long."""
+    body = b""
+    async for piece in answer.content.iter_any():
+        body += piece
+        if len(body) > ANSWER_BYTES_MAX:
+            raise ValueError(f"its answer has more than {ANSWER_BYTES_MAX} bytes")
+    return body
+
+
+def _keep(certificates: Path, files: dict[str, bytes]) -> None:
+    """Write the files; because of the node's umask, only its user can read them."""
+    certificates.mkdir(exist_ok=True)
+    for name, content in files.items():
+        (certificates / name).write_bytes(content)
+
+
+def _message(body: bytes) -> str:
+    try:
+        return str(msgspec.json.decode(body)["message"])
+    except (msgspec.MsgspecError, KeyError, TypeError):
+        return "it does not say why"

@@ -1,0 +1,174 @@
+"""Gives certificates to new nodes over HTTPS; they need none to connect.
+
+    GET  /authority      the authority's certificate, which the token's fingerprint names
+    POST /certificate    a JoinRequest --> JoinResponse: the certificate, the role, where the store is
+
+It runs on managers that hold the authority's key. Anybody can connect, so bodies, connections and wrong
+secrets are limited.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from ipaddress import AddressValueError, IPv4Address
+from pathlib import Path
+
+import msgspec
+from aiohttp import web
+
+from shoal.node.config import AUTHORITIES, AUTHORITY_KEY, NodeConfig
+from shoal.node.edge.http import access_control
+from shoal.node.edge.http.access_control import server_context
+from shoal.node.edge.tls import x509
+from shoal.node.errors import Conflict, InvalidParameter, NodeError, Unavailable
+from shoal.node.interfaces import Clock, Telemetry
+from shoal.node.model.join_token import fingerprint
+from shoal.node.swarm.joining import JoinRequest, JoinResponse
+from shoal.node.swarm.swarm import Swarm
+from shoal.node.tasks import start_task
+
+BODY_BYTES_MAX = 16 * 1024
+BODY_S = 5.0
+REFUSALS_MAX = 10
+"""Wrong requests from one address within REFUSALS_S seconds; further requests are refused."""
+REFUSALS_S = 60.0
+OFFER_AGAIN_S = 1.0
+CALLERS_MAX = 1024
+"""Number of addresses whose refusals are counted."""
+
+
+class JoinServer:
+    """Gives certificates to new nodes that have a join token."""
+
+    def __init__(self, config: NodeConfig, swarm: Swarm, clock: Clock, telemetry: Telemetry) -> None:
+        """Load the authority's files. Raises Unavailable if they cannot be used."""
+        assert config.authority is not None
+        self._config = config
+        self._swarm = swarm
+        self._clock = clock
+        self._telemetry = telemetry
+        self._authority = _key_pair(config.authority)
+        self._refusals: dict[str, list[float]] = {}
+        self._offering: asyncio.Task[None] | None = None
+        self._listening: asyncio.Server | None = None
+        self._http = web.Server(self._answer, access_log=None, logger=access_control.SILENT)
+
+    async def start(self) -> None:
+        """Offer join tokens, and answer nodes that bring one. Raises OSError."""
+        self._offering = start_task(self._offer(), "join tokens")
+        assert self._config.certificates is not None
+        self._listening = await asyncio.get_running_loop().create_server(
+            lambda: access_control.accept(self._http),
+            self._config.listens_at,
+            self._config.join_port,
+            ssl=server_context(self._config.certificates),
+            ssl_handshake_timeout=BODY_S,
+        )
+
+    async def _offer(self) -> None:
+        """Offer join tokens as soon as the store can be changed."""
+        while True:
+            try:
+                return await self._swarm.offer_tokens(fingerprint(self._authority.certificate))
+            except Unavailable:
+                await self._clock.sleep(OFFER_AGAIN_S)
+
+    async def stop(self) -> None:
+        """Stop answering."""
+        if self._offering is not None:
+            self._offering.cancel()
+        if self._listening is not None:
+            self._listening.close()
+        await self._http.shutdown(0)
+
+    # -- one request ------------------------------------------------------------------------------
+
+    async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        match request.method, request.path:
+            case "GET", "/authority":
+                return web.Response(body=self._authority.certificate)
+            case "POST", "/certificate":
+                return await self._answer_certificate(request)
+        return web.Response(status=404)
+
+    async def _answer_certificate(self, request: web.BaseRequest) -> web.Response:
+        caller = request.remote or ""
+        try:
+            self._check_patience(caller)
+            async with asyncio.timeout(BODY_S):
+                asked = await _read_request(request)
+            self._check_patience(caller)  # other requests of this caller may have failed meanwhile
+            welcome = await self._sign(asked)
+        except _Exhausted as error:
+            return _said(429, str(error))
+        except (NodeError, TimeoutError) as error:
+            self._count_refusal(caller)
+            self._telemetry.emit("join.refused", caller=caller, reason=str(error) or "too slow")
+            return _said(
+                409 if isinstance(error, Conflict) else 400, str(error) or "the request came too slowly"
+            )
+        self._telemetry.emit("join.welcomed", caller=caller, name=asked.name, role=welcome.role)
+        return web.Response(body=msgspec.json.encode(welcome), content_type="application/json")
+
+    def _recent(self, caller: str) -> list[float]:
+        now = self._clock.now()
+        return [at for at in self._refusals.get(caller, ()) if now - at < REFUSALS_S]
+
+    def _check_patience(self, caller: str) -> None:
+        if len(self._recent(caller)) >= REFUSALS_MAX:
+            raise _Exhausted(f"too many wrong attempts from {caller}: wait a minute")
+
+    def _count_refusal(self, caller: str) -> None:
+        refusals = [*self._recent(caller), self._clock.now()]
+        self._refusals.pop(caller, None)
+        while len(self._refusals) >= CALLERS_MAX:
+            del self._refusals[next(iter(self._refusals))]
+        self._refusals[caller] = refusals
+
+    async def _sign(self, asked: JoinRequest) -> JoinResponse:
+        """Sign a certificate for a new node. Raises InvalidParameter, Conflict, Unavailable."""
+        role = self._swarm.admit(asked)
+        try:
+            IPv4Address(asked.address)
+            subject = x509.Subject(asked.name, role, (), (asked.address,))
+            certificate = x509.signed(
+                self._authority, asked.signing_request.encode(), subject, self._clock.wall()
+            )
+        except (x509.BadCertificate, AddressValueError) as error:
+            raise InvalidParameter(str(error)) from None
+        await self._swarm.reserve(asked)
+        return JoinResponse(certificate.decode(), role, self._config.store)
+
+
+class _Exhausted(Exception):
+    """Refuses a caller that sent too many wrong requests."""
+
+
+async def _read_request(request: web.BaseRequest) -> JoinRequest:
+    body = b""
+    async for piece in request.content.iter_any():
+        body += piece
+        if len(body) > BODY_BYTES_MAX:
+            raise InvalidParameter(f"the request has more than {BODY_BYTES_MAX} bytes")
+    try:
+        return msgspec.json.decode(body, type=JoinRequest)
+    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
+        raise InvalidParameter(f"this is no request to join: {error}") from None
+
+
+def _said(status: int, sentence: str) -> web.Response:
+    return web.json_response({"message": sentence}, status=status)
+
+
+def _key_pair(authority: Path) -> x509.KeyPair:
+    """Load the authority's certificate and key. Raises Unavailable if they are missing or do not match."""
+    reason = f"{AUTHORITY_KEY} is not the key of {AUTHORITIES}"
+    try:
+        key_pair = x509.KeyPair(
+            (authority / AUTHORITIES).read_bytes(), (authority / AUTHORITY_KEY).read_bytes()
+        )
+        if x509.belong_together(key_pair):
+            return key_pair
+    except (OSError, x509.BadCertificate) as error:
+        reason = str(error)
+    raise Unavailable(f"the authority in {authority}, by which others are let in, is of no use: {reason}")

@@ -1,0 +1,1 @@
+"""Starts the keeper of a node (../keeper), and sends it requests."""

@@ -1,0 +1,176 @@
+"""Starts the keeper of a node (node/edge/keeper), and asks it for things."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+from collections import deque
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from shoal.node.edge.keeper import messages
+from shoal.node.edge.keeper_client import start as keeper_start
+from shoal.node.errors import Failed
+
+if TYPE_CHECKING:  # who only deletes files needs no packets
+    from shoal.node.edge.fast_path.client import DirectTraffic, FabricConnection
+    from shoal.node.edge.veth.wire import Wires
+
+ANSWER_S = 60.0
+"""The keeper answers in milliseconds; it takes longer when the machine is overloaded."""
+
+
+class KeeperError(Failed, OSError):
+    """The keeper could not do what was asked; the text says why. To who uses a socket, it is an OSError."""
+
+    def __init__(self, reason: str, number: int | None = None) -> None:
+        """``number`` is that of the system's error (errno(3)), if there is one."""
+        super().__init__(reason)
+        self.number = number
+
+
+class End(NamedTuple):
+    """How a program has ended."""
+
+    code: int
+    out_of_memory: bool = False
+    """The kernel has killed a program of its container because the container's memory was full."""
+
+
+class KeeperClient:
+    """The connection to a keeper. Create it with ``start``."""
+
+    def __init__(self, connection: socket.socket, lacking: str) -> None:
+        self.lacking = lacking
+        """What to do so that containers have more users than root; "" if they have."""
+        self.crash_listeners: list[Callable[[], None]] = []
+        """They are called if the keeper ends, and nobody has closed the connection."""
+        self.wires: Wires | None = None
+        """They carry the frames of the keeper's containers."""
+        self.direct: DirectTraffic | None = None
+        """It lets frames go through the kernel; None without a fabric."""
+        self._connection = connection
+        self._unsent: deque[tuple[dict[str, Any], list[int]]] = deque()
+        """Messages, and copies of their open files."""
+        self._number = 0
+        self._waiting: dict[int, asyncio.Future[tuple[dict[str, Any], list[int]]]] = {}
+        self._ended: dict[str, asyncio.Future[End]] = {}
+        asyncio.get_running_loop().add_reader(connection.fileno(), self._hear)
+
+    @classmethod
+    async def start(cls, directory: Path) -> KeeperClient:
+        """Start a keeper for the node with this directory. Raises Unavailable with what is missing."""
+        return cls(*await keeper_start.start(directory))
+
+    @classmethod
+    async def join(cls, directory: Path, fabric: FabricConnection) -> KeeperClient | None:
+        """Start a keeper in the namespaces of the fabric; None if it cannot live there."""
+        connection = await keeper_start.join(directory, fabric)
+        return None if connection is None else cls(connection, fabric.lacking)
+
+    async def ask(
+        self, what: str, files: Sequence[int] = (), patience_s: float | None = ANSWER_S, **fields: Any
+    ) -> tuple[dict[str, Any], list[int]]:
+        """Ask for something; returns the answer, and the open files that come with it. Raises KeeperError."""
+        self._number += 1
+        number = self._number
+        future: asyncio.Future[tuple[dict[str, Any], list[int]]] = asyncio.get_running_loop().create_future()
+        self._waiting[number] = future
+        self._send({"do": what, "number": number, **fields}, files)
+        try:
+            async with asyncio.timeout(patience_s):
+                answer, opened = await future
+        except TimeoutError:
+            raise KeeperError(f"no answer within {ANSWER_S:g} s") from None
+        finally:
+            self._waiting.pop(number, None)
+        if "error" in answer:
+            raise KeeperError(answer["error"], answer.get("errno"))
+        return answer, opened
+
+    def tell(self, what: str, **fields: Any) -> None:
+        """Ask for something, in order with all requests, and do not wait for it."""
+        self._send({"do": what, "number": 0, **fields}, ())
+
+    def _send(self, message: dict[str, Any], files: Sequence[int]) -> None:
+        if self.is_closed:
+            raise KeeperError("the keeper has ended")
+        self._unsent.append((message, [os.dup(file) for file in files]))
+        self._send_waiting()
+
+    def _send_waiting(self) -> None:
+        """Send what waits, or go on when the keeper has read what it has."""
+        loop = asyncio.get_running_loop()
+        loop.remove_writer(self._connection.fileno())
+        while self._unsent:
+            message, files = self._unsent[0]
+            try:
+                messages.send(self._connection, message, files)
+            except BlockingIOError:
+                loop.add_writer(self._connection.fileno(), self._send_waiting)
+                return
+            except OSError:
+                return  # it has ended, and _hear will notice
+            self._unsent.popleft()
+            for file in files:
+                os.close(file)
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the keeper has ended."""
+        return self._connection.fileno() < 0
+
+    def ended(self, name: str) -> asyncio.Future[End]:
+        """A future for the end of a program; ask for it before the program starts."""
+        future = self._ended[name] = asyncio.get_running_loop().create_future()
+        future.add_done_callback(lambda _: self._ended.pop(name, None))  # also if it could not start
+        return future
+
+    def _hear(self) -> None:
+        try:
+            message, opened = messages.receive(self._connection)
+        except BlockingIOError:
+            return
+        except OSError:
+            message, opened = None, []
+        if message is None:
+            self.close()
+            for listener in self.crash_listeners:
+                listener()
+            return
+        if "event" in message:
+            future = self._ended.get(message["name"])
+            if future is not None and not future.done():
+                future.set_result(End(message["code"], message["out_of_memory"]))
+            return
+        waiting = self._waiting.get(message.pop("number"))
+        if waiting is not None and not waiting.done():
+            waiting.set_result((message, opened))
+            return
+        for file in opened:  # nobody waits for them any more
+            os.close(file)
+
+    def close(self) -> None:
+        """End the keeper, and with it all its containers."""
+        if self.is_closed:
+            return
+        loop, connection = asyncio.get_running_loop(), self._connection.fileno()
+        loop.remove_reader(connection)
+        loop.remove_writer(connection)
+        self._connection.close()
+        for _, files in self._unsent:
+            for file in files:
+                os.close(file)
+        self._unsent.clear()
+        if self.direct is not None:
+            self.direct.close()
+        if self.wires is not None:
+            self.wires.close()
+        for future in self._ended.values():
+            if not future.done():
+                future.set_result(End(137))
+        for waiting in self._waiting.values():
+            if not waiting.done():
+                waiting.set_result(({"error": "the keeper has ended"}, []))

@@ -1,0 +1,198 @@
+"""Starts the keeper of a node in namespaces of its own.
+
+    python --(new user namespace)--> the others --> keeper     what most systems and root allow
+    crun ----(all namespaces)---------------------> keeper     Ubuntu 24.04 allows them only to crun
+
+What a machine lacks is found out by trying. The first step that failed chooses the message.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import shutil
+import socket
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from shoal.linux import crun, namespaces
+from shoal.node.edge.keeper import user_ids
+from shoal.node.edge.keeper.control_groups import PLACE, UNIT
+from shoal.node.edge.keeper.user_ids import UserIds
+from shoal.node.errors import Unavailable
+from shoal.packages import install_command
+
+if TYPE_CHECKING:
+    from shoal.node.edge.fast_path.client import FabricConnection
+
+START_S = 10.0
+GREETING_BYTES_MAX = 65_536
+
+_PROGRAM = """\
+import sys
+sys.path.append(sys.argv[1])
+from shoal.node.edge.keeper.main import main
+main(*sys.argv[2:])
+"""
+PACKAGES = ("crun", "uidmap", "iproute2")
+_STEPS_INSIDE = ("ip", "veth", "overlay")
+"""If one of them fails, the namespaces are there."""
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """What a keeper said that could not start."""
+
+    step: str
+    errno: int
+    words: str
+
+
+def is_keeper_of(directory: Path, arguments: Sequence[str]) -> bool:
+    """Whether a process with these arguments is the keeper of the node with this directory."""
+    return _PROGRAM in arguments and str(directory) in arguments
+
+
+def explained(failure: Failure, kernel: Path, crun_error: str = "") -> str:
+    """Say what the machine lacks, and how to get it. ``kernel`` is /proc/sys: it tells what is forbidden."""
+    if failure.step == "ip":
+        return f"the command ip is missing: {install_command(*PACKAGES)}"
+    if failure.step == "veth":
+        return f"the kernel makes no veth interfaces ({failure.words}): sudo modprobe veth"
+    if failure.step == "overlay":
+        return (
+            f"the kernel cannot mount layers of files here ({failure.words}): that needs Linux 5.11, and a "
+            "directory for clusters (SHOAL_HOME) that is not in an overlay file system itself"
+        )
+    if failure.errno not in namespaces.FORBIDDEN:
+        return f"the keeper did not start: {failure.words}"
+    return namespaces.why_forbidden(failure.words, crun_error, str(kernel))
+
+
+async def join(directory: Path, fabric: FabricConnection) -> socket.socket | None:
+    """Start a keeper in the fabric's namespaces; None if it cannot live there."""
+    place = {"user": fabric.user, "network": fabric.network, "node": fabric.number}
+    found = await _start_by_python(directory, place, (fabric.user, fabric.network))
+    return found if isinstance(found, socket.socket) else None
+
+
+async def start(directory: Path) -> tuple[socket.socket, str]:
+    """Start a keeper for the node with this directory; its complaints go to keeper.log there.
+
+    Returns the connection, and what to do so that containers have more users than root; "" if they have.
+    Raises Unavailable with a sentence that says what is missing, and how to get it.
+    """
+    if shutil.which("crun") is None:
+        raise Unavailable(f"the command crun is missing: {install_command(*PACKAGES)}")
+    ids = user_ids.find()
+    found = await _start_by_python(directory, ids.maps)
+    if isinstance(found, Failure) and found.step == namespaces.IDS_STEP:
+        ids = replace(
+            ids,
+            users=ids.users[:1],
+            groups=ids.groups[:1],
+            lacking=f"{install_command('uidmap', again=True)} ({found.words})",
+        )
+        found = await _start_by_python(directory, ids.maps)
+    if isinstance(found, socket.socket):
+        return found, ids.lacking
+    crun_error = ""
+    if found.step not in _STEPS_INSIDE:
+        second = await _start_by_crun(directory, ids)
+        if isinstance(second, socket.socket):
+            return second, ids.lacking
+        found, crun_error = second if second.step in _STEPS_INSIDE else found, second.words
+    raise Unavailable(explained(found, Path("/proc/sys"), crun_error))
+
+
+async def _start_by_python(
+    directory: Path, place: Mapping[str, Any], files: Sequence[int] = ()
+) -> socket.socket | Failure:
+    """``place`` and its open ``files`` are for main() in node/edge/keeper/main.py."""
+    return await _greeted_in_scope(_command(directory, json.dumps(place)), directory, files)
+
+
+def expected_controllers() -> Sequence[str]:
+    """What a keeper will be able to limit, as far as files tell it before there is one."""
+    user = os.geteuid()
+    group = f"/user.slice/user-{user}.slice/user@{user}.service" if user else ""
+    return user_ids.read(Path(f"{PLACE}{group}/cgroup.controllers")).split() if _scope() else ()
+
+
+def _scope() -> Sequence[str]:
+    """The command that makes systemd give a program a control group of its own; empty without systemd."""
+    user = os.geteuid()
+    manager = f"/run/user/{user}/systemd/private" if user else "/run/systemd/private"
+    if not (os.path.exists(f"{PLACE}/cgroup.controllers") and os.path.exists(manager)):
+        return ()
+    unit = f"--unit={UNIT}{time.monotonic_ns():x}"
+    about = "--description=Containers of a simulated Docker host"
+    options = ("--scope", "--quiet", "--collect", unit, about, "--property=Delegate=yes")
+    return ("systemd-run", *(("--user",) if user else ()), *options, "--")
+
+
+async def _start_by_crun(directory: Path, ids: UserIds) -> socket.socket | Failure:
+    bundle = directory / "keeper-bundle"
+    try:
+        command = await asyncio.to_thread(
+            crun.as_root, bundle, _command(directory, ""), ids.maps, os.environ, detach=True
+        )
+        found = await _greeted_in_scope(command, directory)
+    finally:
+        await asyncio.to_thread(shutil.rmtree, bundle, ignore_errors=True)
+    return found
+
+
+def _last_message(directory: Path) -> str:
+    """What a keeper, or the crun before it, printed last."""
+    return crun.error_message((directory / "keeper.log").read_bytes())
+
+
+def _command(directory: Path, place: str) -> list[str]:
+    root = str(Path(__file__).parents[4])  # the folder that holds the package shoal
+    return [sys.executable, "-S", "-E", "-P", "-c", _PROGRAM, root, str(directory), place]
+
+
+async def _greeted_in_scope(
+    command: Sequence[str], directory: Path, files: Sequence[int] = ()
+) -> socket.socket | Failure:
+    """Run the command in a control group of its own, if systemd gives it one."""
+    if scope := _scope():
+        found = await _greeted([*scope, *command], directory, files)
+        if isinstance(found, socket.socket) or found.step:
+            return found  # else it is systemd that has refused
+    return await _greeted(command, directory, files)
+
+
+async def _greeted(
+    command: Sequence[str], directory: Path, files: Sequence[int] = ()
+) -> socket.socket | Failure:
+    """Run a command that leaves a keeper behind, with a socket as its standard input."""
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    ours.setblocking(False)
+    with theirs, (directory / "keeper.log").open("wb") as log:
+        process = await asyncio.create_subprocess_exec(
+            *command,
+            stdin=theirs.fileno(),
+            stdout=log,
+            stderr=log,
+            pass_fds=files,
+            env={"XDG_RUNTIME_DIR": f"/run/user/{os.geteuid()}", **os.environ},
+        )
+    said: dict[str, Any]
+    try:
+        async with asyncio.timeout(START_S):
+            greeting = await asyncio.get_running_loop().sock_recv(ours, GREETING_BYTES_MAX)
+            said = json.loads(greeting) if greeting else {"error": _last_message(directory)}
+            await process.wait()
+    except TimeoutError:
+        said = {"error": f"it did not start within {START_S:g} s"}
+    if "error" not in said:
+        return ours
+    ours.close()
+    return Failure(said.get("step", ""), said.get("errno", 0), said["error"])

@@ -1,0 +1,106 @@
+"""The network of a simulated host, for real containers in network mode "host".
+
+    real program --- eth0 === veth === Wire --- HostNetwork --- the host's own stack --- LAN, bridges, ports
+
+The host's network is a simulated stack, but real programs need one in the kernel. So the kernel's is a guest
+of the stack (node/stack/guest.py): it has the same addresses, and gets the packets that no simulated program
+expects. It sends everything through the host's stack.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Awaitable, Callable, Mapping
+from pathlib import Path
+
+from shoal.node.datapath.counters import Counters
+from shoal.node.datapath.drops import Drop
+from shoal.node.edge.keeper_client.connection import KeeperClient
+from shoal.node.edge.netns.host_ports import HostPorts, Served
+from shoal.node.edge.netns.sandbox import KernelSandbox
+from shoal.node.model.address import format_ipv4, format_mac
+from shoal.node.stack.sandbox import Sandbox, join_guest
+from shoal.node.wire import arp, ethernet, ipv4
+from shoal.node.wire.ipv4 import Packet
+from shoal.node.wire.malformed import Malformed
+
+INTERFACE = "eth0"
+ROUTER_MAC = bytes.fromhex("020000000001")
+"""Answers all ARP questions of real programs: their packets go to the host's stack, wherever they lead."""
+
+
+class HostNetwork(KernelSandbox):
+    """See Sandbox. The first container creates it, the others share it."""
+
+    def __init__(
+        self,
+        host: Sandbox,
+        name: str,
+        rng: random.Random,
+        counters: Counters,
+        keeper: Callable[[], Awaitable[KeeperClient]],
+        directory: Path,
+    ) -> None:
+        super().__init__(name, host.clock, rng, counters, keeper, directory)
+        self.hostname = host.hostname
+        lan = host.stack.interfaces[INTERFACE]
+        self._mac = lan.mac
+        self._to_kernel = self.receiver(INTERFACE)
+        first = lan.addresses[0]
+        address = f"{format_ipv4(first.address)}/{first.prefix}"
+        self.attach(INTERFACE, format_mac(lan.mac), lan.mtu, self._from_kernel, address)
+        self.stack.routes.add("default", None, INTERFACE)
+        self._link = join_guest(host, self._deliver)
+        self._host = host
+        self._ports: list[HostPorts] = []
+        """One, from the first start on. All containers in this network have this list."""
+
+    def _deliver(self, packet: Packet, now: float) -> None:
+        """Give a packet to real programs."""
+        self._to_kernel(self._mac + ROUTER_MAC + ethernet.IPV4 + packet.emit(), now)
+
+    def _from_kernel(self, frame: bytes, now: float) -> None:
+        """Send what a real program sends."""
+        try:
+            if frame[12:14] == ethernet.ARP:
+                self._answer(arp.parse(frame[ethernet.HEADER_BYTES :]), now)
+            else:
+                self._link.send(ipv4.parse(frame[ethernet.HEADER_BYTES :]), now)
+        except Malformed:
+            self._counters.drop(Drop.MALFORMED_PACKET)
+
+    def _answer(self, question: arp.Arp, now: float) -> None:
+        if question.operation == arp.REQUEST and question.sender_ip != question.target_ip:
+            answer = arp.reply(question, ROUTER_MAC)
+            self._to_kernel(self._mac + ROUTER_MAC + ethernet.ARP + answer.emit(), now)
+
+    def _show_other_interfaces(self) -> None:
+        """Give the kernel the host's bridges and VLANs. They carry no packets: all routes lead to eth0."""
+        present = self._host.stack.interfaces
+        for name in [one for one in self.stack.interfaces if one not in present]:
+            self.detach(name)
+        for name in [one for one in present if one not in self.stack.interfaces]:
+            other = present[name]
+            shown = self.attach(name, format_mac(other.mac), other.mtu, lambda frame, now: None, "")
+            for one in other.addresses:
+                shown.add_address(f"{format_ipv4(one.address)}/32")
+
+    async def apply(self, etc_files: Mapping[str, str]) -> None:
+        """See Sandbox."""
+        self._show_other_interfaces()
+        await super().apply(etc_files)
+        if not self._ports and self.expose is not None:
+            self._ports.append(HostPorts(self._host, self._open_socket, self._listening, self.expose))
+
+    async def _listening(self) -> list[Served]:
+        """The ports that real programs serve. Raises OSError."""
+        keeper = await self._keeper()
+        answer, _ = await keeper.ask("listening", name=self.network)
+        return [(protocol, address, port) for protocol, address, port in answer["ports"]]
+
+    def close(self) -> None:
+        """See Sandbox."""
+        super().close()
+        if not self.is_held and self._ports:
+            self._ports.pop().close()
+            self._link.close()

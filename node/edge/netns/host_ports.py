@@ -1,0 +1,105 @@
+"""Makes the ports of a host the same for real and for simulated programs, and for programs of this machine.
+
+simulated program or docker-proxy listens --> a socket at the same port in the kernel's network
+real program listens -----------------------> a port of this machine (node/edge/sockets/host_ports.py)
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import socket
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from shoal.node.edge.netns.name_sockets import KernelStream
+from shoal.node.edge.sockets.port_forwarding import TcpCallers
+from shoal.node.interfaces import Closable, Conversation
+from shoal.node.stack.sandbox import Sandbox
+from shoal.node.stack.sockets import Expose
+from shoal.node.tasks import start_task
+
+LOOK_S = 0.5
+"""Time between two looks at which ports real programs serve."""
+BACKLOG = 128
+LOCALHOST = "127.0.0.1"
+
+OpenSocket = Callable[[int], Awaitable[socket.socket]]
+"""Opens a socket in the kernel's network: SOCK_STREAM or SOCK_DGRAM."""
+Served = tuple[str, str, int]
+"""A port that a real program serves: protocol, address, number."""
+Listening = Callable[[], Awaitable[list[Served]]]
+
+
+class HostPorts:
+    """Follows the ports of a host until closed. ``listening`` finds those that real programs serve."""
+
+    def __init__(self, host: Sandbox, open_socket: OpenSocket, listening: Listening, expose: Expose) -> None:
+        self._host = host
+        self._open_socket = open_socket
+        self._listening = listening
+        self._expose = expose
+        self._inward: dict[int, TcpCallers] = {}
+        """Ports of simulated programs, opened for real ones."""
+        self._outward: dict[Served, Closable] = {}
+        """Ports of real programs, opened for programs of this machine."""
+        self._changed = asyncio.Event()
+        """A simulated program or docker-proxy has opened or closed a port."""
+        host.stack.tcp.table.changed = self._changed.set
+        self._following = start_task(self._follow(), "ports of the host")
+
+    async def _follow(self) -> None:
+        while True:
+            self._changed.clear()
+            with contextlib.suppress(OSError):  # the keeper has ended: the containers end, too
+                await self._open_inward()
+                await self._open_outward()
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._changed.wait(), LOOK_S)
+
+    async def _open_inward(self) -> None:
+        served = {listener.local[1] for listener in self._host.stack.tcp.table.listeners()}
+        for port in [port for port in self._inward if port not in served]:
+            self._inward.pop(port).close(ends_all=False)
+        for port in served - set(self._inward):
+            listener = await self._open_socket(socket.SOCK_STREAM)
+            try:
+                listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                listener.bind(("", port))
+                listener.listen(BACKLOG)
+            except OSError:
+                listener.close()  # a real program has it
+                continue
+            self._inward[port] = TcpCallers(lambda called: self._host.connect_tcp(*called))
+            self._inward[port].serve([listener])
+
+    async def _open_outward(self) -> None:
+        served = {one for one in await self._listening() if one[0] != "tcp" or one[2] not in self._inward}
+        self._host.stack.tcp.table.guest_ports = {port for protocol, _, port in served if protocol == "tcp"}
+        for one in [one for one in self._outward if one not in served]:
+            self._outward.pop(one).close()
+        for one in served - set(self._outward):
+            protocol, address, port = one
+            connect = partial(self._connect, protocol, port)
+            self._outward[one] = self._expose(protocol, (address, port), connect)
+
+    async def _connect(self, protocol: str, port: int) -> Conversation:
+        kind = socket.SOCK_STREAM if protocol == "tcp" else socket.SOCK_DGRAM
+        connection = await self._open_socket(kind)
+        connection.setblocking(False)
+        try:
+            await asyncio.get_running_loop().sock_connect(connection, (LOCALHOST, port))
+        except BaseException:
+            connection.close()
+            raise
+        return KernelStream(connection)
+
+    def close(self) -> None:
+        """Close all ports."""
+        self._following.cancel()
+        self._host.stack.tcp.table.guest_ports = set()
+        self._host.stack.tcp.table.changed = lambda: None
+        for callers in self._inward.values():
+            callers.close(ends_all=True)
+        for opened in self._outward.values():
+            opened.close()

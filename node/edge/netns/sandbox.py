@@ -1,0 +1,166 @@
+"""The sandbox of a real container: its network in the kernel, behind ordinary ports of the switchboard.
+
+    Sandbox (interfaces, addresses, routes) --apply--> keeper: the same in the container's network namespace
+    switchboard <---- Wire ---- packet sockets <---- veth ---- eth0 of the container
+
+The simulated stack stays as the wish: it holds what the node wants, and announces addresses. It receives no
+frames.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import random
+import socket
+from collections.abc import Awaitable, Callable, Mapping
+from pathlib import Path
+from typing import Any
+
+from shoal.node.datapath.counters import Counters
+from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
+from shoal.node.edge.keeper_client.files import write
+from shoal.node.edge.netns.name_sockets import KernelNameSockets
+from shoal.node.edge.veth.wire import End, Wire
+from shoal.node.errors import Failed
+from shoal.node.interfaces import Clock
+from shoal.node.model.address import format_ipv4, format_mac
+from shoal.node.stack.interface import LOOPBACK, Interface, Transmit
+from shoal.node.stack.name_sockets import NameSockets
+from shoal.node.stack.sandbox import Sandbox
+
+_numbers = itertools.count(1)
+
+
+class KernelSandbox(Sandbox):
+    """See Sandbox. ``directory`` is the container's: its files in /etc are written there.
+
+    Changes wait until ``apply`` is called.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        clock: Clock,
+        rng: random.Random,
+        counters: Counters,
+        keeper: Callable[[], Awaitable[KeeperClient]],
+        directory: Path,
+    ) -> None:
+        super().__init__(name, clock, rng, counters)
+        self.network = f"{name}-{next(_numbers)}"
+        """The name of the network namespace; sandboxes that share it have the same.
+
+        A container that starts again gets a new one: others may still use the last.
+        """
+        self._counters = counters
+        self._keeper = keeper
+        self._directory = directory
+        self._transmits: dict[str, tuple[str, Transmit]] = {}
+        """By interface: the name of its port, and what takes its frames."""
+        self._wires: dict[str, Wire] = {}
+        self._name_sockets = KernelNameSockets(self._open_socket)
+        self._made: list[KeeperClient] = []
+        """The keeper that has made the network; empty before. All sandboxes that share it have this list."""
+
+    def share(self, name: str) -> KernelSandbox:
+        """See Sandbox."""
+        other = super().share(name)
+        assert isinstance(other, KernelSandbox), "a copy has the same class"
+        other._directory = self._directory.parent / name
+        return other
+
+    def name_sockets(self) -> NameSockets:
+        """See Sandbox."""
+        return self._name_sockets
+
+    def attach(self, name: str, mac: str, mtu: int, transmit: Transmit, address: str) -> Interface:
+        """See Sandbox."""
+        self._transmits[name] = f"{self.name}/{name}", transmit
+        return super().attach(name, mac, mtu, transmit, address)
+
+    def detach(self, name: str) -> None:
+        """See Sandbox."""
+        self._transmits.pop(name, None)
+        if (wire := self._wires.pop(name, None)) is not None:
+            wire.close()
+        super().detach(name)
+
+    def receiver(self, name: str) -> Callable[[bytes, float], None]:
+        """See Sandbox. Frames are lost while the interface does not exist in the kernel."""
+        wires = self._wires
+
+        def take(frame: bytes, now: float) -> None:
+            if (wire := wires.get(name)) is not None:
+                wire.receive(frame, now)
+
+        return take
+
+    async def apply(self, etc_files: Mapping[str, str]) -> None:
+        """See Sandbox."""
+        keeper = self._made[0] if self._made else await self._keeper()
+        if not self._made:
+            self._made.append(keeper)
+        wish = self._wish()
+        new = [one for one in wish["interfaces"] if one["name"] not in self._wires]
+        try:
+            answer, opened = await keeper.ask("configure_network", name=self.network, **wish)
+        except KeeperError as error:
+            raise Failed(f"cannot set up the container's network: {error}") from None
+        if opened:
+            self._name_sockets.open(*(socket.socket(fileno=each) for each in opened))
+        assert keeper.wires is not None, "the runtime connects a keeper before others use it"
+        for one, (end, number) in zip(new, answer["ends"], strict=True):
+            name = one["name"]
+            port, transmit = self._transmits[name]
+            interface = self.stack.interfaces[name]
+            self._wires[name] = keeper.wires.connect(
+                End(end, number, port, self.network, interface, transmit)
+            )
+        self._write(etc_files)
+
+    def _wish(self) -> dict[str, Any]:
+        """All interfaces and routes that the container should have."""
+        interfaces = [
+            {
+                "name": one.name,
+                "mac": format_mac(one.mac),
+                "mtu": one.mtu,
+                "addresses": [f"{format_ipv4(own.address)}/{own.prefix}" for own in one.addresses],
+            }
+            for one in self.stack.interfaces.values()
+            if one.name != LOOPBACK
+        ]
+        routes = [
+            [
+                f"{format_ipv4(route.destination)}/{route.prefix}" if route.prefix else "default",
+                format_ipv4(route.gateway) if route.gateway is not None else "",
+                route.interface,
+            ]
+            for route in self.stack.routes.listing()
+            if route.protocol != "kernel"
+        ]
+        return {"interfaces": interfaces, "routes": routes}
+
+    def _write(self, etc_files: Mapping[str, str]) -> None:
+        """Write in place, because the container has mounted each file."""
+        for path, text in etc_files.items():
+            write(self._directory / "etc" / Path(path).name, text)
+
+    async def _open_socket(self, kind: int) -> socket.socket:
+        """Open a socket inside the container. Raises OSError."""
+        _, (opened,) = await self._made[0].ask("open_socket", name=self.network, kind=kind)
+        return socket.socket(fileno=opened)
+
+    def close(self) -> None:
+        """See Sandbox."""
+        super().close()
+        if self.is_held or not self._made:
+            return
+        keeper = self._made.pop()
+        self._name_sockets.close()
+        for wire in self._wires.values():
+            wire.close()
+        self._wires.clear()
+        with contextlib.suppress(KeeperError):  # then the network has gone with the keeper
+            keeper.tell("remove_network", name=self.network)

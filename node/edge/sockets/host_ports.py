@@ -1,0 +1,210 @@
+"""Opens ports of a simulated host on this machine, at the node's own address and at localhost.
+
+    curl localhost:8080  ---+
+    curl 127.0.0.2:8080  ---+--> real sockets  ===  conversation in the simulation  --->  container port 80
+
+All hosts on this machine share one localhost. The first host that opens a port gets it there too. The others
+wait until it has been free for some seconds; then one of them takes it. The kernel decides which one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import os
+import socket
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack
+from dataclasses import replace
+from ipaddress import ip_address
+
+from shoal.node.edge.sockets.port_forwarding import Connect, TcpCallers, UdpCallers
+from shoal.node.interfaces import HostPort
+from shoal.node.tasks import start_task
+
+ANY = "0.0.0.0"  # noqa: S104 - as a host's programs say it; nothing binds to it here
+ANY_IPV6 = "::"
+LOCALHOST, LOCALHOST_IPV6 = "127.0.0.1", "::1"
+LOOK_S = 1.0
+"""Time between two checks whether a port is free."""
+FREE_LOOKS = 3
+"""So many checks in a row must find a port free before another host takes it: its owner may restart."""
+BACKLOG = 1024
+PRIVILEGED = (errno.EACCES, errno.EPERM)
+IPV6_IS_MISSING = (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT)
+
+Place = tuple[str, ...]
+"""Addresses of this machine that are opened together or not at all, the best known first."""
+
+
+class RealOutside:
+    """Opens real sockets for the ports of a simulated host (see Outside in node/interfaces.py).
+
+    ``address`` is the node's address on this machine, ``lan_address`` its host's in the simulation.
+    ``told(port, obstacle)`` is called for ports that are not open everywhere.
+    """
+
+    def __init__(self, address: str, lan_address: str, told: Callable[[int, str], None]) -> None:
+        self._address = address
+        self._lan_address = lan_address
+        self._told = told
+        self._open: dict[RealPort, None] = {}
+
+    def open(self, port: HostPort, connect: Connect) -> RealPort:
+        """See Outside."""
+        opened = RealPort(port, self._places(port.address), connect, self._open)
+        is_elsewhere = port.service and opened.places  # every host leads to the same tasks
+        if opened.missing and not is_elsewhere:
+            # Reported later: a caller that can use another port closes this one at once.
+            asyncio.get_running_loop().call_soon(self._emit, opened)
+        return opened
+
+    def _emit(self, opened: RealPort) -> None:
+        if opened in self._open:
+            self._told(opened.port.number, self._obstacle(opened.port, opened.missing))
+
+    def obstacle(self, port: HostPort) -> str:
+        """See Outside."""
+        missing = {}
+        for place in self._places(port.address):
+            if (place[0], port.protocol, port.number) in self._held():
+                continue  # this host has it, and knows itself whether it can open it twice
+            if number := _error_at(port, place):
+                missing[place] = number
+        return self._obstacle(port, missing) if missing else ""
+
+    def _obstacle(self, port: HostPort, missing: Mapping[Place, int]) -> str:
+        """Explain why a port is not open at these places, and how to reach it."""
+        inside = f"port {port.number} is open to simulated hosts and containers alone"
+        if any(number in PRIVILEGED for number in missing.values()):
+            return f"{inside}: on your own machine, ports below 1024 need root"
+        rest = [place[0] for place in self._places(port.address) if place not in missing]
+        if not rest and errno.EADDRINUSE in missing.values():
+            return f"{inside}: another program of your machine has it"
+        if not rest:
+            return f"{inside}: {os.strerror(next(iter(missing.values()))).lower()} on your own machine"
+        taken = "localhost" if LOCALHOST in next(iter(missing)) else self._address
+        return f"{taken}:{port.number} belongs to another host or program: use {rest[0]}:{port.number}"
+
+    def _held(self) -> set[tuple[str, str, int]]:
+        return {(one.address, one.protocol, one.number) for one in self.listing()}
+
+    def listing(self) -> tuple[HostPort, ...]:
+        """See Outside."""
+        return tuple(
+            replace(one.port, address=place[0])
+            for one in self._open
+            for place in sorted(one.places, key=lambda place: place[0] != LOCALHOST)
+        )
+
+    def _places(self, address: str) -> list[Place]:
+        """Return where to open a port that the host has at this simulated address.
+
+        A port that only the host itself may reach never opens where other machines can reach it.
+        """
+        if ":" in address:
+            return [(LOCALHOST_IPV6,)] if address in (ANY_IPV6, LOCALHOST_IPV6) else []
+        own = address in (ANY, self._lan_address) or ip_address(self._address).is_loopback
+        places: list[Place] = []
+        if address == LOCALHOST:
+            places = [(LOCALHOST,)]
+        elif address == ANY and self._address != ANY:
+            places = [(LOCALHOST, LOCALHOST_IPV6)]  # localhost can mean either
+        if own and not (places and self._address == LOCALHOST):
+            places.append((self._address,))
+        return places
+
+
+class RealPort:
+    """Keeps a port open, and opens it at more places once they are free; in ``registry`` until closed."""
+
+    def __init__(
+        self, port: HostPort, places: list[Place], connect: Connect, registry: dict[RealPort, None]
+    ) -> None:
+        self.port = port
+        self.places: list[Place] = []
+        self.missing: dict[Place, int] = {}
+        """Places where it is not open, each with the errno."""
+        self._callers = TcpCallers(lambda _: connect()) if port.protocol == "tcp" else UdpCallers(connect)
+        self._registry = registry
+        registry[self] = None
+        for place in places:
+            self._take(place)
+        self._waiting = start_task(self._wait(), "shared port") if self.is_shared else None
+
+    @property
+    def is_shared(self) -> bool:
+        """See OpenPort."""
+        return errno.EADDRINUSE in self.missing.values()
+
+    def _take(self, place: Place) -> None:
+        try:
+            self._callers.serve(_listening(self.port, place))
+        except OSError as error:
+            self.missing[place] = error.errno or errno.EIO
+        else:
+            self.missing.pop(place, None)
+            self.places.append(place)
+
+    async def _wait(self) -> None:
+        free = dict.fromkeys(self.missing, 0)
+        while self.is_shared:
+            await asyncio.sleep(LOOK_S)
+            for place in [place for place, number in self.missing.items() if number == errno.EADDRINUSE]:
+                free[place] = 0 if _error_at(self.port, place) else free[place] + 1
+                if free[place] >= FREE_LOOKS:
+                    self._take(place)
+
+    def close(self) -> None:
+        """Close the port. Connections to a published port end; others may continue."""
+        self._registry.pop(self, None)
+        if self._waiting is not None:
+            self._waiting.cancel()
+        self._callers.close(ends_all=self.port.is_published)
+
+
+def _error_at(port: HostPort, place: Place) -> int:
+    """Return the errno that opening a port there would cause now, or 0."""
+    try:
+        for held in _bound(port, place):
+            held.close()
+    except OSError as error:
+        return error.errno or errno.EIO
+    return 0
+
+
+def _listening(port: HostPort, place: Place) -> list[socket.socket]:
+    """Bind a socket for each address of a place, and listen on TCP. Raises OSError, and leaves none open."""
+    held = _bound(port, place)
+    try:
+        for one in held:
+            if port.protocol == "tcp":
+                one.listen(BACKLOG)
+    except OSError:
+        for one in held:
+            one.close()
+        raise
+    return held
+
+
+def _bound(port: HostPort, place: Place) -> list[socket.socket]:
+    """Bind a socket for each address of a place. Raises OSError, and leaves none open then."""
+    with ExitStack() as opened:
+        held = []
+        for address in place:
+            kind = socket.SOCK_STREAM if port.protocol == "tcp" else socket.SOCK_DGRAM
+            try:
+                made = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, kind)
+                held.append(opened.enter_context(made))
+                made.setblocking(False)
+                if ":" in address:
+                    made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+                if port.protocol == "tcp":
+                    made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                made.bind((address, port.number))
+            except OSError as error:
+                if address == place[0] or error.errno not in IPV6_IS_MISSING:
+                    raise
+                held = held[:1]
+        opened.pop_all()
+        return held

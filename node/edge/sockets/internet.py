@@ -1,0 +1,138 @@
+"""Connects the gateway with the internet, by ordinary sockets. See Internet (node/interfaces.py)."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import ipaddress
+import re
+import socket
+import struct
+from pathlib import Path
+
+READ_BYTES_MAX = 65_536
+NAME_SERVER_PORT = 53
+_KINDS = {
+    "tcp": (socket.SOCK_STREAM, 0),
+    "udp": (socket.SOCK_DGRAM, 0),
+    "icmp": (socket.SOCK_DGRAM, socket.IPPROTO_ICMP),  # see ping_group_range in icmp(7)
+}
+OWN_ADDRESS = "containers, builds and registries do not reach this machine's own addresses"
+_CLOUD_CREDENTIALS = ("fd00:ec2::254", "fd20:ce::254")
+_NLMSG_ERROR, _RTM_GETROUTE, _NLM_F_REQUEST, _RTA_DST, _RTN_UNICAST = 2, 26, 1, 1, 1
+
+
+def check_foreign(text: str) -> None:
+    """Raise OSError EACCES unless an address is that of one other machine.
+
+    Link-local ones are refused, too: in a cloud, 169.254.169.254 hands out the machine's credentials.
+    """
+    address = ipaddress.ip_address(text)
+    address = getattr(address, "ipv4_mapped", None) or address
+    if address.version == 4:
+        family, is_special = socket.AF_INET, not 0 < address.packed[0] < 224
+    else:
+        family = socket.AF_INET6
+        is_special = address.is_unspecified or address.is_multicast or str(address) in _CLOUD_CREDENTIALS
+    if is_special or address.is_loopback or address.is_link_local or _is_own(family, str(address)):
+        raise OSError(errno.EACCES, OWN_ADDRESS)
+
+
+def _is_own(family: int, address: str) -> bool:
+    """Ask the kernel. It knows all own addresses, also those of a moment ago."""
+    with socket.socket(family, socket.SOCK_DGRAM) as trial:
+        try:
+            trial.bind((address, 0))
+        except OSError as error:
+            return error.errno != errno.EADDRNOTAVAIL
+    # With ip_nonlocal_bind, Linux binds to any address.
+    return not hasattr(socket, "AF_NETLINK") or _route_type(family, address) != _RTN_UNICAST
+
+
+def _route_type(family: int, address: str) -> int:
+    """Do what `ip route get` does (rtnetlink(7)). Raises OSError if there is no route."""
+    packed = socket.inet_pton(family, address)
+    question = struct.pack("=BB10xHH", family, 8 * len(packed), 4 + len(packed), _RTA_DST) + packed
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:
+        kernel.send(struct.pack("=IHH8x", 16 + len(question), _RTM_GETROUTE, _NLM_F_REQUEST) + question)
+        answer, route_type = struct.unpack_from("=4xH17xB", kernel.recv(READ_BYTES_MAX))
+    if answer == _NLMSG_ERROR:
+        raise OSError(errno.ENETUNREACH, "this machine has no route to it")
+    return int(route_type)
+
+
+class RealInternet:
+    """See Internet."""
+
+    async def connect(self, protocol: str, address: str, port: int) -> RealStream:
+        """See Internet."""
+        check_foreign(address)
+        return await _open(protocol, address, port)
+
+    async def connect_to_machine(self, protocol: str, port: int) -> RealStream:
+        """See Internet."""
+        return await _open(protocol, "127.0.0.1", port)
+
+    async def connect_to_name_server(self, protocol: str) -> RealStream:
+        """See Internet. A laptop has another in each network, so the file is read each time."""
+        return await _open(protocol, _name_server(), NAME_SERVER_PORT)
+
+
+def _name_server() -> str:
+    """The first one of this machine (resolv.conf(5))."""
+    found = re.search(rb"^nameserver\s+([!-~]+)", Path("/etc/resolv.conf").read_bytes(), re.MULTILINE)
+    return found[1].decode() if found else "127.0.0.1"
+
+
+async def _open(protocol: str, address: str, port: int) -> RealStream:
+    try:
+        opened = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, *_KINDS[protocol])
+    except PermissionError:
+        raise OSError(errno.EHOSTUNREACH, "this machine lets its users send no pings") from None
+    try:
+        opened.setblocking(False)
+        if protocol == "tcp":
+            opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            opened.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+            await asyncio.get_running_loop().sock_connect(opened, (address, port))
+        else:
+            opened.connect(socket.getaddrinfo(address, port, flags=socket.AI_NUMERICHOST)[0][4])
+    except BaseException:
+        opened.close()
+        raise
+    return RealStream(opened)
+
+
+class RealStream:
+    """A connected socket. See Stream (node/interfaces.py)."""
+
+    def __init__(self, opened: socket.socket) -> None:
+        self._socket = opened
+        self._loop = asyncio.get_running_loop()
+
+    async def read(self) -> bytes:
+        """See Conversation."""
+        await asyncio.sleep(0)  # a fast download must leave time to the rest of the node
+        return await self._loop.sock_recv(self._socket, READ_BYTES_MAX)
+
+    async def write(self, data: bytes) -> None:
+        """See Conversation."""
+        await self._loop.sock_sendall(self._socket, data)
+
+    def finish(self) -> None:
+        """See Conversation."""
+        self._socket.shutdown(socket.SHUT_WR)
+
+    def abort(self) -> None:
+        """See Stream."""
+        with contextlib.suppress(OSError):
+            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.close()
+
+    def close(self) -> None:
+        """See Conversation."""
+        if self._socket.fileno() >= 0:  # the next socket may get this number at once
+            self._loop.remove_reader(self._socket)
+            self._loop.remove_writer(self._socket)
+            self._socket.close()

@@ -1,0 +1,204 @@
+"""Forwards connections and datagrams of real programs to programs inside the simulation.
+
+TCP: one connection per client   real reader  --> Conversation.write
+                                 real writer  <-- Conversation.read
+UDP: one socket for all clients, and one conversation for each client
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import socket
+import struct
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Any
+
+from shoal.node.interfaces import Conversation
+from shoal.node.stack.sockets import TextAddress
+from shoal.node.tasks import start_task
+
+CLIENTS_MAX = 4096
+"""Clients that one port serves at the same time."""
+HANDSHAKES_MAX = 64
+"""Connections that one port opens inside at the same time: more could overflow a small backlog."""
+ACCEPTED_MAX = 128
+"""Connections accepted in a row, before other tasks get their turn."""
+BYTES_MAX = 65_536
+DATAGRAMS_WAITING_MAX = 256
+UDP_IDLE_S = 90.0
+TOO_MANY_FILES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
+AGAIN_S = 1.0
+"""Pause after the machine had no resources for one more connection."""
+
+Connect = Callable[[], Awaitable[Conversation]]
+
+
+class TcpCallers:
+    """Accepts TCP connections and forwards their bytes into the simulation.
+
+    ``connect`` opens the connection there; it is told the address and port that the client has called.
+    """
+
+    def __init__(self, connect: Callable[[TextAddress], Awaitable[Conversation]]) -> None:
+        self._connect = connect
+        self._handshakes = asyncio.Semaphore(HANDSHAKES_MAX)
+        self._sockets: list[socket.socket] = []
+        self._clients: dict[asyncio.Task[None], None] = {}
+
+    def serve(self, listening: Iterable[socket.socket]) -> None:
+        """Accept connections on these sockets."""
+        for one in listening:
+            self._sockets.append(one)
+            self._listen(one)
+
+    def _listen(self, listening: socket.socket) -> None:
+        if listening in self._sockets:
+            asyncio.get_running_loop().add_reader(listening, self._accept, listening)
+
+    def _accept(self, listening: socket.socket) -> None:
+        for _ in range(ACCEPTED_MAX):
+            try:
+                connection, _ = listening.accept()
+            except (BlockingIOError, ConnectionAbortedError):
+                return
+            except OSError as error:
+                if error.errno not in TOO_MANY_FILES:
+                    raise
+                loop = asyncio.get_running_loop()
+                loop.remove_reader(listening)
+                loop.call_later(AGAIN_S, self._listen, listening)
+                return
+            connection.setblocking(False)
+            if len(self._clients) >= CLIENTS_MAX:
+                _reset(connection)
+                connection.close()
+                continue
+            task = start_task(self._serve(connection), "TCP relay")
+            self._clients[task] = None
+            task.add_done_callback(lambda done: self._clients.pop(done, None))
+
+    async def _serve(self, connection: socket.socket) -> None:
+        called = connection.getsockname()[:2]
+        try:
+            reader, writer = await asyncio.open_connection(sock=connection, limit=BYTES_MAX)
+        except OSError:  # the client is gone already
+            connection.close()
+            return
+        inside: Conversation | None = None
+        try:
+            async with self._handshakes:
+                inside = await self._connect(called)
+            async with asyncio.TaskGroup() as both:  # if one direction breaks off, the other one ends, too
+                both.create_task(_carry_in(reader, inside))
+                both.create_task(_carry_out(inside, writer))
+        except* (OSError, asyncio.CancelledError):
+            _reset(writer.get_extra_info("socket"))
+            writer.transport.abort()
+        finally:
+            if inside is not None:
+                inside.close()
+            writer.close()
+
+    def close(self, *, ends_all: bool) -> None:
+        """Accept no more connections; with ``ends_all``, end the open ones too."""
+        for one in self._sockets:
+            asyncio.get_running_loop().remove_reader(one)
+            one.close()
+        self._sockets.clear()
+        for task in list(self._clients) if ends_all else ():
+            task.cancel()
+
+
+def _reset(connection: Any) -> None:
+    """Make a connection send a reset (RST) to the other side when it closes."""
+    with contextlib.suppress(OSError):
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+
+async def _carry_in(reader: asyncio.StreamReader, inside: Conversation) -> None:
+    while data := await reader.read(BYTES_MAX):
+        await inside.write(data)
+    inside.finish()
+
+
+async def _carry_out(inside: Conversation, writer: asyncio.StreamWriter) -> None:
+    while data := await inside.read():
+        writer.write(data)
+        await writer.drain()
+    if writer.can_write_eof():
+        with contextlib.suppress(OSError):
+            writer.write_eof()
+
+
+Client = tuple[socket.socket, Any]
+"""The socket that receives a client's datagrams, and the client's address."""
+
+
+class UdpCallers:
+    """Forwards UDP datagrams into the simulation, and answers back; it drops what comes too fast."""
+
+    def __init__(self, connect: Connect) -> None:
+        self._connect = connect
+        self._sockets: list[socket.socket] = []
+        self._clients: dict[Client, tuple[asyncio.Queue[bytes], asyncio.Task[None]]] = {}
+
+    def serve(self, bound: Iterable[socket.socket]) -> None:
+        """Receive datagrams on these sockets."""
+        for one in bound:
+            self._sockets.append(one)
+            asyncio.get_running_loop().add_reader(one, self._receive, one)
+
+    def _receive(self, bound: socket.socket) -> None:
+        for _ in range(DATAGRAMS_WAITING_MAX):
+            try:
+                data, address = bound.recvfrom(BYTES_MAX)
+            except BlockingIOError:
+                return
+            except ConnectionRefusedError:
+                continue  # a client was gone before its answer arrived
+            client = bound, address
+            if client not in self._clients:
+                if len(self._clients) >= CLIENTS_MAX:
+                    continue
+                queue: asyncio.Queue[bytes] = asyncio.Queue(DATAGRAMS_WAITING_MAX)
+                self._clients[client] = queue, start_task(self._serve(client, queue), "UDP relay")
+            with contextlib.suppress(asyncio.QueueFull):
+                self._clients[client][0].put_nowait(data)
+
+    async def _serve(self, client: Client, queue: asyncio.Queue[bytes]) -> None:
+        answers: asyncio.Future[None] | None = None
+        inside: Conversation | None = None
+        try:
+            inside = await self._connect()
+            answers = start_task(_answer(inside, client), "UDP relay", raises=(OSError,))
+            with contextlib.suppress(TimeoutError):
+                while True:
+                    await inside.write(await asyncio.wait_for(queue.get(), UDP_IDLE_S))
+        except OSError as error:
+            if error.errno not in (errno.ECONNREFUSED, errno.EBADF):  # refused by a fault; closed meanwhile
+                raise
+        finally:
+            del self._clients[client]
+            if answers is not None:
+                answers.cancel()
+            if inside is not None:
+                inside.close()
+
+    def close(self, *, ends_all: bool) -> None:
+        """Close the sockets and end all conversations, because answers need the sockets."""
+        for one in self._sockets:
+            asyncio.get_running_loop().remove_reader(one)
+            one.close()
+        self._sockets.clear()
+        for _, task in list(self._clients.values()):
+            task.cancel()
+
+
+async def _answer(inside: Conversation, client: Client) -> None:
+    bound, address = client
+    while True:
+        data = await inside.read()
+        with contextlib.suppress(BlockingIOError, ConnectionRefusedError):  # lost, as with any socket
+            bound.sendto(data, address)

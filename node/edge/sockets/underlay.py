@@ -1,0 +1,244 @@
+"""Sends and receives datagrams between nodes over real UDP sockets.
+
+    send --> one of 8 senders, chosen by the flow --udp--> address:4789 --> drained in a loop --> receive
+             (ports 49152-65535)                           address:8472
+
+Datagrams that follow each other closely leave in one call (departures.py), and the kernel joins what
+arrives in the same way (UDP_GRO). On the wire each is a datagram of its own.
+
+The outer source port carries the inner flow's hash, so that a network between the nodes can spread
+flows over its links and still keep each in order (RFC 7348 section 5). A kernel's vtep does the same,
+so nothing may be learned from a peer's port: answers always go to the channel's own port.
+
+Two details follow the VXLAN that Linux sends for Docker. The outer UDP checksum is on (RFC 7348 would
+prefer zero, and obliges receivers to accept both): it costs the kernel almost nothing, and SO_NO_CHECK
+would prevent UDP_SEGMENT. Don't Fragment is off, so that an outer network with a small MTU is slow but
+works.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import socket
+import struct
+import sys
+from collections import deque
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+
+from shoal.node.edge.sockets.send_batching import Departures, send
+from shoal.node.edge.sockets.sender_check import Senders
+from shoal.node.errors import Unavailable
+from shoal.node.interfaces import Channel
+
+SENDERS = 8
+"""Number of sending sockets, a power of two; the flow's hash chooses one."""
+BUFFER_BYTES = 8 * 1024 * 1024
+"""Requested buffer of each socket; the kernel grants at most net.core.rmem_max and wmem_max."""
+DATAGRAM_BYTES_MAX = 65_535
+BELIEVED_S = 10.0
+"""How long a source stays trusted before it is checked again."""
+DELIVERED_MAX = 64
+"""Datagrams delivered in a row, before timers and other sockets get their turn."""
+FETCHED_MAX = 512
+"""Times that the kernel's buffer is read ahead. Each read may have up to 64 datagrams, or 64 KB."""
+
+_FIRST_SENDER_PORT = 49_152
+_SENDER_PORTS = (65_536 - _FIRST_SENDER_PORT) // SENDERS
+_SENDER_ATTEMPTS = 16
+
+# Values of Linux that Python's socket module does not name.
+_IP_MTU_DISCOVER = 10
+_IP_PMTUDISC_DONT = 0
+_SOL_UDP = 17
+_UDP_GRO = 104
+_NOTES_BYTES = socket.CMSG_SPACE(4)
+_SO_MEMINFO = 55
+_MEMINFO = struct.Struct("9I")
+_MEMINFO_DROPS = 8
+
+Receive = Callable[[Channel, str, bytes], None]
+
+
+class UdpUnderlay:
+    """Sends and receives datagrams over UDP (see Underlay in node/interfaces.py)."""
+
+    def __init__(self, address: str, udp_ports: Mapping[Channel, int]) -> None:
+        """Open all sockets. Raises Unavailable, with advice, if an address or port cannot be used."""
+        self._udp_ports = dict(udp_ports)
+        self._receivers: dict[Channel, socket.socket] = {}
+        self._senders: list[socket.socket] = []
+        self._believed = Senders()
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._departures: Departures | None = None
+        self.refused_late: Callable[[], None] = lambda: None
+        """Called for each datagram that send() has taken, but then the kernel refused it. Set it first."""
+        try:
+            for channel, port in self._udp_ports.items():
+                self._receivers[channel] = _open(address, port)
+            self._senders.extend(_open_sender(address, index) for index in range(SENDERS))
+        except OSError as error:
+            self.close()
+            raise Unavailable(_explain(address, self._udp_ports, error)) from error
+
+    @property
+    def overrun(self) -> int:
+        """Datagrams that the kernel dropped because they were not read in time (SO_MEMINFO)."""
+        return sum(_kernel_drops(receiver) for receiver in self._receivers.values())
+
+    def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
+        """See node/interfaces.py."""
+        sender, address = self._senders[flow_hash % SENDERS], (destination, self._udp_ports[channel])
+        if self._departures is None:
+            return send(sender, address, datagram)
+        return self._departures.send(sender, address, datagram)
+
+    def listen(self, receive: Receive) -> None:
+        """See node/interfaces.py. Needs the running event loop; once only."""
+        assert self._loop is None, "an underlay has one listener"
+        self._loop = asyncio.get_running_loop()
+        self._departures = Departures(self._loop, self.refused_late)
+        self._forget()
+        for channel, receiver in self._receivers.items():
+            arrivals = Arrivals(self._loop, channel, receiver, self._believed, receive)
+            self._loop.add_reader(receiver.fileno(), arrivals.read)
+
+    def _forget(self) -> None:
+        """Check all sources again from time to time: a port may pass from one user to another."""
+        if self._loop is not None:
+            self._believed.clear()
+            self._loop.call_later(BELIEVED_S, self._forget)
+
+    def close(self) -> None:
+        """Close all sockets; after that nothing is delivered, and nothing may be sent."""
+        if self._loop is not None:
+            for receiver in self._receivers.values():
+                self._loop.remove_reader(receiver.fileno())
+            if self._departures is not None:
+                self._departures.flush()
+            self._loop = self._departures = None
+        for each in (*self._receivers.values(), *self._senders):
+            each.close()
+
+
+class Arrivals:
+    """Reads datagrams as soon as they come, and delivers them in their order.
+
+    The kernel's buffer is small for an ordinary user: it has room for some 100 datagrams (net.core.rmem_max).
+    So it is emptied before anything is delivered.
+    """
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        channel: Channel,
+        receiver: socket.socket,
+        believed: Senders,
+        receive: Receive,
+    ) -> None:
+        self._loop = loop
+        self._channel = channel
+        self._receiver = receiver
+        self._believed = believed
+        self._receive = receive
+        self._fetched: deque[tuple[bytes, int, str]] = deque()
+        """Data, the size of each datagram in it, and the sender."""
+        self._is_due = False
+
+    def read(self) -> None:
+        """Take what has come, and deliver some of it."""
+        self._fetch()
+        if not self._is_due:
+            self._deliver()
+
+    def _fetch(self) -> None:
+        """Empty the kernel's buffer.
+
+        recvmsg with a fresh buffer is quicker than recvmsg_into with a lasting one, which needs a copy and a
+        slice of it.
+        """
+        while len(self._fetched) < FETCHED_MAX:
+            try:
+                data, notes, _, source = self._receiver.recvmsg(DATAGRAM_BYTES_MAX, _NOTES_BYTES)
+            except (BlockingIOError, ValueError):  # ValueError: it has been closed
+                return
+            if self._believed[source]:
+                # The kernel has joined datagrams of one flow: they have the same length, but for the last.
+                size = int.from_bytes(notes[0][2], sys.byteorder) if notes else len(data)
+                self._fetched.append((data, size, source[0]))
+
+    def _deliver(self) -> None:
+        self._is_due = False
+        channel, receive, left = self._channel, self._receive, DELIVERED_MAX
+        while self._fetched:
+            if left <= 0:
+                self._is_due = True
+                self._loop.call_soon(self._go_on)
+                return
+            data, size, source = self._fetched.popleft()
+            if size >= len(data):
+                receive(channel, source, data)
+                left -= 1
+                continue
+            for begin in range(0, len(data), size):
+                receive(channel, source, data[begin : begin + size])
+            left -= len(data) // size
+            self._fetch()
+
+    def _go_on(self) -> None:
+        self._fetch()
+        self._deliver()
+
+
+def _open(address: str, port: int) -> socket.socket:
+    """Bind a UDP socket, without SO_REUSEPORT: two nodes would take each other's datagrams."""
+    opened = socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
+    try:
+        opened.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
+        opened.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
+        with suppress(OSError):  # Linux before 5.0 joins no datagrams
+            opened.setsockopt(_SOL_UDP, _UDP_GRO, 1)
+        opened.setsockopt(socket.IPPROTO_IP, _IP_MTU_DISCOVER, _IP_PMTUDISC_DONT)
+        opened.bind((address, port))
+    except BaseException:
+        opened.close()
+        raise
+    return opened
+
+
+def _open_sender(address: str, index: int) -> socket.socket:
+    """Bind a socket to a free port in its own eighth of the dynamic ports, or else to any free port."""
+    first = _FIRST_SENDER_PORT + index * _SENDER_PORTS
+    for port in range(first, first + _SENDER_ATTEMPTS):
+        try:
+            sender = _open(address, port)
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
+        else:
+            break
+    else:
+        sender = _open(address, 0)
+    # Nobody reads this socket, so datagrams from strangers must not fill a buffer.
+    sender.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 0)
+    return sender
+
+
+def _kernel_drops(receiver: socket.socket) -> int:
+    state = receiver.getsockopt(socket.SOL_SOCKET, _SO_MEMINFO, _MEMINFO.size)
+    return int(_MEMINFO.unpack(state)[_MEMINFO_DROPS])
+
+
+def _explain(address: str, udp_ports: Mapping[Channel, int], error: OSError) -> str:
+    ports = " and ".join(str(port) for port in udp_ports.values())
+    if error.errno == errno.EADDRINUSE:
+        return (
+            f"UDP port {ports} of {address} is in use: stop what uses it"
+            f" (see `ss -lunp src {address}`), or give the node another underlay_address"
+        )
+    if error.errno == errno.EADDRNOTAVAIL:
+        return f"this machine has no address {address}: give the node one of its own as underlay_address"
+    if error.errno == errno.EACCES:
+        return f"not allowed to open UDP port {ports} of {address}: choose ports of 1024 and above"
+    return f"cannot open UDP port {ports} of {address}: {error.strerror}"

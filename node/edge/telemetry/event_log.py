@@ -1,0 +1,112 @@
+"""Writes the events of a node to its log, with structlog.
+
+emit --> its level --(too low: not written)--> node, time --> text | JSON --> output
+"""
+
+from __future__ import annotations
+
+import sys
+from datetime import UTC, datetime
+from typing import Any
+
+from shoal.node.edge.telemetry.log_lines import json_line, text_line
+from shoal.node.edge.telemetry.log_output import LogOutput
+from shoal.node.errors import InvalidParameter
+from shoal.node.interfaces import Clock
+from shoal.node.settings import LOG_LEVELS
+
+# structlog imports rich, if present, for coloured tracebacks: 40 ms at each start, and none is shown here.
+_RICH = sys.modules.setdefault("rich", None)  # type: ignore[arg-type] # None says that there is none
+import structlog  # noqa: E402
+
+if _RICH is None:
+    del sys.modules["rich"]
+
+LEVEL_OF = {
+    "node.bug": "error",
+    "node.failed_to_start": "error",
+    "node.stopped_late": "warning",
+    "node.moved": "warning",
+    "keeper.crashed": "warning",
+    "fabric.away": "warning",
+    "swarm.away": "warning",
+    "store.away": "warning",
+    "broker.away": "warning",
+    "record.unreadable": "warning",
+    "member.lapsed": "warning",
+    "member.removed": "warning",
+    "member.store_away": "warning",
+    "member.gone": "warning",
+    "fault.injected": "warning",
+    "port.not_open": "warning",
+    "call.refused": "warning",
+    "join.refused": "warning",
+    "plugin.not_found": "warning",
+    "plugin.not_told": "warning",
+    "plugin.not_replayed": "warning",
+    "plugin.refused": "warning",
+    "balancer.not_connected": "warning",
+    "service.port_not_open": "warning",
+    "endpoint.not_released": "warning",
+    "swarm.endpoint_made": "debug",
+    "swarm.endpoint_removed": "debug",
+}
+"""Levels of events; all others have the level "info"."""
+RENDERERS = {"text": text_line, "json": json_line}
+
+
+class LogTelemetry:
+    """Writes each event as one line of the log, with the name of the node."""
+
+    def __init__(
+        self, node: str, output: LogOutput, clock: Clock, level: str = "info", log_format: str = "text"
+    ) -> None:
+        self._node = node
+        self._output = output
+        self._clock = clock
+        self._render = RENDERERS[log_format]
+        self._lost_told = 0
+        self._write_from(level)
+
+    def _write_from(self, level: str) -> None:
+        self.level = level
+        self._log = structlog.wrap_logger(
+            self._output,
+            processors=[structlog.processors.add_log_level, self._as_line],
+            wrapper_class=structlog.make_filtering_bound_logger(level),
+        ).bind(node=self._node)
+
+    def _as_line(self, _output: object, _method: str, told: Any) -> str:
+        """Format an event as a line, as the last of structlog's processors."""
+        return self._render({"timestamp": self._timestamp(), **told})
+
+    def _timestamp(self, ago_s: float = 0.0) -> str:
+        moment = datetime.fromtimestamp(self._clock.wall() - ago_s, UTC)
+        return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+    def set_level(self, level: str) -> str:
+        """Set the lowest level that is written, and return the former one. Raises InvalidParameter."""
+        if level not in LOG_LEVELS:
+            raise InvalidParameter(f'there is no level "{level}": choose from {", ".join(LOG_LEVELS)}')
+        before = self.level
+        self._write_from(level)
+        return before
+
+    def leaves_out(self, event: str) -> bool:
+        """Return whether an event has the level "debug", and such events are not written now."""
+        return LEVEL_OF.get(event) == "debug" and self.level != "debug"
+
+    def emit(self, event: str, **fields: object) -> None:
+        """See node/interfaces.py."""
+        is_written = getattr(self._log, LEVEL_OF.get(event, "info"))(event, **fields)
+        if is_written and (lost := self._output.lost) > self._lost_told:
+            self._log.error("log.lost", lines=lost - self._lost_told)
+            self._lost_told = lost
+
+    def emit_earlier(self, ago_s: float, event: str, fields: dict[str, object]) -> None:
+        """Write an event that has happened so many seconds ago."""
+        self.emit(event, **{**fields, "timestamp": self._timestamp(ago_s)})
+
+    def close(self) -> None:
+        """Close the output."""
+        self._output.close()

@@ -1,0 +1,68 @@
+"""Sends the telemetry of a node to its log, an MQTT broker and Prometheus.
+
+emit --------------> log, broker
+snapshot <---------- broker (every second), Prometheus (when it asks)
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+import msgspec
+
+from shoal.node.agent import Agent
+from shoal.node.config import NodeConfig
+from shoal.node.edge.sockets.underlay import UdpUnderlay
+from shoal.node.edge.telemetry.event_log import LogTelemetry
+from shoal.node.edge.telemetry.log_output import LogOutput
+from shoal.node.edge.telemetry.metrics import MetricsServer, password_in
+from shoal.node.edge.telemetry.mqtt import MqttTelemetry
+from shoal.node.interfaces import Clock
+from shoal.node.model.metrics import NodeMetrics
+from shoal.node.observe import metrics
+from shoal.node.tasks import TaskScope
+
+
+class Watchers:
+    """Sends events to the log and the broker, and metrics to the broker and Prometheus."""
+
+    def __init__(self, config: NodeConfig, clock: Clock, log: LogTelemetry, output: LogOutput) -> None:
+        self.log = log
+        self._output = output
+        self._mqtt = MqttTelemetry(config, clock, log) if config.broker else None
+        self._publishing: asyncio.Task[None] | None = None
+        self._metrics: MetricsServer | None = None
+
+    def emit(self, event: str, **fields: object) -> None:
+        """See node/interfaces.py."""
+        self.log.emit(event, **fields)
+        if self._mqtt is not None and not self.log.leaves_out(event):
+            self._mqtt.emit(event, **fields)
+
+    async def start(self, agent: Agent, underlay: UdpUnderlay) -> None:
+        """Start to publish snapshots and metrics. Raises Unavailable."""
+
+        def take() -> NodeMetrics | None:
+            if not agent.telemetry.passes():
+                return None
+            lost = self._output.lost + (self._mqtt.lost if self._mqtt is not None else 0)
+            return msgspec.structs.replace(
+                agent.metrics.read(), underlay_overruns=underlay.overrun, telemetry_lost=lost
+            )
+
+        agent.tasks.start(metrics.watch(agent.metrics.read, agent.seams.clock, agent.telemetry), "watch")
+        config = agent.config
+        if self._mqtt is not None:
+            self._mqtt.reporter.introduce(config)
+            self._publishing = TaskScope(agent.tasks.report).start(self._mqtt.run(take), "mqtt")
+        if config.metrics_port:
+            password = password_in(config.metrics_password_file)
+            self._metrics = MetricsServer(config.listens_at, config.metrics_port, take, password)
+            await self._metrics.start()
+
+    async def close(self) -> None:
+        """Stop the metrics server, and send the last events to the broker."""
+        if self._metrics is not None:
+            await self._metrics.stop()
+        if self._mqtt is not None and self._publishing is not None:
+            await self._mqtt.end(self._publishing)

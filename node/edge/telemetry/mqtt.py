@@ -1,0 +1,164 @@
+"""Sends telemetry to an MQTT broker; node/observe/telemetry.py decides what is sent.
+
+    emit ---> queue (bounded) ---> one message after the other, each acknowledged ---> broker
+                 |                              ^
+                 '- full: lost, and counted     '- snapshots, again and again
+
+While the broker is away, a node loses nothing but telemetry. When it is back, it gets the current state of
+the node, and then the events that waited.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+from collections import deque
+from collections.abc import Callable
+
+import aiomqtt
+
+from shoal.node.config import NodeConfig
+from shoal.node.edge.telemetry.mqtt_client import check_there, client
+from shoal.node.interfaces import Clock, Telemetry
+from shoal.node.model.metrics import NodeMetrics
+from shoal.node.model.telemetry import Message
+from shoal.node.model.times import stamp
+from shoal.node.observe.telemetry import TelemetryReporter
+
+QUEUE_MAX = 1_000
+"""Events that wait for the broker; when the queue is full, new ones are lost."""
+LOOK_S = 1.0
+SOON_S = 0.1
+"""Time between an event and the next snapshot, so that many events in a row cause only one."""
+ANSWER_S = 2.0
+"""How long the broker may take to acknowledge; after that the node connects again."""
+PAUSE_FIRST_S = 0.1
+PAUSE_MAX_S = 2.0
+KEEPALIVE_S = 10
+FAREWELL_S = 0.5
+"""How long a stopping node still publishes waiting events, and how long it then waits for the broker."""
+AT_LEAST_ONCE = 1
+"""MQTT's quality of service: at most one message is under way, so that a slow broker fills no buffer."""
+
+Take = Callable[[], NodeMetrics | None]
+"""Reads the node's metrics; returns None while a fault blocks telemetry."""
+
+
+class MqttTelemetry:
+    """Publishes events and snapshots. ``lost`` counts the events that found the queue full.
+
+    ``log`` gets an event when the broker stays away, and when it is back.
+    """
+
+    def __init__(self, config: NodeConfig, clock: Clock, log: Telemetry) -> None:
+        self.lost = 0
+        self._log = log
+        self._away = False
+        self._broker = config.broker
+        self._name = f"{config.cluster}/{config.name}"
+        self._clock = clock
+        self.reporter = TelemetryReporter(config, stamp(clock.wall()))
+        self._queue: deque[Message] = deque()
+        self._news = asyncio.Event()
+        self._end_at = math.inf
+
+    def emit(self, event: str, **fields: object) -> None:
+        """See node/interfaces.py."""
+        message = self.reporter.happened(event, fields, stamp(self._clock.wall()))
+        if len(self._queue) >= QUEUE_MAX:
+            self.lost += 1
+            return
+        self._queue.append(message)
+        self._news.set()
+
+    async def run(self, take: Take) -> None:
+        """Publish until ``end`` is called; connect again whenever the broker fails."""
+        pause_s = PAUSE_FIRST_S
+        while self._end_at == math.inf:
+            try:
+                await check_there(self._broker, ANSWER_S)
+                async with self._connection() as broker, asyncio.TaskGroup() as connected:
+                    pause_s = PAUSE_FIRST_S
+                    self._note(away=False)
+                    watching = connected.create_task(_until_gone(broker))
+                    await self._publish(broker, take)
+                    watching.cancel()
+            except* (aiomqtt.MqttError, OSError, TimeoutError) as errors:
+                if pause_s >= PAUSE_MAX_S:
+                    self._note(away=True, reason=errors.exceptions[0])
+                await self._pause(pause_s)
+                pause_s = min(2 * pause_s, PAUSE_MAX_S)
+
+    async def end(self, running: asyncio.Task[None]) -> None:
+        """Let ``run`` publish its last messages, if the broker takes them soon."""
+        self._end_at = self._clock.now() + FAREWELL_S
+        self._news.set()
+        await asyncio.wait([running], timeout=2 * FAREWELL_S)
+        running.cancel()
+        await asyncio.wait([running], timeout=FAREWELL_S)
+
+    def _note(self, *, away: bool, **fields: object) -> None:
+        if away != self._away:
+            self._away = away
+            self._log.emit("broker.away" if away else "broker.back", broker=self._broker, **fields)
+
+    # -- one connection ---------------------------------------------------------------------------
+
+    def _connection(self) -> aiomqtt.Client:
+        """Return a client. Its identifier never changes, so the broker ends a node's old connection."""
+        will = self.reporter.will()
+        return client(
+            self._broker,
+            identifier=f"shoal/{self._name}",
+            will=aiomqtt.Will(will.topic, will.payload, AT_LEAST_ONCE, will.retain),
+            keepalive=KEEPALIVE_S,
+            timeout=ANSWER_S,
+        )
+
+    async def _publish(self, client: aiomqtt.Client, take: Take) -> None:
+        self.reporter.forget()
+        look_at = self._clock.now()
+        caught_up = True
+        while True:
+            if self._clock.now() >= look_at:
+                look_at = self._clock.now() + LOOK_S
+                if (snapshot := take()) is not None:
+                    caught_up = not self._queue
+                    for message in self.reporter.look(snapshot, self._clock.now(), caught_up=caught_up):
+                        await _send(client, message)
+            if self._queue and self._clock.now() < self._end_at:
+                await _send(client, self._queue[0])
+                self._queue.popleft()
+                if not self._queue:
+                    look_at = min(look_at, self._clock.now() + (SOON_S if caught_up else 0.0))
+            elif self._end_at < math.inf:
+                await _send(client, self.reporter.farewell(stamp(self._clock.wall())))
+                return
+            else:
+                await self._wait_for_news(look_at - self._clock.now())
+
+    async def _wait_for_news(self, seconds: float) -> None:
+        self._news.clear()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._news.wait()
+
+    async def _pause(self, seconds: float) -> None:
+        """Wait for so many seconds, or until the node stops."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                while self._end_at == math.inf:
+                    self._news.clear()
+                    await self._news.wait()
+
+
+async def _send(client: aiomqtt.Client, message: Message) -> None:
+    """Publish a message, and return when the broker has it. Raises MqttError."""
+    await client.publish(message.topic, message.payload, AT_LEAST_ONCE, message.retain)
+
+
+async def _until_gone(client: aiomqtt.Client) -> None:
+    """Raise MqttError when the connection breaks; without subscriptions no messages come."""
+    async for _ in client.messages:
+        pass

@@ -1,0 +1,1 @@
+"""Certificates and keys, and what the holder of a certificate may do."""

@@ -1,0 +1,93 @@
+"""Decides from a caller's certificate which gRPC calls it may make.
+
+    NodeService                                    nodes, each only under its own name
+    ChaosService, InspectionService, LogService    clients
+
+Before this check, gRPC itself refuses callers without a certificate of the right authority.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable, Callable
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any
+
+import grpc
+
+from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.interfaces import Telemetry
+
+if TYPE_CHECKING:
+    from shoal.node.edge.tls.x509 import Subject
+
+NODES, BENCH = ("manager", "worker"), ("client",)
+ADMITTED = {
+    "node.rpc.v1.NodeService": NODES,
+    "node.rpc.v1.ChaosService": BENCH,
+    "node.rpc.v1.InspectionService": BENCH,
+    "node.rpc.v1.LogService": BENCH,
+}
+CALLERS_MAX = 256
+"""Number of certificates whose subjects are cached."""
+
+
+def refusal(service: str, caller: Subject | None, sender: str | None) -> str:
+    """Return why this caller may not make this call, or ""; ``sender`` is the name in the request."""
+    admitted = ADMITTED.get(service, ())
+    if caller is None or caller.part not in admitted:
+        shown = "for nobody in a swarm" if caller is None else f"for the {caller.part} {caller.name}"
+        return f"{service} answers a {' or '.join(admitted)}, and the certificate is {shown}"
+    if sender is not None and sender != caller.name:
+        return f'the call says that it comes from "{sender}", and its certificate is for "{caller.name}"'
+    return ""
+
+
+def engine_refusal(certificate: bytes) -> str:
+    """Return why a caller with this certificate (PEM) may not use the Engine API, or ""."""
+    caller = _subject(certificate)
+    if caller is not None and caller.part in BENCH:
+        return ""
+    shown = "for nobody in a swarm" if caller is None else f"for the {caller.part} {caller.name}"
+    return f'the Engine API answers a client, and the certificate is {shown}: "shoal certs client" makes one'
+
+
+@lru_cache(CALLERS_MAX)
+def _subject(certificate: bytes) -> Subject | None:
+    from shoal.node.edge.tls.x509 import shown  # slow to import, and needed only with certificates
+
+    return shown(certificate).subject
+
+
+class Admission(grpc.aio.ServerInterceptor):
+    """Refuses calls that the certificate of the caller does not allow."""
+
+    def __init__(self, credentials: Credentials, telemetry: Telemetry) -> None:
+        self.credentials = credentials
+        self._telemetry = telemetry
+
+    async def intercept_service(self, continuation: Callable[[Any], Awaitable[Any]], details: Any) -> Any:
+        """Return a handler that checks the caller before it answers."""
+        handler = await continuation(details)
+        if handler is None:
+            return None
+        service = details.method.split("/")[1]
+
+        async def answer(request: Any, context: Any) -> Any:
+            await self._admit(service, request, context)
+            return await handler.unary_unary(request, context)
+
+        async def stream(request: Any, context: Any) -> AsyncIterator[Any]:
+            await self._admit(service, request, context)
+            async for response in handler.unary_stream(request, context):
+                yield response
+
+        coding = handler.request_deserializer, handler.response_serializer
+        if handler.response_streaming:
+            return grpc.unary_stream_rpc_method_handler(stream, *coding)
+        return grpc.unary_unary_rpc_method_handler(answer, *coding)
+
+    async def _admit(self, service: str, request: Any, context: Any) -> None:
+        [certificate] = context.auth_context()["x509_pem_cert"]
+        if reason := refusal(service, _subject(certificate), getattr(request, "sender", None)):
+            self._telemetry.emit("call.refused", caller=context.peer(), reason=reason)
+            await context.abort(grpc.StatusCode.PERMISSION_DENIED, reason)

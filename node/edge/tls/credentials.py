@@ -1,0 +1,154 @@
+"""Loads the TLS certificate, key and CA from a directory: cert.pem, key.pem and ca.pem.
+
+    ca.pem      the certificates of the trusted authorities
+    cert.pem    the certificate of this program
+    key.pem     its private key
+
+New connections use new files without a restart; open connections do not change.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import grpc
+
+from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
+from shoal.node.errors import Unavailable
+
+Stamps = tuple[tuple[int, int], ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Files:
+    """Holds the contents of the files at one moment."""
+
+    authorities: bytes
+    certificate: bytes
+    key: bytes = field(repr=False)
+    stamps: Stamps
+
+
+class Credentials:
+    """Loads the certificate, the key and the CA, and loads them again when the files change.
+
+    gRPC calls this from its own threads, so values are replaced as a whole and never changed.
+    """
+
+    def __init__(self, directory: Path) -> None:
+        """Load the files. Raises Unavailable if one of them cannot be read."""
+        self.directory = directory
+        self._files = _read(directory)
+        self._calls = self._files, _for_calls(self._files)
+
+    def for_calls(self) -> Any:
+        """Return the credentials of a channel: the same object until the files change."""
+        files = self._newest()
+        if self._calls[0] is not files:
+            self._calls = files, _for_calls(files)
+        return self._calls[1]
+
+    def for_answers(self) -> Any:
+        """Return the credentials of a server that refuses callers without a certificate."""
+        shown = self._files
+
+        def changed() -> Any:
+            """Return a new configuration if the files have changed, else None.
+
+            gRPC asks at each connection, and frees the old configuration while other threads may use it. If
+            every connection brought a new one, many callers at once would crash the node.
+            """
+            nonlocal shown
+            files = self._newest()
+            if files is shown:
+                return None
+            shown = files
+            return _for_answers(files)
+
+        return grpc.dynamic_ssl_server_credentials(
+            _for_answers(shown), changed, require_client_authentication=True
+        )
+
+    def trouble(self, now: float, holder: tuple[str, str] | None = None) -> str:
+        """Return why others will refuse this certificate, or ""; ``now`` is in seconds since 1970.
+
+        With ``holder``, it must be for this name and this role in the swarm ("manager", "worker").
+        """
+        from shoal.node.edge.tls import x509  # slow to import, and needed only with certificates
+
+        files = self._newest()
+        key_pair = x509.KeyPair(files.certificate, files.key)
+        try:
+            if reason := x509.trouble(files.authorities, key_pair, now):
+                return f"it {reason}"
+            subject = x509.shown(files.certificate).subject
+        except x509.BadCertificate as error:
+            return str(error)
+        if holder is None or (subject is not None and (subject.name, subject.part) == holder):
+            return ""
+        found = f"{subject.part} {subject.name}" if subject is not None else "nobody in a swarm"
+        return f"it is for {found}, and this is {holder[1]} {holder[0]}"
+
+    def _newest(self) -> Files:
+        """Return the newest files whose certificate and key belong together."""
+        if _stamps(self.directory) != self._files.stamps:
+            from shoal.node.edge.tls import x509
+
+            try:
+                files = _read(self.directory)
+                if x509.belong_together(x509.KeyPair(files.certificate, files.key)):
+                    self._files = files
+            except (Unavailable, x509.BadCertificate):
+                pass  # half written or damaged: keep the former files
+        return self._files
+
+
+def credentials_of(config: NodeConfig, now: float) -> Credentials | None:
+    """Load the node's certificates, if it has any. Raises Unavailable if other nodes would refuse them."""
+    if config.certificates is None:
+        return None
+    credentials = Credentials(config.certificates)
+    if reason := credentials.trouble(now, (config.name, config.role)):
+        raise Unavailable(
+            f"the others would refuse the certificate {config.certificates / CERTIFICATE}: {reason}; "
+            f'"shoal certs node {config.name}" makes one where the authority is; '
+            "a node that has joined by token joins again (docs/machines.md)"
+        )
+    return credentials
+
+
+def _for_calls(files: Files) -> Any:
+    return grpc.ssl_channel_credentials(files.authorities, files.key, files.certificate)
+
+
+def _for_answers(files: Files) -> Any:
+    return grpc.ssl_server_certificate_configuration([(files.key, files.certificate)], files.authorities)
+
+
+def _read(directory: Path) -> Files:
+    stamps = _stamps(directory)
+    try:
+        authorities, certificate, key = (
+            (directory / name).read_bytes() for name in (AUTHORITIES, CERTIFICATE, KEY)
+        )
+    except OSError as error:
+        raise Unavailable(
+            f"{error.filename} cannot be read ({error.strerror}): a directory of certificates holds "
+            f'{AUTHORITIES}, {CERTIFICATE} and {KEY}, and "shoal certs" makes them'
+        ) from None
+    return Files(authorities, certificate, key, stamps)
+
+
+def _stamps(directory: Path) -> Stamps:
+    """Return the modification time (ns) and inode of each file, to notice changes."""
+    found = []
+    for name in (AUTHORITIES, CERTIFICATE, KEY):
+        try:
+            status = (directory / name).stat()
+        except OSError:
+            found.append((0, 0))
+        else:
+            found.append((status.st_mtime_ns, status.st_ino))
+    return tuple(found)

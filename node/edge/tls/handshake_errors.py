@@ -1,0 +1,79 @@
+"""Explains in one sentence why a TLS connection fails.
+
+    here   the other side's certificate is refused: Python's ssl says why
+    there  ours is refused: the other side says why in an alert (RFC 8446 section 6.2), or closes without
+           one, as gRPC does; then our own files are checked
+
+For the second, gRPC says only "Socket closed", so Python's ssl repeats the handshake.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from collections.abc import Sequence
+
+from shoal.kvstore.etcd_connection import SERVER_NAME
+from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
+from shoal.node.edge.tls.credentials import Credentials
+from shoal.node.errors import Unavailable
+
+PATIENCE_S = 2.0
+NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG", "HTTP_REQUEST")
+"""Errors of OpenSSL when the answer is not TLS."""
+
+
+async def refusal(address: str, credentials: Credentials | None, now: float, server_name: str = "") -> str:
+    """Return which side refuses the other, and why; "" if none does, or nobody answers.
+
+    ``address`` is "host:port"; its certificate must be for the host, or for ``server_name``. ``now`` is in
+    seconds since 1970.
+    """
+    host, _, port = address.rpartition(":")
+    said = "good-bye"
+    try:
+        context = _context(credentials)
+    except OSError as error:
+        assert credentials is not None
+        return f"the files in {credentials.directory} are of no use: {credentials.trouble(now) or error}"
+    try:
+        async with asyncio.timeout(PATIENCE_S):
+            reader, writer = await asyncio.open_connection(
+                host, int(port), ssl=context, server_hostname=server_name or host
+            )
+            try:
+                if await reader.read(1):  # in TLS 1.3 a client hears only now whether it was accepted
+                    return ""
+            finally:
+                writer.close()
+    except ssl.SSLCertVerificationError as error:
+        return f"the certificate that {address} shows is refused here: {error.verify_message.rstrip('.')}"
+    except ssl.SSLError as error:
+        if error.reason in NOT_TLS:
+            return f"{address} does not speak TLS, and this side does" if credentials is not None else ""
+        said = (error.reason or str(error)).lower().replace("_", " ")
+    except (OSError, TimeoutError):
+        return ""
+    if credentials is None:
+        return f"{address} wants to see a certificate, and this side has none: see the setting certificates"
+    reason = credentials.trouble(now) or f'it says no more than "{said}"'
+    return f"{address} refuses the certificate {credentials.directory / CERTIFICATE}: {reason}"
+
+
+async def check_store(endpoints: Sequence[str], credentials: Credentials | None, now: float) -> None:
+    """Raise Unavailable if the store refuses this node; a store that does not answer may come back."""
+    for endpoint in endpoints:
+        if reason := await refusal(endpoint, credentials, now, SERVER_NAME):
+            raise Unavailable(f"the swarm's store is not to be had: {reason}")
+
+
+def _context(credentials: Credentials | None) -> ssl.SSLContext:
+    if credentials is None:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # only to hear whether it is TLS
+    else:
+        directory = credentials.directory
+        context = ssl.create_default_context(cafile=str(directory / AUTHORITIES))
+        context.load_cert_chain(directory / CERTIFICATE, directory / KEY)
+    context.set_alpn_protocols(["h2"])
+    return context

@@ -1,0 +1,1 @@
+"""Carries frames between the veth interfaces of real containers and the switchboard."""

@@ -1,0 +1,189 @@
+"""Carries frames between the interfaces of real containers and the switchboard.
+
+    container            keeper's network namespace                            this node
+    eth0 ==== veth ===== p1 ---+
+                               +--- packet sockets, one each for IPv4 and ARP --- Wires ---+--- port
+    eth0 ==== veth ===== p2 ---+                                                           +--- port
+
+The sockets hear all interfaces. Most frames come and go through memory that the kernel shares.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+
+from shoal.node.datapath.drops import Drop
+from shoal.node.edge.sockets.send_batching import CLOSE_S
+from shoal.node.edge.veth.packet_ring import SENT_BYTES_MAX, PacketRing
+from shoal.node.edge.veth.super_frames import NOTE_BYTES, NOTHING_LEFT, cut
+from shoal.node.stack.interface import Interface, Transmit
+from shoal.node.wire.malformed import Malformed
+
+READ_MAX = 128
+"""Frames read in a row, before timers and other sockets get their turn."""
+FRAME_BYTES_MAX = 1 << 17
+
+
+@dataclass(slots=True, eq=False)
+class End:
+    """The outer end of a container's interface. ``transmit`` gets all frames that come from there."""
+
+    name: str
+    number: int
+    port: str
+    """The name of its port on the switchboard."""
+    network: str
+    """The name of the container's network in the keeper."""
+    interface: Interface
+    """It counts what is carried, in frames of the kernel."""
+    transmit: Transmit
+
+
+class Wires:
+    """Connects ports of the switchboard with the outer ends of interfaces, each known by name and number.
+
+    ``drop`` counts what cannot be carried.
+    """
+
+    def __init__(
+        self, ipv4: socket.socket, arp: socket.socket, now: Callable[[], float], drop: Callable[[Drop], None]
+    ) -> None:
+        """Start to carry frames. Needs the running event loop."""
+        self._ring = PacketRing(ipv4, self._lose)
+        self._ipv4 = ipv4
+        self._arp = arp
+        self._now = now
+        self._drop = drop
+        self.ends: dict[int, End] = {}
+        """By number."""
+        self.destinations: dict[tuple[int, bytes], None] = {}
+        """Numbers of interfaces, and the hardware addresses to which they have sent frames."""
+        self.noticed: Callable[[], None] | None = None
+        """Called when there is an end or a destination more or less; None: nobody needs the destinations."""
+        self.numbers: dict[str, int] = {}
+        self._waiting_for = ""
+        """The interface for which frames wait until the end of the wake-up."""
+        self._last_s = 0.0
+        self._is_closed = False
+        self._loop = asyncio.get_running_loop()
+        self._loop.add_reader(ipv4.fileno(), self._read_ring)
+        self._loop.add_reader(arp.fileno(), self._read_arp)
+
+    def connect(self, end: End) -> Wire:
+        """Carry frames from and to an interface, as they are on a wire."""
+        self.ends[end.number] = end
+        self.numbers[end.name] = end.number
+        if self.noticed is not None:
+            self.noticed()
+        return Wire(self, end)
+
+    def disconnect(self, name: str) -> None:
+        """Undo connect."""
+        if name == self._waiting_for:
+            self._flush()
+        del self.ends[self.numbers.pop(name)]
+        if self.noticed is not None:
+            self.noticed()
+
+    def send(self, name: str, frame: bytes, now: float) -> None:
+        """Send a frame to the container behind an interface, at the latest at the end of the wake-up."""
+        if name == self._waiting_for and self._ring.write(frame):
+            return
+        self._flush()
+        if self._is_closed:
+            self._drop(Drop.INTERFACE_REFUSED)
+        elif len(frame) > SENT_BYTES_MAX:
+            self._send_large(name, frame)
+        elif not self._ring.write(frame):
+            self._drop(Drop.INTERFACE_REFUSED)
+        else:
+            is_alone = now - self._last_s > CLOSE_S
+            self._waiting_for, self._last_s = name, now
+            if is_alone:
+                self._flush()
+                self._read_ring()  # a kernel answers pings and connections at once
+            else:
+                self._loop.call_soon(self._flush)
+
+    def _send_large(self, name: str, frame: bytes) -> None:
+        try:
+            self._arp.sendmsg((NOTHING_LEFT, frame), (), 0, (name, 0))
+        except OSError:
+            self._drop(Drop.INTERFACE_REFUSED)
+
+    def _flush(self) -> None:
+        if self._waiting_for:
+            for _ in range(self._ring.send(self._waiting_for)):
+                self._drop(Drop.INTERFACE_REFUSED)
+            self._waiting_for = ""
+
+    def _read_ring(self) -> None:
+        """Transmit waiting frames; if some are left, the event loop calls again."""
+        now, ends, known = self._now(), self.ends, self.destinations
+        for number, note, frame in self._ring.read(READ_MAX):
+            end = ends.get(number)
+            if end is None:
+                continue  # the interface is being made or removed
+            sent = end.interface.sent
+            sent.packets += 1
+            sent.bytes += len(frame)
+            if self.noticed is not None and (number, frame[:6]) not in known:
+                known[number, frame[:6]] = None
+                self.noticed()
+            if note == NOTHING_LEFT:
+                end.transmit(frame, now)
+            else:
+                self._finish(end, note, frame, now)
+
+    def _read_arp(self) -> None:
+        with suppress(BlockingIOError):
+            data, source = self._arp.recvfrom(FRAME_BYTES_MAX)
+            if end := self.ends.get(self.numbers.get(source[0], 0)):
+                end.interface.sent.count(len(data) - NOTE_BYTES)
+                self._finish(end, data[:NOTE_BYTES], data[NOTE_BYTES:], self._now())
+
+    def _finish(self, end: End, note: bytes, frame: bytes, now: float) -> None:
+        """Transmit what the container's kernel has left to the network hardware."""
+        try:
+            for exact in cut(note, frame):
+                end.transmit(exact, now)
+        except Malformed:
+            self._drop(Drop.MALFORMED_PACKET)
+
+    def _lose(self, count: int) -> None:
+        for _ in range(count):
+            self._drop(Drop.INTERFACE_OVERRUN)
+
+    def close(self) -> None:
+        """Close the sockets. That takes the kernel long, so a thread waits for it."""
+        self._is_closed = True
+        self._waiting_for = ""
+        for each in (self._ipv4, self._arp):
+            self._loop.remove_reader(each.fileno())
+        self._ring.close()
+        for each in (self._ipv4, self._arp):
+            self._loop.run_in_executor(None, each.close)
+
+
+class Wire:
+    """Connects the interface of a container with a port."""
+
+    def __init__(self, wires: Wires, end: End) -> None:
+        self._wires = wires
+        self._name = end.name
+        self._received = end.interface.received
+
+    def receive(self, frame: bytes, now: float) -> None:
+        """Send a frame to the container."""
+        received = self._received
+        received.packets += 1
+        received.bytes += len(frame)
+        self._wires.send(self._name, frame, now)
+
+    def close(self) -> None:
+        """Carry nothing any more."""
+        self._wires.disconnect(self._name)

@@ -1,0 +1,202 @@
+"""Lets nodes join over the LAN between the simulated hosts, at the address that users type.
+
+    new node --- TCP to 192.168.65.2:2377 ---> manager
+             <-- Greeting: the certificate of the swarm's authority, and a nonce
+             --> EntryRequest: its name, and a proof that it knows the secret of the join token
+             <-- EntryAnswer: its role and the addresses of the swarm's store, or why not
+
+The secret itself is never sent. Each message is one line of JSON.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import hashlib
+import hmac
+import random
+from typing import TypeVar
+
+import msgspec
+
+from shoal.node.errors import Failed, NodeError, Unavailable
+from shoal.node.forming.addresses import JOIN_PORT
+from shoal.node.interfaces import Clock
+from shoal.node.model.join_token import JoinTokens, fingerprint, parse
+from shoal.node.model.member import Role
+from shoal.node.stack.sandbox import Sandbox
+from shoal.node.stack.streams import TcpListener, TcpStream
+from shoal.node.state import refusals
+from shoal.node.state.store_cache import Ledger
+from shoal.node.swarm.joining import NO_TOKEN
+from shoal.node.swarm.membership import Membership
+from shoal.node.swarm.settings import SwarmSettings
+from shoal.node.tasks import TaskScope
+
+MESSAGE_BYTES_MAX = 16 * 1024
+MESSAGE_S = 5.0
+"""How long one message may take."""
+RETRY_S = 1.0
+CALLERS_MAX = 16
+"""Nodes that may ask at the same time."""
+DIGEST_MAX = 1 << 256
+Message = TypeVar("Message", bound=msgspec.Struct)
+
+
+class Greeting(msgspec.Struct, frozen=True):
+    """What a manager says first. ``authority`` is a certificate (PEM)."""
+
+    authority: str
+    nonce: str
+
+
+class EntryRequest(msgspec.Struct, frozen=True):
+    """What a new node answers."""
+
+    name: str
+    proof: str
+
+
+class EntryAnswer(msgspec.Struct, frozen=True):
+    """Lets the node in, unless there is an ``error``."""
+
+    error: str = ""
+    role: Role = "worker"
+    store: tuple[str, ...] = ()
+
+
+class NobodyAnswers(NodeError):
+    """No host has the address, or it cannot be reached now."""
+
+
+def proof(secret: str, nonce: str) -> str:
+    """Prove that one knows a secret, without telling it."""
+    return hmac.new(secret.encode(), nonce.encode(), hashlib.sha256).hexdigest()
+
+
+def role_of(tokens: JoinTokens | None, nonce: str, shown: str) -> Role | None:
+    """Return the role whose secret the proof was made with."""
+    roles: tuple[Role, ...] = ("manager", "worker")
+    for role in roles if tokens is not None else ():
+        if hmac.compare_digest(proof(getattr(tokens, role), nonce).encode(), shown.encode()):
+            return role
+    return None
+
+
+class Entrance:
+    """Answers nodes that want to join, while this node is a manager."""
+
+    def __init__(
+        self,
+        host: Sandbox,
+        ledger: Ledger,
+        membership: Membership,
+        settings: SwarmSettings,
+        clock: Clock,
+        key_rng: random.Random,
+    ) -> None:
+        """Nobody can guess what ``key_rng`` gives, so a proof that somebody has heard is worth nothing."""
+        self.store: tuple[str, ...] = ()
+        """The addresses of the swarm's store, which new nodes get."""
+        self.listens_at = ("0.0.0.0", JOIN_PORT)  # noqa: S104 - inside the simulation
+        self._host = host
+        self._ledger = ledger
+        self._membership = membership
+        self._settings = settings
+        self._clock = clock
+        self._key_rng = key_rng
+
+    async def run(self, tasks: TaskScope) -> None:
+        """Listen on the host's LAN whenever this node is a manager, for ever."""
+        while True:
+            await self._ledger.until(lambda _: self._membership.is_manager)
+            try:
+                listener = self._host.listen_tcp(*self.listens_at)
+            except OSError:
+                await self._clock.sleep(RETRY_S)  # a program of the host has the port
+                continue
+            serving = tasks.start(self._serve(listener, tasks), "entrance")
+            try:
+                await self._ledger.until(lambda _: not self._membership.is_manager)
+            finally:
+                serving.cancel()
+                listener.close()
+
+    async def _serve(self, listener: TcpListener, tasks: TaskScope) -> None:
+        places = asyncio.Semaphore(CALLERS_MAX)
+        while True:
+            await places.acquire()
+            stream = await listener.accept()
+            answering = tasks.start(self._answer(stream), "new node")
+            answering.add_done_callback(lambda _: places.release())
+
+    async def _answer(self, stream: TcpStream) -> None:
+        settings = self._settings
+        nonce = f"{self._key_rng.getrandbits(128):032x}"
+        try:
+            await _send(stream, Greeting(settings.record.authority, nonce))
+            request = await _receive(stream, EntryRequest, self._clock)
+            role = role_of(settings.tokens, nonce, request.proof)
+            answer = EntryAnswer(error=NO_TOKEN) if role is None else EntryAnswer("", role, self.store)
+            await _send(stream, answer)
+        except (OSError, Unavailable):
+            return  # the caller has gone, or says something else
+        finally:
+            stream.close()
+
+
+async def ask_to_join(host: Sandbox, manager: tuple[str, int], token: str, name: str) -> EntryAnswer:
+    """Ask a manager to let this node in. Raises NodeError with the engine's text, NobodyAnswers."""
+    known = parse(token) if token else ("", "")
+    if known is None:
+        raise Failed("invalid join token")
+    digest, secret = known
+    if digest and int(digest, 36) >= DIGEST_MAX:
+        raise Failed("invalid checksum digest length")
+    try:
+        stream = await host.connect_tcp(*manager)
+    except OSError as error:
+        raise _unreached(manager, error) from None
+    try:
+        greeting = await _receive(stream, Greeting, host.clock)
+        if digest and fingerprint(greeting.authority.encode()) != digest:
+            raise Failed(f"remote CA does not match fingerprint. Expected: {int(digest, 36):064x}")
+        await _send(stream, EntryRequest(name, proof(secret, greeting.nonce)))
+        answer = await _receive(stream, EntryAnswer, host.clock)
+    except OSError as error:
+        raise _unreached(manager, error) from None
+    finally:
+        stream.close()
+    if answer.error:
+        raise refusals.invalid(answer.error)
+    return answer
+
+
+def _unreached(manager: tuple[str, int], error: OSError) -> NodeError:
+    if error.errno == errno.ECONNREFUSED:
+        return Unavailable(
+            'rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: '
+            f'dial tcp {manager[0]}:{manager[1]}: connect: connection refused"'
+        )
+    return NobodyAnswers(str(error))
+
+
+async def _send(stream: TcpStream, message: msgspec.Struct) -> None:
+    await stream.write(msgspec.json.encode(message) + b"\n")
+
+
+async def _receive(stream: TcpStream, kind: type[Message], clock: Clock) -> Message:
+    """Raises OSError, Unavailable if it is no such message, or if it is too long or too slow."""
+    timer = clock.call_at(clock.now() + MESSAGE_S, stream.abort)
+    text = b""
+    try:
+        while not text.endswith(b"\n"):
+            piece = await stream.read()
+            text += piece
+            if not piece or len(text) > MESSAGE_BYTES_MAX:
+                raise Unavailable("the other side does not speak as a swarm does")
+        return msgspec.json.decode(text, type=kind)
+    except msgspec.MsgspecError:
+        raise Unavailable("the other side does not speak as a swarm does") from None
+    finally:
+        timer.cancel()

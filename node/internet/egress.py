@@ -1,0 +1,34 @@
+"""Gives a host its way out, as far as its world and its settings permit."""
+
+from __future__ import annotations
+
+import random
+
+from shoal.node.chaos.lan_link import LanLink
+from shoal.node.config import NodeConfig
+from shoal.node.containers.host_names import HostNames
+from shoal.node.drivers.machine import Machine
+from shoal.node.interfaces import Internet
+from shoal.node.internet.gateway import Gateway
+from shoal.node.internet.notices import SIMULATED, SWITCHED_OFF, Notices
+from shoal.node.stack.sandbox import Sandbox
+from shoal.node.tasks import TaskScope
+
+
+def way_out(
+    config: NodeConfig,
+    internet: Internet | None,
+    machine: Machine,
+    link: LanLink,
+    notices: Notices,
+    tasks: TaskScope,
+) -> HostNames:
+    """Plug a gateway into the LAN if anything is behind it. Return the host's name servers."""
+    notices.reason = SWITCHED_OFF if internet else SIMULATED
+    machine.firewall.offline = None if internet and config.internet else notices.packet_refused
+    if internet is None or not (config.internet or config.host_ports):
+        return HostNames(refused=notices.name_refused)
+    # Not the node's rng: the real internet must not change the ids that follow from a seed.
+    sandbox = Sandbox("gateway", machine.host.clock, random.SystemRandom(), machine.switchboard.counters)
+    Gateway(config, machine, sandbox, link, internet, tasks).machine_refused = notices.machine_refused
+    return HostNames(config.lan_gateway, config.internet, bool(config.host_ports), notices.name_refused)
