@@ -23,7 +23,7 @@ help: ## show this list
 demo: runtime ## take the guided tour; with a pause after each part: make demo ARGS=--step
 	@.venv/bin/shoal demo $(ARGS)
 
-test: dev ## test every part, in a few minutes and without a network; only some: make test ARGS="tests/wire -k vxlan"
+test: dev ## test every part, in a few minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(ARGS)
 else
@@ -40,27 +40,27 @@ quick: dev ## run the tests that take less than a minute together, after each ed
 	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not slow and not exhaustive" $(ARGS)
 
 bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update docs/: make bench DOCS=1
-	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.bench $(ONLY) $(if $(DOCS),--docs)
+	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.tools.bench $(ONLY) $(if $(DOCS),--docs)
 
 differential: dev ## compare with a real Docker engine, as root; one script: make differential ONLY=ports
-	@$(PYTHON_HERE) -m tests.differential $(ONLY) $(ARGS)
+	@$(PYTHON_HERE) -m tests.tools.differential $(ONLY) $(ARGS)
 
 compose-test: dev ## test deploy/ on real Docker engines, as root; only a part: make compose-test ONLY=stack
-	@$(PYTHON_HERE) -m tests.compose $(ONLY)
+	@$(PYTHON_HERE) -m tests.tools.compose $(ONLY)
 
 explore: dev ## plant bugs, and check that the invariants find them; one: make explore ONLY=reply-lost; programs of users: make explore PROGRAMS=pysyncobj SEEDS=1-1000; solutions of labs: make explore LABS=all SEEDS=1000
 ifdef LABS
 	@.venv/bin/shoal lab verify $(patsubst all,labs/[0-9]*,$(LABS)) --only-solution --seeds $(or $(SEEDS),1000)
 else
-	@$(PYTHON_HERE) $(if $(PROGRAMS),-m tests.programs_under_test $(PROGRAMS) $(if $(SEEDS),--seeds $(SEEDS)), \
-		-m tests.defects $(if $(ONLY),--only $(ONLY))) $(ARGS)
+	@$(PYTHON_HERE) $(if $(PROGRAMS),-m tests.tools.programs_under_test $(PROGRAMS) $(if $(SEEDS),--seeds $(SEEDS)), \
+		-m tests.tools.defects $(if $(ONLY),--only $(ONLY))) $(ARGS)
 endif
 
 maelstrom: dev ## run the demos of a checkout of Maelstrom: make maelstrom DEMOS=FOLDER
-	@$(PYTHON_HERE) -m tests.maelstrom "$(DEMOS)" $(ARGS)
+	@$(PYTHON_HERE) -m tests.tools.maelstrom_demos "$(DEMOS)" $(ARGS)
 
 nemesis: dev ## use and break a cluster at the same time: make nemesis SECONDS=300 SEED=7
-	@$(PYTHON_HERE) -m tests.nemesis $(if $(SECONDS),--seconds $(SECONDS)) $(if $(SEED),--seed $(SEED)) $(ARGS)
+	@$(PYTHON_HERE) -m tests.tools.nemesis $(if $(SECONDS),--seconds $(SECONDS)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 docs: ## build the documentation as a website, and check all links
 	@sh requirements/setup.sh docs

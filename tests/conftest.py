@@ -8,9 +8,9 @@ import pytest
 
 from shoal.cluster.live.etcd import EtcdProcess
 from shoal.simulator.kernel.fork_server import end_fork_servers
-from tests.real_etcd import some_member
+from tests.support.real_etcd import some_member
 
-pytest_plugins = ["tests.session"]
+pytest_plugins = ["tests.support.session"]
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -17,7 +17,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from tests.sources import ROOT, Links, copy_sources
+from tests.support.sources import ROOT, Links, copy_sources
 
 pytestmark = pytest.mark.slow
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import session as rules
+from tests.support import session as rules
 
 pytestmark = pytest.mark.slow
 

@@ -36,7 +36,7 @@ ALLOWED: dict[str, str] = {
     "shoal/simulator/kernel/runtime.py: VirtualTimeRuntime.__init__ has parameters": "four as for every runtime",
     "shoal/simulator/shim/sockets.py: Socket has methods": "those of socket.socket",
     "shoal/simulator/shim/descriptors.py: stream has parameters": "those of io.open",
-    "tests/api/memory_containers.py: MemoryContainers has methods": "the twin of one protocol with 13 verbs",
+    "tests/node/api/memory_containers.py: MemoryContainers has methods": "the twin of one protocol with 13 verbs",
 }
 """Why a complaint may stand, by the complaint without figures: "node/x.py: Class.method has lines"."""
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.live.etcd import EtcdProcess
-from tests.store_benches import Bench, open_bench
+from tests.support.store_benches import Bench, open_bench
 
 
 @pytest.fixture(params=["memory", "sqlite", "etcd"])

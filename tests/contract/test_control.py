@@ -16,8 +16,8 @@ from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.control import GrpcControl
 from shoal.node.interfaces import Control, Unreachable
 from shoal.simulator.transport import Fabric
-from tests.edge_places import free_port, some_address
-from tests.rpc_nodes import serving
+from tests.support.addresses import free_port, some_address
+from tests.support.rpc_nodes import serving
 
 TIMEOUT_S = 5.0
 SHORT_S = 0.2

@@ -19,7 +19,7 @@ import shoal
 from shoal.node.chaos import kinds
 from shoal.scenario import model
 from tests.contract.fault_bench import COUNT, SIZE, Arrival, Bench
-from tests.session import need_command
+from tests.support.session import need_command
 
 RATE = 0.3
 ROUNDING_S = 0.005

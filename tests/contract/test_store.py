@@ -20,7 +20,7 @@ from shoal.kvstore.store import (
     Transaction,
     absent,
 )
-from tests.store_benches import Bench
+from tests.support.store_benches import Bench
 
 PATIENCE_S = 10.0
 

@@ -13,7 +13,7 @@ import pytest
 from shoal.kvstore.errors import Compacted, Rewound, StoreUnavailable
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Delete, Event, KeyValue, Put, Store, Transaction
-from tests.store_benches import Bench
+from tests.support.store_benches import Bench
 
 PATIENCE_S = 10.0
 Item = TypeVar("Item")

@@ -22,9 +22,9 @@ from shoal.node.edge.telemetry.mqtt import MqttTelemetry
 from shoal.node.interfaces import Telemetry
 from shoal.node.model.telemetry import TelemetryEvent
 from shoal.simulator.event_log import EventLog
-from tests.patience import PATIENCE_S
-from tests.real_broker import running_broker, subscribed
-from tests.rpc_nodes import Told
+from tests.support.real_broker import running_broker, subscribed
+from tests.support.rpc_nodes import Told
+from tests.support.waiting import PATIENCE_S
 
 Heard = list[tuple[str, dict[str, str]]]
 

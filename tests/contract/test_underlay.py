@@ -14,8 +14,8 @@ from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
 from shoal.node.interfaces import Channel, Underlay
 from shoal.simulator.transport import Fabric
-from tests.edge_places import free_port, some_address
-from tests.patience import PATIENCE_S
+from tests.support.addresses import free_port, some_address
+from tests.support.waiting import PATIENCE_S
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 PATIENCE_S = 30.0
 PROGRAMS = Path(sys.executable).parent

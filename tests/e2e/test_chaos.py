@@ -17,7 +17,7 @@ from click.testing import CliRunner
 from shoal.cli.main import shoal as command
 from shoal.cluster.engine_client import Engine
 from shoal.cluster.record import Cluster, ClusterError, existing
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 
 @dataclass(frozen=True)

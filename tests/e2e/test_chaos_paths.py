@@ -1,4 +1,4 @@
-"""`shoal chaos` between real containers holds on every path. tests/chaos/test_paths.py has all of them."""
+"""`shoal chaos` between real containers holds on every path. tests/node/chaos/test_paths.py has all of them."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.exhaustive
 

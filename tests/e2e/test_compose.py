@@ -14,7 +14,7 @@ import pytest
 
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 APPLICATION = """
 services:

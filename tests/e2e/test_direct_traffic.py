@@ -18,7 +18,7 @@ from shoal.cluster.processes import send_signal
 from shoal.cluster.record import Cluster, existing
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 NAME = "direct"
 PATTERN = "import random, socket, time; PATTERN = random.Random(1).randbytes(65_521)"

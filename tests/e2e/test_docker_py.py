@@ -12,7 +12,7 @@ from docker.models.services import Service
 from docker.types import IPAMConfig, IPAMPool, SecretReference
 
 from shoal.cluster.record import Cluster
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from shoal.cluster.testbed.compose import ComposeWarning, warnings_in
 from shoal.cluster.testbed.play import play
 from shoal.node.edge.telemetry.output_journal import JOURNALS
 from shoal.scenario.load import parse
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 SENDER = """\
 import itertools, socket

@@ -9,7 +9,7 @@ from urllib.request import urlopen
 from shoal.cluster.processes import port_problem
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 
 def test_two_web_servers_on_one_host_collide_and_on_two_hosts_do_not(

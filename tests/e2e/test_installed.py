@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.sources import ROOT, copy_sources
+from tests.support.sources import ROOT, copy_sources
 
 SCRIPT = """
 import shoal

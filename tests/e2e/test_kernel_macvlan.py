@@ -31,8 +31,8 @@ from shoal.simulator.event_log import EventLog
 from shoal.simulator.transport import Fabric
 from shoal.simulator.world import World
 from tests.e2e.test_kernel_vxlan import finish_checksums, ip
-from tests.sim.play import macvlan, play, reaches, start
-from tests.stack.kernel_peer import KernelPeer
+from tests.node.stack.kernel_peer import KernelPeer
+from tests.shoal.simulator.play import macvlan, play, reaches, start
 
 OUR_UNDERLAY, KERNEL_UNDERLAY = "10.232.0.1", "10.232.0.2"
 NEIGHBOUR = "192.168.65.200"

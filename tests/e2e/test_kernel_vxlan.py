@@ -33,7 +33,7 @@ from shoal.node.stack.echo import EchoReply
 from shoal.node.wire import icmp, ipv4
 from shoal.simulator.event_log import EventLog
 from shoal.simulator.transport import Fabric
-from tests.stack.kernel_peer import KernelPeer
+from tests.node.stack.kernel_peer import KernelPeer
 
 OUR_UNDERLAY, KERNEL_UNDERLAY = "10.231.0.1", "10.231.0.2"
 CONTAINER, KERNEL = "10.0.1.2", "10.0.1.200"

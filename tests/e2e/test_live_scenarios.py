@@ -1,6 +1,6 @@
 """Every example and every incident on a real cluster, as the command plays them: the story is the same.
 
-What the simulated world makes of them is in tests/scenario/test_examples.py and tests/incidents.
+What the simulated world makes of them is in tests/shoal/scenario/test_examples.py and tests/shoal/scenario/incidents.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def lasting(scenario: Scenario) -> float:
 def plays() -> Iterator[Play]:
     for file in EXAMPLES.glob("**/*.yaml"):
         if file.parent.name == "project":
-            continue  # it needs a registry: tests/images/test_project.py plays it
+            continue  # it needs a registry: tests/node/images/test_project.py plays it
         scenario = load(file)
         if not scenario.chaos:  # by chance, one of these can fail: finding that is its purpose
             yield Play(file.stem, ("play", str(file)), lasting(scenario))

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from shoal.cli.main import shoal
 from shoal.cluster.engine_client import Engine
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 
 def logs(*words: str) -> list[dict[str, Any]]:

@@ -18,7 +18,7 @@ from shoal.cluster.lifecycle import restart, start, stop
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
 from shoal.cluster.processes import wait_gone
 from shoal.cluster.record import Cluster, existing, store_name
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 NAME = "losses"
 

@@ -23,7 +23,7 @@ from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.edge.tls.x509 import DAY_S, Subject
 from tests.e2e.conftest import Docker
 from tests.e2e.room import Machine, Program, Room, ip, open_room
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 LEASE_S = 2.0
 READY = "answers at"

@@ -10,7 +10,7 @@ import pytest
 
 from shoal.cluster.live.etcd import find_binary
 from tests.e2e.room import Machine, Program, Room, open_room
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 PAGE = Path(__file__).parents[2] / "docs" / "machines.md"
 COMMANDS = re.compile(r"```sh\n(.*?)```", re.DOTALL)

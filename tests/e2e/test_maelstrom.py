@@ -13,7 +13,7 @@ from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end, read
 
-PROGRAMS = Path(__file__).parents[1] / "maelstrom" / "programs"
+PROGRAMS = Path(__file__).parents[1] / "shoal/maelstrom/programs"
 
 
 def test_nodes_in_containers_gossip_over_the_overlay_and_through_its_faults(

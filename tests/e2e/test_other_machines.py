@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.course.handing_in import GRADE, answer, hand_in
-from tests.machines import on
-from tests.maelstrom.runs import PROGRAMS
+from tests.shoal.course.handing_in import GRADE, answer, hand_in
+from tests.shoal.maelstrom.runs import PROGRAMS
+from tests.tools.machines import on
 
 ROOT = Path(__file__).parents[2]
 TWO_LEADERS = ROOT / "examples" / "election" / "two-leaders.yaml"

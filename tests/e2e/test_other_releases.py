@@ -14,8 +14,8 @@ import pytest
 
 from shoal.cluster.live.versions import version_of
 from shoal.cluster.record import existing
-from tests import debian
-from tests.patience import wait_until
+from tests.support import debian
+from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
 
@@ -51,14 +51,19 @@ def test_containers_run_with_the_crun_of(suite, version, first_on_path, docker_c
 
 def test_javascript_runs_with_node_js_12(first_on_path):
     first_on_path("bullseye", "nodejs", "node", (12, 22))
-    passes("tests/maelstrom", "tests/course/test_labs.py", "-k", "javascript or node_js or never_lets")
+    passes(
+        "tests/shoal/maelstrom",
+        "tests/shoal/course/test_labs.py",
+        "-k",
+        "javascript or node_js or never_lets",
+    )
 
 
 @pytest.mark.parametrize(("suite", "version"), [("bookworm", (3, 4)), ("trixie", (3, 5))])
 def test_the_store_works_with_the_etcd_of(suite, version, first_on_path):
     first_on_path(suite, "etcd-server", "etcd", version)
     contract = ("tests/contract/test_store.py", "tests/contract/test_store_watch.py")
-    passes("tests/kvstore", "tests/launch/test_etcd_http.py", *contract, "-k", "etcd")
+    passes("tests/kvstore", "tests/shoal/cluster/test_etcd_http.py", *contract, "-k", "etcd")
 
 
 @pytest.mark.parametrize(("suite", "version"), [("bookworm", (3, 4)), ("trixie", (3, 5))])

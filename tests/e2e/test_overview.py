@@ -12,7 +12,7 @@ from shoal.cli.main import shoal
 from shoal.cluster.engine_client import Engine
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 
 def run(*words: str) -> Result:

@@ -23,9 +23,9 @@ import pytest
 from shoal.cli.tour.guide import QUESTION
 from shoal.cluster.processes import port_problem
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_all
-from tests.choice import sampled
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
-from tests.session import NEEDS_ROOT, need_command
+from tests.support.choice import sampled
+from tests.support.session import NEEDS_ROOT, need_command
 
 ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)

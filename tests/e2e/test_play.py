@@ -22,8 +22,8 @@ from shoal.node.chaos.kinds import Loss
 from shoal.scenario.load import load, parse
 from shoal.scenario.testbed import NotHere
 from shoal.simulator import play as simulated
-from tests.choice import sampled
-from tests.patience import wait_until
+from tests.support.choice import sampled
+from tests.support.waiting import wait_until
 
 SCENARIOS = sorted((Path(__file__).parent / "scenarios").glob("*.yaml"))
 

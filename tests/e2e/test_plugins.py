@@ -11,7 +11,7 @@ import pytest
 
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 EXAMPLE = Path(__file__).parents[2] / "deploy" / "plugins" / "example.py"
 NAME = "e2e-wires"

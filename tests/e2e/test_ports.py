@@ -16,7 +16,7 @@ from shoal.cli.commands.status import gather, open_on_this_machine
 from shoal.cluster.record import Cluster
 from shoal.descriptor_limit import raise_limit
 from tests.e2e.conftest import Docker
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 OPEN_CONNECTIONS = 2000
 BUSY_SERVER = """

@@ -11,8 +11,8 @@ import pytest
 
 from shoal.cluster.record import Cluster, existing
 from tests.e2e.conftest import Docker
-from tests.patience import wait_until
-from tests.session import need_command
+from tests.support.session import need_command
+from tests.support.waiting import wait_until
 
 # -- rights and limits ------------------------------------------------------------------------------
 

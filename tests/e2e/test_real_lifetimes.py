@@ -17,7 +17,7 @@ from shoal.cluster.lifecycle import do_to_node, restart, start, stop
 from shoal.cluster.record import Cluster, existing
 from shoal.linux.syscalls import leave_keys
 from tests.e2e.conftest import Docker, Done
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 NAME = "lifetimes"
 GONE_S = 0.5

@@ -18,7 +18,7 @@ from shoal.cluster.processes import alive
 from shoal.cluster.record import Cluster, existing
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import Docker
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 PASSWORD = b"correct horse battery staple"
 LOOK = "ls -ln /run/secrets/pw /etc/site; md5sum </run/secrets/pw; cat /etc/site; hostname; exec sleep 1000"

@@ -19,7 +19,7 @@ from shoal.cluster.processes import alive
 from shoal.cluster.record import Cluster, ClusterError, existing
 from shoal.cluster.testbed import play
 from shoal.scenario.load import parse
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 
 @pytest.fixture

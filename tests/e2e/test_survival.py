@@ -19,7 +19,7 @@ from shoal.cluster.log_files import LOG_BYTES_MAX
 from shoal.cluster.processes import marked_processes
 from shoal.cluster.record import ClusterError
 from tests.e2e.broken import Broken
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 ALL = ["node-1", "node-2", "node-3"]
 PORT = 8080

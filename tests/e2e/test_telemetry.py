@@ -24,8 +24,8 @@ from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.live.etcd import find_binary
 from shoal.cluster.processes import alive, send_signal
 from shoal.cluster.record import Cluster, existing
-from tests.patience import wait_until
-from tests.real_broker import RealBroker
+from tests.support.real_broker import RealBroker
+from tests.support.waiting import wait_until
 
 ROOT = Path(__file__).parents[2]
 PATIENCE_S = 15.0

@@ -11,7 +11,7 @@ import pytest
 from shoal.cluster.engine_client import Engine
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
-from tests.patience import wait_until
+from tests.support.waiting import wait_until
 
 NODE = "node-2"
 CONNECTED = "03"

@@ -8,7 +8,7 @@ import pytest
 import shoal
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
-from tests.choice import sampled
+from tests.support.choice import sampled
 from tests.verdicts.ways import WAYS, check, of_json, of_junit, of_page, typed
 
 pytestmark = pytest.mark.usefixtures("real")

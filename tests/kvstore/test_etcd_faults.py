@@ -19,7 +19,7 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Put, Transaction, absent
-from tests.real_etcd import free_ports, running_etcd
+from tests.support.real_etcd import free_ports, running_etcd
 
 pytestmark = pytest.mark.slow
 

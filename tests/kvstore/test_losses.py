@@ -15,7 +15,7 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Put, Transaction, absent
-from tests.real_etcd import some_member
+from tests.support.real_etcd import some_member
 
 WRITES = 60
 

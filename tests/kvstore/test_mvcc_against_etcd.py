@@ -14,7 +14,7 @@ from shoal.kvstore.errors import Compacted, LeaseExpired, StoreError
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.mvcc import Mvcc
 from shoal.kvstore.store import Batch, Compare, Delete, Event, KeyValue, Put, Transaction
-from tests.store_benches import empty
+from tests.support.store_benches import empty
 
 KEYS = ("a", "a/", "a/1", "a/é", "a0", "b")
 PREFIXES = ("", "a", "a/", "b")

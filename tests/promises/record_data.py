@@ -22,7 +22,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 from tests.promises.engine_api import call, logs, shown, until
-from tests.real_etcd import free_ports
+from tests.support.real_etcd import free_ports
 
 PLACE = "@PLACE@"
 """Stands for the folder that holds the data, in all files."""

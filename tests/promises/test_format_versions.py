@@ -31,8 +31,8 @@ from shoal.node.images.content import BuiltStep
 from shoal.scenario.load import ScenarioError, parse
 from shoal.stored_formats import RECORD, Format, UnknownFormat
 from tests.promises.engine_api import call, request
-from tests.real_etcd import free_ports
-from tests.sim.play import play
+from tests.shoal.simulator.play import play
+from tests.support.real_etcd import free_ports
 
 NEWER = "is from a newer Shoal (format version 99, and this one reads up to 1): upgrade Shoal, or "
 MARK = "format_version"

@@ -20,7 +20,7 @@ from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from shoal.node.edge.http.join_client import joined
 from shoal.node.edge.images.store import LayerStore
 from tests.promises.engine_api import call, logs, request, shown, until
-from tests.real_etcd import running_etcd
+from tests.support.real_etcd import running_etcd
 
 pytestmark = pytest.mark.slow
 

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 import shoal.judge
-from tests.choice import sampled
 from tests.promises.baseline import BASELINE, broken, read, write
 from tests.promises.surface import TAUGHT
+from tests.support.choice import sampled
 
 ROOT = Path(__file__).parents[2]
 

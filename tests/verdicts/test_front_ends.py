@@ -8,7 +8,7 @@ import shoal
 from shoal.course import formats
 from shoal.course.grading import Job, grade
 from shoal.course.load import LabFile
-from tests.choice import sampled
+from tests.support.choice import sampled
 from tests.verdicts.ways import (
     WAYS,
     Way,

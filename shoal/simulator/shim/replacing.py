@@ -22,7 +22,7 @@ import os  # noqa: E402
 import time  # noqa: E402
 from functools import partial  # noqa: E402
 
-from . import (
+from . import (  # noqa: E402
     accounting,
     base_socket,
     clock,

@@ -1,0 +1,128 @@
+"""The node itself, its swarm, and the whole backend, in memory."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Sequence
+from random import Random
+
+from msgspec import structs
+
+from shoal.kvstore.memory import MemoryCluster
+from shoal.node.api.backend import Backend
+from shoal.node.builder.builder import Builder
+from shoal.node.errors import Unavailable
+from shoal.node.images.content import NoContent
+from shoal.node.images.images import Images
+from shoal.node.images.transfers import Transfers
+from shoal.node.model.facts import NodeFacts, NodeSeen, SwarmFacts
+from shoal.node.model.member import NodeSpec
+from shoal.node.model.output import LogSpec, Output
+from shoal.node.model.service import TaskRecord
+from shoal.node.services.service_logs import ServiceLogs
+from shoal.node.services.services import Services
+from shoal.node.services.shared_files import SharedFiles
+from shoal.node.services.task_list import Tasks
+from shoal.node.state.store_cache import Ledger
+from shoal.node.swarm import node_changes
+from tests.node.api.memory import MemoryNetworks, Node
+from tests.node.api.memory_containers import MemoryContainers, MemoryExecs, MemoryPrograms
+from tests.node.api.memory_volumes import MemoryVolumes
+
+
+class MemorySystem:
+    """See node/api/backend.py: System."""
+
+    def facts(self) -> NodeFacts:
+        return NodeFacts(
+            id="8a3c3e6c-memory",
+            name="memory",
+            cpus=2,
+            memory_bytes=4 * 1024**3,
+            kernel="0.0.0-shoal",
+            operating_system="Shoal in memory",
+            architecture="x86_64",
+            directory="/nowhere",
+            network_drivers=("bridge", "host", "macvlan", "null", "overlay"),
+        )
+
+
+class MemorySwarm:
+    """See node/api/backend.py: Swarm."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+
+    def facts(self) -> SwarmFacts:
+        return self._node.swarm
+
+    def managing(self) -> Ledger:
+        """An empty store: tests/node/services has a whole swarm."""
+        self.nodes()
+        store = MemoryCluster(self._node.clock.now).session("memory")
+        return Ledger("swarm's", store, self._node.clock, Random(1))
+
+    def nodes(self) -> Sequence[NodeSeen]:
+        if not self._node.swarm.manager:
+            raise Unavailable(
+                'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect '
+                "this node to swarm and try again."
+            )
+        return self._node.nodes
+
+    async def remove(self, identity: str, *, force: bool) -> None:
+        seen = self._seen(identity)
+        node_changes.check_removal(seen, force=force)
+        self._node.nodes.remove(seen)
+
+    async def update(self, identity: str, version: int, wish: NodeSpec) -> None:
+        seen = self._seen(identity)
+        node_changes.check_update(self._node.nodes, seen, version, wish)
+        fields = {"role": wish.role, "availability": wish.availability, "labels": wish.labels}
+        after = structs.replace(seen, record=structs.replace(seen.record, **fields), version=version + 1)
+        self._node.nodes[self._node.nodes.index(seen)] = after
+
+    def _seen(self, identity: str) -> NodeSeen:
+        return next(seen for seen in self.nodes() if seen.record.id == identity)
+
+
+class MemoryFormation:
+    """See node/api/backend.py: Formation. This node forms no swarm: tests/node/forming has whole nodes."""
+
+    async def leave(self, *, force: bool) -> None:
+        raise Unavailable("This node is not part of a swarm")
+
+
+async def _no_log(_task: TaskRecord, _spec: LogSpec) -> AsyncGenerator[Output, None]:
+    """There are no tasks."""
+    return
+    yield
+
+
+def memory_backend(node: Node) -> Backend:
+    """All parts over one state."""
+    networks, volumes, content = MemoryNetworks(node), MemoryVolumes(node), NoContent()
+    own = Ledger("node's own", MemoryCluster(node.clock.now).session("own"), node.clock, Random(1))
+    images = Images(own, content, node.events)
+    transfers = Transfers(images, content)
+    containers, programs = MemoryContainers(node, networks, images, volumes), MemoryPrograms(node)
+    swarm = MemorySwarm(node)
+    return Backend(
+        networks=networks,
+        container_networks=networks,
+        containers=containers,
+        programs=programs,
+        execs=MemoryExecs(node),
+        images=images,
+        transfers=transfers,
+        builder=Builder(images, transfers, content, containers, programs, node.clock),
+        volumes=volumes,
+        system=MemorySystem(),
+        swarm=swarm,
+        formation=MemoryFormation(),
+        services=Services(swarm.managing, lambda term, _scope: networks.find(term), node.clock, Random(1)),
+        tasks=Tasks(swarm.managing),
+        service_logs=ServiceLogs(swarm.managing, _no_log),
+        secrets=SharedFiles(swarm.managing, "secret", node.clock, Random(1)),
+        configs=SharedFiles(swarm.managing, "config", node.clock, Random(1)),
+        events=node.events,
+    )

@@ -1,0 +1,97 @@
+"""What containers have written, kept in a node's own store."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from shoal.kvstore.errors import Compacted
+from shoal.kvstore.memory import MemoryCluster, MemoryStore
+from shoal.node.containers.writable_layers import RETRY_S, SEGMENT_LINES_MAX, WritableLayers
+from shoal.node.model.output import STDOUT, LogSpec
+from shoal.node.programs.files import FILES_BYTES_MAX, Files
+from shoal.node.runtime.console import Console
+from shoal.node.state import keys
+from shoal.node.tasks import TaskScope
+from shoal.simulator.world import World
+from tests.shoal.simulator.play import play
+
+SOON_S = 1.0
+
+
+def new_store() -> MemoryStore:
+    return MemoryCluster(asyncio.get_running_loop().time).session("node-1")
+
+
+async def disk(world: World, store: MemoryStore, tasks: TaskScope) -> tuple[Console, Files]:
+    """What a node has of the container "c1" that starts from a store."""
+    layers = WritableLayers(store, world.clock, tasks)
+    await layers.load(["c1"])
+    console, files = Console(world.clock), Files({})
+    layers.attach("c1", console, files)
+    return console, files
+
+
+async def said(console: Console) -> list[bytes]:
+    return [output.data async for output in console.read(LogSpec(), running=False)]
+
+
+def failed(name: str, error: BaseException) -> None:
+    raise AssertionError(name) from error
+
+
+def test_the_largest_file_any_name_and_a_log_that_forgets_come_back() -> None:
+    async def scenario(world: World) -> None:
+        store, tasks = new_store(), TaskScope(failed)
+        console, files = await disk(world, store, tasks)
+        console.log_bytes_max = 15_000
+        files.write("/tmp/large", b"x" * FILES_BYTES_MAX)
+        files.write("/tmp/größe\udcff\n %2F", b"")
+        files.make_directory("/data/empty")
+        files.remove("/srv")
+        for number in range(3 * SEGMENT_LINES_MAX):
+            console.write(STDOUT, b"%d\n" % number)
+            if number % 700 == 0:
+                await world.clock.sleep(SOON_S)
+        await world.clock.sleep(SOON_S)
+        other_console, other_files = await disk(world, store, tasks)
+        assert other_files.written() == files.written()
+        assert await said(other_console) == await said(console)
+        other_console.write(STDOUT, b"more\n")
+        await world.clock.sleep(SOON_S)
+        last_console, _ = await disk(world, store, tasks)
+        assert await said(last_console) == [*await said(console), b"more\n"]
+        await tasks.close()
+
+    play(scenario, nodes=1, swarm=False)
+
+
+def test_what_a_store_does_not_take_it_is_given_again() -> None:
+    async def scenario(world: World) -> None:
+        store, tasks = new_store(), TaskScope(failed)
+        _, files = await disk(world, store, tasks)
+        store.cut()
+        files.write("/root/a", b"1")
+        await world.clock.sleep(SOON_S)
+        store.mend()
+        await world.clock.sleep(RETRY_S + SOON_S)
+        assert (await disk(world, store, tasks))[1].read("/root/a") == b"1"
+        await tasks.close()
+
+    play(scenario, nodes=1, swarm=False)
+
+
+def test_files_that_are_written_again_and_again_leave_no_history() -> None:
+    async def scenario(world: World) -> None:
+        store, tasks = new_store(), TaskScope(failed)
+        _, files = await disk(world, store, tasks)
+        for number in range(8):
+            files.write("/tmp/large", bytes([number]) * (FILES_BYTES_MAX // 2))
+            await world.clock.sleep(SOON_S)
+        with pytest.raises(Compacted):
+            async with store.watch(keys.DISKS, 5) as news:
+                await anext(news)
+        await tasks.close()
+
+    play(scenario, nodes=1, swarm=False)

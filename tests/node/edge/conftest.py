@@ -1,0 +1,31 @@
+"""A node's gRPC side, served, and a client of it."""
+
+from __future__ import annotations
+
+import random
+import socket
+from collections.abc import AsyncIterator
+
+import pytest
+
+from shoal.node.chaos.table import FaultTable
+from shoal.node.edge.clock import SystemClock
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.grpc.control import GrpcControl
+from tests.support.addresses import free_port, some_address
+from tests.support.rpc_nodes import Bench, Shown, serving
+from tests.support.waiting import PATIENCE_S
+
+
+@pytest.fixture
+async def bench() -> AsyncIterator[Bench]:
+    host = some_address()
+    port = free_port(host, socket.SOCK_STREAM)
+    control, faults, shown = GrpcControl(SystemClock()), FaultTable(random.Random(1)), Shown()
+    address = f"{host}:{port}"
+    async with (
+        serving(host, port, control, faults, shown) as server,
+        NodeClient(address, timeout_s=PATIENCE_S) as client,
+    ):
+        yield Bench(address, server, control, faults, shown, client)
+    await control.close()

@@ -1,0 +1,182 @@
+"""Captures at a node over gRPC: several at once, filters, and readers that do not keep up."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+
+import pytest
+
+from shoal.node.chaos.changes import FaultChange
+from shoal.node.chaos.faults import Injection, Scope
+from shoal.node.chaos.kinds import Partition
+from shoal.node.datapath.segment import Port, Segment
+from shoal.node.edge.grpc.inspection import OBSERVERS_MAX
+from shoal.node.errors import InvalidParameter, NotFound, Unavailable
+from shoal.node.interfaces import Channel
+from shoal.node.model.capture import CaptureFilter, Caught
+from shoal.node.observe.captures import FRAMES_WAITING_MAX, TAKEN_MIN
+from shoal.node.wire import ethernet, icmp, ipv4
+from tests.support.rpc_nodes import Bench
+from tests.support.waiting import PATIENCE_S, until
+
+Answers = AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]
+ONE, TWO, NOBODY = b"\x02\x42\x0a\0\1\2", b"\x02\x42\x0a\0\1\3", b"\x02\x42\x0a\0\1\4"
+
+HAIRPIN = [("one eth0", "drop", "hairpin")]
+
+
+def ping(to: bytes, payload: bytes = b"hello") -> bytes:
+    """From ONE, an echo request of 10.0.1.2 to 10.0.1.3."""
+    echo = icmp.Echo(True, 1, 1, payload).emit()
+    packet = ipv4.Packet(b"\x0a\0\1\2", b"\x0a\0\1\3", ipv4.PROTOCOL_ICMP, echo)
+    return ethernet.emit(to, ONE, ethernet.TYPE_IPV4, packet.emit())
+
+
+@pytest.fixture
+def port(bench: Bench) -> Port:
+    """The first of two ports of a bridge at the served node."""
+    board, segment = bench.shown.switchboard, Segment("mine", "mine")
+    board.add_segment(segment)
+    ports = [Port(f"{name}/eth0", mac, lambda *_: None) for name, mac in (("one", ONE), ("two", TWO))]
+    for each in ports:
+        board.plug(segment, each)
+    return ports[0]
+
+
+def seen(caught: Caught) -> list[tuple[str, str, str]]:
+    """Interface, stage and verdict of each frame."""
+    points = [caught.points[number] for number in caught.where]
+    return [(point.interface, point.stage, point.verdict) for point in points]
+
+
+async def frames(answers: Answers) -> Caught:
+    """The next answer that has any."""
+    async for caught, _ in answers:
+        if caught.where:
+            return caught
+    raise AssertionError("the node has ended the capture")
+
+
+async def test_every_interface_is_told_first_and_then_every_frame_at_every_place(
+    bench: Bench, port: Port
+) -> None:
+    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+        first, _ = await anext(answers)
+        assert [one.name for one in first.interfaces] == ["one eth0", "two eth0"]
+        assert first.interfaces[0].description == "eth0 of one in network mine"
+        bench.shown.switchboard.transmit(port, ping(TWO), 1.5)
+        caught = await frames(answers)
+        assert seen(caught) == [("one eth0", "transmit", ""), ("two eth0", "deliver", "")]
+        assert (caught.again, caught.frames) == ([False, True], [ping(TWO)])
+        assert caught.at == [1.5, 1.5]
+
+
+@pytest.mark.parametrize(
+    ("wanted", "expected"),
+    [
+        (CaptureFilter(drops_only=True), [("one eth0", "drop", "hairpin")]),
+        (
+            CaptureFilter(expression="icmp and host 10.0.1.3", drops_only=True),
+            [("one eth0", "drop", "hairpin")],
+        ),
+    ],
+)
+async def test_a_filter_is_judged_at_the_node(
+    bench: Bench, port: Port, wanted: CaptureFilter, expected: list[tuple[str, str, str]]
+) -> None:
+    async with asyncio.timeout(PATIENCE_S), bench.client.capture(wanted) as answers:
+        bench.shown.switchboard.transmit(port, ping(TWO), 1.0)
+        bench.shown.switchboard.transmit(port, ping(ONE), 2.0)
+        assert seen(await frames(answers)) == expected
+
+
+@pytest.mark.parametrize(
+    ("wanted", "error"),
+    [
+        (CaptureFilter(expression="port"), InvalidParameter),
+        (CaptureFilter(expression="host nobody"), InvalidParameter),
+        (CaptureFilter(container="nobody"), NotFound),
+        (CaptureFilter(network="nowhere"), NotFound),
+    ],
+)
+async def test_a_filter_that_makes_no_sense_is_refused(
+    bench: Bench, wanted: CaptureFilter, error: type[Exception]
+) -> None:
+    with pytest.raises(error):
+        async with bench.client.capture(wanted):
+            pass
+    assert bench.shown.switchboard.observers.emit is None
+
+
+async def test_frames_are_cut_where_the_caller_wants(bench: Bench, port: Port) -> None:
+    async with (
+        asyncio.timeout(PATIENCE_S),
+        bench.client.capture(CaptureFilter(frame_bytes_max=20)) as answers,
+    ):
+        bench.shown.switchboard.transmit(port, ping(TWO), 1.0)
+        caught = await frames(answers)
+        assert caught.frames == [ping(TWO)[:20]]
+        assert caught.lengths == [len(ping(TWO))]
+
+
+async def test_as_many_captures_as_may_be_hear_the_same_and_cost_nothing_afterwards(
+    bench: Bench, port: Port
+) -> None:
+    async with asyncio.timeout(PATIENCE_S), AsyncExitStack() as stack:
+        captures = [
+            await stack.enter_async_context(bench.client.capture(CaptureFilter()))
+            for _ in range(OBSERVERS_MAX)
+        ]
+        with pytest.raises(Unavailable, match="end one first"):
+            async with bench.client.capture(CaptureFilter()):
+                pass
+        bench.shown.switchboard.transmit(port, ping(TWO), 1.0)
+        for answers in captures:
+            assert len((await frames(answers)).where) == 2
+    await until(lambda: bench.shown.switchboard.observers.emit is None)
+
+
+async def test_what_a_reader_is_too_slow_for_is_left_out_and_counted(bench: Bench, port: Port) -> None:
+    sent, large = 0, ping(TWO, bytes(1000))
+    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+        for _ in range(10):
+            for _ in range(FRAMES_WAITING_MAX // 4):
+                bench.shown.switchboard.transmit(port, large, 1.0)
+                sent += 2
+            await asyncio.sleep(0.01)  # the service sends as much as the connection takes
+        came, left_out = 0, 0
+        while came + left_out < sent:
+            caught, _ = await anext(answers)
+            came, left_out = came + len(caught.where), sum(caught.left_out.values())
+        assert left_out > 0
+        assert came + left_out == sent
+        assert set(caught.left_out) == {"one eth0", "two eth0"}
+
+
+async def test_empty_datagrams_from_anywhere_end_no_capture(bench: Bench) -> None:
+    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+        for _ in range(2 * TAKEN_MIN):
+            bench.shown.switchboard.receive(Channel.DATA, "127.0.0.9", b"", 1.0)
+        caught = await frames(answers)
+        assert seen(caught) == 2 * TAKEN_MIN * [("tunnel", "drop", "malformed_vxlan")]
+
+
+async def test_faults_are_told_when_they_begin_and_when_they_end(bench: Bench) -> None:
+    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+        fault = Injection(Partition(), Scope(("node-2",)), 60.0)
+        identity, _ = await bench.client.inject(fault)
+        told = [(change.seen.fault.id, change.is_over) for change in await changes(answers)]
+        assert told == [(identity, False)]
+        await bench.client.heal([identity])
+        told = [(change.seen.fault.id, change.is_over) for change in await changes(answers)]
+        assert told == [(identity, True)]
+
+
+async def changes(answers: Answers) -> tuple[FaultChange, ...]:
+    """The next news of faults."""
+    async for _, news in answers:
+        if news:
+            return news
+    raise AssertionError("the node has ended the capture")

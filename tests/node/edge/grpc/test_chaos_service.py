@@ -1,0 +1,127 @@
+"""Faults put into force, listed and healed over gRPC, as the bench does it."""
+
+from __future__ import annotations
+
+import grpc
+import pytest
+
+from shoal.node.chaos.faults import Direction, Injection, IpProtocol, Scope
+from shoal.node.chaos.kinds import ClockSkew, Mode, Partition, Plane
+from shoal.node.chaos.table import FaultCount
+from shoal.node.errors import Conflict
+from shoal.node.model.container import ContainerRecord, ContainerSpec, ContainerState
+from shoal.node.rpc.v1 import chaos_pb2, chaos_pb2_grpc
+from tests.support.rpc_nodes import Bench
+
+EVERYTHING = Injection(
+    Partition(Mode.REJECT),
+    Scope(("node-2", "node-3"), Direction.INCOMING, (Plane.STORE, Plane.DATA)),
+    30.0,
+    "cut-1",
+)
+
+
+async def test_a_fault_is_injected_listed_and_healed(bench: Bench) -> None:
+    assert await bench.client.inject(EVERYTHING) == ("cut-1", "")
+    (seen,) = await bench.client.faults()
+    assert (seen.fault.kind, seen.fault.scope, seen.hits) == (EVERYTHING.kind, EVERYTHING.scope, 0)
+    assert 29.0 < seen.remaining_s <= 30.0
+    assert await bench.client.heal(["cut-1", "cut-2"]) == ("cut-1",)
+    assert await bench.client.faults() == ()
+
+
+async def test_the_counts_of_a_fault_outlast_it_and_those_of_a_hidden_one_stay_hidden(bench: Bench) -> None:
+    await bench.client.inject(EVERYTHING)
+    await bench.client.inject(Injection(Partition(), Scope(), 30.0, "hidden-1"))
+    assert await bench.client.fault_counts() == (FaultCount("cut-1", 0, 0, is_over=False, number=1),)
+    await bench.client.heal(["cut-1", "hidden-1"])
+    assert await bench.client.fault_counts() == (FaultCount("cut-1", 0, 0, is_over=True, number=1),)
+
+
+async def test_a_node_names_a_fault_that_has_no_name(bench: Bench) -> None:
+    first, _ = await bench.client.inject(Injection(Partition(), Scope(), 30.0))
+    second, _ = await bench.client.inject(Injection(Partition(), Scope(), 30.0))
+    assert len({first, second, ""}) == 3
+    assert set(await bench.client.heal_all()) == {first, second}
+
+
+async def test_what_makes_no_sense_is_refused_in_the_nodes_own_words(bench: Bench) -> None:
+    await bench.client.inject(EVERYTHING)
+    with pytest.raises(Conflict, match="fault cut-1 is in force already"):
+        await bench.client.inject(EVERYTHING)
+
+
+@pytest.mark.parametrize(
+    ("request_message", "reason"),
+    [
+        (chaos_pb2.InjectRequest(duration_s=5), "kind"),
+        (chaos_pb2.InjectRequest(duration_s=5, partition={"mode": 9}), "mode 9"),
+        (chaos_pb2.InjectRequest(partition={}), "lasts"),
+        (chaos_pb2.InjectRequest(duration_s=float("nan"), partition={}), "lasts"),
+        (chaos_pb2.InjectRequest(duration_s=5, partition={}, scope={"direction": 9}), "direction 9"),
+        (chaos_pb2.InjectRequest(duration_s=5, partition={}, scope={"planes": [0]}), "plane 0"),
+        (chaos_pb2.InjectRequest(duration_s=5, partition={}, scope={"protocols": ["sctp"]}), "protocol sctp"),
+        (chaos_pb2.InjectRequest(duration_s=5, partition={}, fault_id="x" * 17), "fault id"),
+    ],
+)
+async def test_messages_that_no_client_of_ours_would_send_are_refused(
+    bench: Bench, request_message: chaos_pb2.InjectRequest, reason: str
+) -> None:
+    async with grpc.aio.insecure_channel(bench.address) as channel:
+        with pytest.raises(grpc.aio.AioRpcError) as refusal:
+            await chaos_pb2_grpc.ChaosServiceStub(channel).Inject(request_message, timeout=5)
+    assert refusal.value.code() is grpc.StatusCode.INVALID_ARGUMENT
+    assert reason in refusal.value.details()
+
+
+async def test_what_is_left_out_of_a_message_has_the_meaning_that_the_contract_says(bench: Bench) -> None:
+    async with grpc.aio.insecure_channel(bench.address) as channel:
+        await chaos_pb2_grpc.ChaosServiceStub(channel).Inject(
+            chaos_pb2.InjectRequest(duration_s=5, partition={}), timeout=5
+        )
+    (seen,) = await bench.client.faults()
+    assert seen.fault.kind == Partition(Mode.DROP)
+    assert seen.fault.scope == Scope((), Direction.BOTH, (Plane.DATA, Plane.CABLE, Plane.CONTROL))
+
+
+async def test_a_node_that_is_cut_off_from_everything_still_hears_the_bench(bench: Bench) -> None:
+    await bench.client.inject(Injection(Partition(), Scope(planes=Partition.planes), 30.0))
+    assert (await bench.client.status()).name == "node-1"
+    assert len(await bench.client.heal_all()) == 1
+
+
+async def test_a_fault_of_containers_is_listed_as_it_was_asked_for(bench: Bench) -> None:
+    scope = Scope(
+        planes=(Plane.CONTAINERS,),
+        containers=("web",),
+        to=("db",),
+        protocols=(IpProtocol.TCP,),
+        ports=(5432,),
+    )
+    await bench.client.inject(Injection(Partition(), scope, 30.0))
+    (seen,) = await bench.client.faults()
+    assert seen.fault.scope == scope
+
+
+async def test_a_clock_that_real_programs_do_not_use_is_told(bench: Bench) -> None:
+    skew = Injection(ClockSkew(offset_s=60.0), Scope(planes=(Plane.CLOCK,)), 30.0)
+    assert (await bench.client.inject(skew)).warning == ""
+    bench.shown.containers = tuple(container(name, "crun") for name in ("web", "db"))
+    assert (await bench.client.inject(skew)).warning == (
+        "the clock of real programs stays right: they use that of this machine (db, web)"
+    )
+    cut = Injection(Partition(), Scope(), 30.0)
+    assert (await bench.client.inject(cut)).warning == "", "it reaches them"
+
+
+def container(name: str, runtime: str) -> ContainerRecord:
+    return ContainerRecord(
+        id=name * 20,
+        name=name,
+        created="",
+        spec=ContainerSpec(image="alpine"),
+        image_id="",
+        runtime=runtime,
+        arguments=(),
+        state=ContainerState(status="running"),
+    )

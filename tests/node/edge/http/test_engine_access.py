@@ -1,0 +1,73 @@
+"""Who may use the Engine API over TCP, and what runs there: the real docker CLI against a node."""
+
+from __future__ import annotations
+
+import os
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from shoal.cluster.authority import issue, make_authority
+from shoal.node.edge.tls.x509 import Part, Subject
+from tests.support.addresses import free_port, some_address
+from tests.support.waiting import PATIENCE_S
+
+pytestmark = pytest.mark.slow
+
+ROOT = Path(__file__).parents[4]
+Run = Callable[..., subprocess.CompletedProcess[str]]
+
+
+@contextmanager
+def node(directory: Path, docker_cli: str, address: str, *settings: str) -> Iterator[Run]:
+    """The docker CLI against a node's TCP port: run("ps", certificates=Path)."""
+    port = free_port(address, socket.SOCK_STREAM)
+    command = [sys.executable, "-m", "shoal.node", "--name", "node-1", "--directory", str(directory / "node")]
+    command += ["--underlay-address", address, "--engine-address", f"{address}:{port}", *settings]
+    process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True)
+
+    def run(*arguments: str, certificates: Path | None = None) -> subprocess.CompletedProcess[str]:
+        environment = {**os.environ, "DOCKER_HOST": f"tcp://{address}:{port}", "HOME": str(directory)}
+        if certificates is not None:
+            environment |= {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(certificates)}
+        return subprocess.run(
+            [docker_cli, *arguments], capture_output=True, text=True, env=environment, timeout=PATIENCE_S
+        )
+
+    try:
+        assert process.stdout is not None
+        assert "answers at" in process.stdout.readline()
+        yield run
+    finally:
+        process.terminate()
+        process.communicate(timeout=PATIENCE_S)
+
+
+def test_without_certificates_only_simulated_programs_run(tmp_path: Path, docker_cli: str) -> None:
+    with node(tmp_path, docker_cli, some_address()) as docker:
+        done = docker("run", "--rm", "alpine", "echo", "hi")
+        assert done.stdout == "hi\n"
+        assert "runs a small simulated program" in done.stderr
+        assert "engine_address lets everybody who reaches it control this node" in done.stderr
+        refused = docker("run", "--rm", "--runtime", "crun", "alpine", "id")
+        assert "engine_address lets everybody" in refused.stderr
+
+
+def test_with_certificates_only_clients_that_have_one_get_in(tmp_path: Path, docker_cli: str) -> None:
+    now, address = time.time(), some_address()
+    make_authority(tmp_path, "test", now)
+
+    def certificate(name: str, part: Part) -> Path:
+        return issue(tmp_path, Subject(name, part, (), (address,)), now)
+
+    own, client = certificate("node-1", "manager"), certificate("bench", "client")
+    with node(tmp_path, docker_cli, address, "--certificates", str(own)) as docker:
+        assert docker("version").returncode != 0, "without encryption"
+        assert "certificate is for the manager node-1" in docker("ps", certificates=own).stderr
+        assert docker("ps", certificates=client).stderr == ""

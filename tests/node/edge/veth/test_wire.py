@@ -1,0 +1,171 @@
+"""Frames between real containers and the switchboard: exact ones, whatever the kernel hands over."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import time
+from collections import Counter
+from collections.abc import AsyncIterator
+from functools import partial
+
+import pytest
+from scapy.layers.inet import IP, TCP, UDP
+from scapy.layers.l2 import Ether
+from scapy.packet import Packet
+
+from shoal.node.datapath.drops import Drop
+from shoal.node.edge.veth.wire import Wires
+from tests.support.veth import Container, Containers, outer_end
+from tests.support.waiting import PATIENCE_S, until
+
+MTU = 1450
+ONE, TWO = "10.0.1.2", "10.0.1.3"
+RECEIVED, SENT = 1, 9
+"""Columns of /proc/net/dev."""
+DATA = "bytes(range(250)) * 4000"
+RECEIVE = f"""
+import socket
+listener = socket.create_server(("", 80))
+print("ready", flush=True)
+connection, data = listener.accept()[0], b""
+while piece := connection.recv(65_536):
+    data += piece
+print(data == {DATA})
+"""
+SEND = f"""
+import socket
+with socket.create_connection(("{TWO}", 80)) as connection:
+    connection.sendall({DATA})
+"""
+SEND_DATAGRAMS = f"""
+import socket
+SOL_UDP, UDP_SEGMENT = 17, 103
+with socket.socket(type=socket.SOCK_DGRAM) as sender:
+    sender.setsockopt(SOL_UDP, UDP_SEGMENT, 1000)
+    sender.sendto(bytes(range(250)) * 10, ("{TWO}", 9))
+"""
+LEAVE_WORK_TO_HARDWARE = [
+    sys.executable,
+    "-c",
+    """
+import array, fcntl, socket, struct
+SIOCETHTOOL, ETHTOOL_STXCSUM, ETHTOOL_STSO = 0x8946, 0x17, 0x1E + 1
+for setting in ETHTOOL_STXCSUM, ETHTOOL_STSO:
+    command = array.array("I", [setting, 1])
+    fcntl.ioctl(socket.socket(), SIOCETHTOOL, struct.pack("16sP16x", b"eth0", command.buffer_info()[0]))
+""",
+]
+"""What `ethtool --offload eth0 tx on tso on` does."""
+
+
+class Pair:
+    """Two containers whose frames go to each other, and are remembered."""
+
+    def __init__(self, containers: Containers, mtu: int) -> None:
+        self.frames: list[bytes] = []
+        self.drops: Counter[Drop] = Counter()
+        self.one, self.two = (
+            containers.add(f"{address}/24", f"02:42:0a:00:01:0{address[-1]}", mtu) for address in (ONE, TWO)
+        )
+        self.wires = Wires(containers.ipv4, containers.arp, time.monotonic, self._count)
+        self.to_one, self.to_two = (
+            self.wires.connect(outer_end(one.end, one.number, partial(self._carry, other)))
+            for one, other in ((self.one, 1), (self.two, 0))
+        )
+
+    def _carry(self, other: int, frame: bytes, now: float) -> None:
+        self.frames.append(frame)
+        (self.to_one, self.to_two)[other].receive(frame, now)
+
+    def _count(self, name: Drop) -> None:
+        self.drops[name] += 1
+
+
+@pytest.fixture
+async def pair(namespaces: None, request: pytest.FixtureRequest) -> AsyncIterator[Pair]:
+    with Containers() as containers:
+        made = Pair(containers, getattr(request, "param", MTU))
+        yield made
+        made.wires.close()
+
+
+async def output(container: Container, *command: str) -> str:
+    """What a program says until it ends."""
+    program = container.start(*command)
+    return (await asyncio.wait_for(asyncio.to_thread(program.communicate), PATIENCE_S))[0]
+
+
+async def frames_of(container: Container, column: int) -> int:
+    """How many frames eth0 has received or sent, as the kernel counts."""
+    return int((await output(container, "cat", "/proc/net/dev")).partition("eth0:")[2].split()[column])
+
+
+def rebuilt(frame: bytes) -> bytes:
+    """The same frame with lengths and checksums by scapy."""
+    packet: Packet = Ether(frame)
+    for layer, fields in ((IP, ("len", "chksum")), (TCP, ("chksum",)), (UDP, ("len", "chksum"))):
+        if layer in packet:
+            for field in fields:
+                packet[layer].delfieldval(field)
+    return bytes(packet)
+
+
+async def carry_a_stream(pair: Pair) -> None:
+    """Send a megabyte from the first container to the second."""
+    receiver = pair.two.start(sys.executable, "-c", RECEIVE)
+    assert receiver.stdout is not None
+    assert await asyncio.to_thread(receiver.stdout.readline) == "ready\n"
+    assert await output(pair.one, sys.executable, "-c", SEND) == ""
+    assert await asyncio.to_thread(receiver.communicate) == ("True\n", None)
+
+
+@pytest.mark.parametrize("command", [[], LEAVE_WORK_TO_HARDWARE], ids=["as-made", "changed-by-the-container"])
+async def test_a_stream_arrives_whole_in_exact_frames(pair: Pair, command: list[str]) -> None:
+    if command:
+        assert await output(pair.one, *command) == ""
+    await carry_a_stream(pair)
+    assert max(map(len, pair.frames)) == MTU + 14
+    assert len(pair.frames) > 1_000_000 / MTU
+    assert all(frame == rebuilt(frame) for frame in pair.frames[::10])
+    # On a busy machine, the sender can fill the socket's buffer before it is read. TCP then sends again.
+    assert set(pair.drops) <= {Drop.INTERFACE_OVERRUN}
+
+
+@pytest.mark.parametrize(("pair", "mtu"), [(9000, 9000), (65_535, 65_535)], indirect=["pair"])
+async def test_large_frames_are_carried_too(pair: Pair, mtu: int) -> None:
+    answer = await output(pair.one, "ping", "-M", "do", "-c", "1", "-s", str(mtu - 28), TWO)
+    assert "1 received" in answer
+    assert max(map(len, pair.frames)) == mtu + 14
+
+
+async def test_datagrams_that_a_program_sends_together_are_frames_of_their_own(pair: Pair) -> None:
+    assert await output(pair.one, sys.executable, "-c", SEND_DATAGRAMS) == ""
+    await until(lambda: sum(UDP in Ether(frame) for frame in pair.frames) == 3)
+    datagrams = [frame for frame in pair.frames if UDP in Ether(frame)]
+    assert [len(Ether(frame)[UDP].payload) for frame in datagrams] == [1000, 1000, 500]
+    assert b"".join(bytes(Ether(frame)[UDP].payload) for frame in datagrams) == bytes(range(250)) * 10
+    assert all(frame == rebuilt(frame) for frame in datagrams)
+
+
+async def test_what_an_interface_refuses_is_counted_and_goes_to_nobody_else(pair: Pair) -> None:
+    assert await output(pair.one, "ip", "link", "set", "eth0", "down") == ""
+    for _ in range(3):
+        pair.to_one.receive(bytes(64), 0.0)
+    await until(lambda: pair.drops == {Drop.INTERFACE_REFUSED: 3})
+    before = await frames_of(pair.two, RECEIVED)
+    pair.to_two.receive(bytes(64), time.monotonic())  # alone, so it leaves at once
+    assert await frames_of(pair.two, RECEIVED) == before + 1
+
+
+async def test_what_a_node_cannot_read_in_time_is_counted(pair: Pair) -> None:
+    ping = "ping", "-c", "1", "-i", "0.2", "-w", "5", TWO
+    assert "ttl=64" in await output(pair.one, *ping)
+    # Meanwhile this program reads nothing.
+    pair.one.start("ping", "-f", "-l", "5000", "-c", "5000", "-w", "1", TWO).communicate()
+    assert "ttl=64" in await output(pair.one, *ping)
+    sent = await frames_of(pair.one, SENT) + await frames_of(pair.two, SENT)
+    await until(lambda: pair.drops[Drop.INTERFACE_OVERRUN] + len(pair.frames) >= sent)
+    now_sent = await frames_of(pair.one, SENT) + await frames_of(pair.two, SENT)
+    assert pair.drops[Drop.INTERFACE_OVERRUN] > 0
+    assert sent <= pair.drops[Drop.INTERFACE_OVERRUN] + len(pair.frames) <= now_sent

@@ -1,0 +1,36 @@
+"""Many endpoints at one moment: none waits for the others, wherever they are made."""
+
+from __future__ import annotations
+
+import asyncio
+
+from shoal.node.model.network import EndpointSpec
+from shoal.simulator.world import World
+from tests.shoal.simulator.play import overlay, play, start
+
+NODES = ("node-1", "node-2", "node-3")
+EACH = 60
+
+
+def test_endpoints_that_are_made_at_one_moment_do_not_wait_for_each_other() -> None:
+    async def scenario(world: World) -> None:
+        await overlay(world, "app")
+        places = [(node, f"{node}-{number}") for node in NODES for number in range(EACH)]
+        for node, name in places:
+            await start(world, node, name, "bridge")
+        ledger = world.agent("node-1").swarm_ledger
+        assert ledger is not None
+        before, begun = ledger.view.revision, world.clock.now()
+        connects = (
+            world.agent(node).container_networks.connect("app", name, EndpointSpec()) for node, name in places
+        )
+        await asyncio.gather(*connects)
+        assert world.clock.now() - begun < 0.01, "a few round trips to the store"
+        view = ledger.view
+        network = view.index.named.get("app")
+        assert network is not None
+        standing = [e for e in view.endpoints(network.id).values() if e.container != "ingress-sbox"]
+        assert len({endpoint.address for endpoint in standing}) == len(places)
+        assert view.revision - before == len(places), "one transaction for each"
+
+    play(scenario)

@@ -1,0 +1,188 @@
+"""The small web server and wget: what clients hear, what the server logs, what it puts up with."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+from collections.abc import Awaitable, Callable
+
+import pytest
+
+from shoal.node.model.network import NetworkSpec
+from shoal.node.programs.files import FILES_BYTES_MAX
+from shoal.node.programs.web import CONNECTIONS_MAX, LINGER_S, REQUEST_S
+from shoal.node.stack.sandbox import Sandbox
+from shoal.simulator.world import World
+from tests.node.programs.containers import called, log_of, read_all, sandbox_of
+from tests.shoal.simulator.play import Outcome, address_of, play, run, start
+
+Scenario = Callable[[World, Sandbox, str], Awaitable[None]]
+GET = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
+
+
+def with_nginx(scenario: Scenario) -> None:
+    """A web server "web" and a client's sandbox on one bridge."""
+
+    async def main(world: World) -> None:
+        await world.agent("node-1").controller.create(NetworkSpec(name="mine"))
+        address = await start(world, "node-1", "web", "mine", "nginx", "-g", "daemon off;")
+        await start(world, "node-1", "client", "mine")
+        async with asyncio.timeout(1000):
+            await scenario(world, sandbox_of(world, "node-1", "client"), address)
+
+    play(main, nodes=1, swarm=False)
+
+
+async def ask(client: Sandbox, address: str, text: str) -> str:
+    """Send this, hear everything until the server ends."""
+    async with called(client, address, 80) as stream:
+        await stream.write(text.encode("latin-1"))
+        stream.finish()
+        return (await read_all(stream)).decode("latin-1")
+
+
+def test_the_page_tells_who_asked_whom_for_what_and_the_log_too() -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        said = await ask(client, address, "GET /?x=1 HTTP/1.1\r\nHost: web\r\nX-Mine: \xe9\r\n\r\n")
+        head, _, page = said.partition("\r\n\r\n")
+        assert head.splitlines() == [
+            "HTTP/1.1 200 OK",
+            "Server: shoal",
+            "Date: Thu, 01 Jan 2026 00:00:01 GMT",
+            "Content-Type: text/plain",
+            f"Content-Length: {len(page)}",
+            "Connection: close",
+        ]
+        name = sandbox_of(world, "node-1", "web").hostname
+        assert page.startswith(
+            f"Server name: {name}\nServer address: {address}:80\nClient address: 172.18.0.3:"
+        )
+        assert page.endswith("\n\nGET /?x=1 HTTP/1.1\nHost: web\nX-Mine: \xe9\n")
+        assert (await ask(client, address, "HEAD / HTTP/1.0\r\n\r\n")).endswith("\r\n\r\n")
+        for junk in ("junk \x1b[31m\r\n\r\n", "GET / HTTP/2.0\r\n\r\n", "x" * 40_000):
+            assert (await ask(client, address, junk)).startswith("HTTP/1.1 400 ")
+        lines = (await log_of(world, "node-1", "web")).splitlines()
+        assert re.fullmatch(
+            r'172\.18\.0\.3 - - \[01/Jan/2026:00:00:0\d \+0000\] "GET /\?x=1 HTTP/1\.1" 200 \d+', lines[0]
+        )
+        assert r'"junk \x1b[31m" 400 16' in lines[2], "nobody forges a line"
+
+    with_nginx(scenario)
+
+
+def test_it_serves_the_files_that_are_there_and_nothing_else() -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        async def page(path: str) -> str:
+            return await ask(client, address, f"GET {path} HTTP/1.0\r\n\r\n")
+
+        task = world.agent("node-1").instances.find("web")[1].task
+        assert task is not None
+        files = task.userland.files  # type: ignore[attr-defined]
+        assert (await page("/nosuch")).startswith("HTTP/1.1 404 Not Found\r\n")
+        assert (await page("/../../../../etc/hosts")).startswith("HTTP/1.1 404 ")
+        files.write("/usr/share/nginx/html/index.html", b"<p>mine</p>\n")
+        files.write("/usr/share/nginx/html/a/data.json", b"{}")
+        assert (await page("/?x")).endswith("\r\n\r\n<p>mine</p>\n")
+        assert (await page("/a/data.json")).endswith("\r\n\r\n{}")
+
+    with_nginx(scenario)
+
+
+def test_who_says_nothing_or_does_not_go_is_cut_off() -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        async with called(client, address, 80) as slow:
+            await slow.write(b"GET / HT")
+            begun = world.clock.now()
+            assert await slow.read() == b""
+            assert world.clock.now() - begun == pytest.approx(REQUEST_S, abs=0.1)
+        held = [await client.connect_tcp(address, 80) for _ in range(CONNECTIONS_MAX)]
+        await world.clock.sleep(0.1)
+        with pytest.raises(ConnectionResetError):
+            await ask(client, address, GET)
+        held.pop().abort()
+        await world.clock.sleep(LINGER_S)
+        assert "200 OK" in await ask(client, address, GET)
+        for stream in held:
+            stream.close()
+
+    with_nginx(scenario)
+
+
+def test_a_stopped_server_lets_go_of_its_port_and_can_start_again() -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        agent = world.agent("node-1")
+        await agent.containers.stop("web", timeout_s=None, signal=None)
+        assert agent.container_records.find("web").state.exit_code == 0
+        await agent.containers.start("web")
+        assert "200 OK" in await ask(client, address_of(world, "node-1", "web"), GET)
+        await start(world, "node-1", "first", "host", "nginx")
+        second = await run(world, "node-1", "host", "nginx")
+        assert second == Outcome(1, "nginx: Address already in use\n")
+
+    with_nginx(scenario)
+
+
+def test_a_paused_server_answers_nobody() -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        agent = world.agent("node-1")
+        async with called(client, address, 80) as known, called(client, address, 80) as new:
+            await known.write(GET[:9].encode())
+            await world.clock.sleep(0.1)
+            await agent.containers.pause("web")
+            await known.write(GET[9:].encode())
+            await new.write(GET.encode())
+            answers = asyncio.gather(read_all(known), read_all(new))
+            await world.clock.sleep(10)
+            assert not answers.done()
+            await agent.containers.unpause("web")
+            assert [answer[:15] for answer in await answers] == [b"HTTP/1.1 200 OK"] * 2
+
+    with_nginx(scenario)
+
+
+def test_wget_prints_or_keeps_a_page_or_says_why_not() -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        async def wget(text: str) -> Outcome:
+            return await run(world, "node-1", "mine", "sh", "-c", f"wget {text}")
+
+        assert (await wget("-qO- web")).text.startswith("Server name: ")
+        assert "\nServer address: " in (await wget("-q http://web:80/?x; cat index.html")).text
+        failed = {
+            "-q web/nosuch": "server returned error: 'HTTP/1.1 404 Not Found'",
+            "-q web:81": f"can't connect to remote host ({address}): Connection refused",
+            "-q nosuch": "bad address 'nosuch'",
+            "-q -T 2 172.18.0.99": "download timed out",
+        }
+        for text, why in failed.items():
+            assert await wget(text) == Outcome(1, f"wget: {why}\n")
+
+    with_nginx(scenario)
+
+
+@pytest.mark.parametrize(
+    ("answer", "said"),
+    [
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nab", "wget: connection closed prematurely"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nabc", ""),
+        (
+            b"HTTP/1.0 200 OK\r\n\r\n" + bytes(FILES_BYTES_MAX + 1),
+            "wget: write error: No space left on device",
+        ),
+        (b"junk", "wget: error getting response"),
+        (b"x" * 100_000, "wget: error getting response"),
+    ],
+)
+def test_wget_believes_no_server(answer: bytes, said: str) -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        listener = client.listen_tcp("0.0.0.0", 80)
+        running = asyncio.ensure_future(run(world, "node-1", "mine", "wget", "-q", "172.18.0.3"))
+        async with asyncio.timeout(60):
+            stream = await listener.accept()
+            await stream.read()
+            with contextlib.suppress(ConnectionResetError):
+                await stream.write(answer)
+            stream.close()
+            assert (await running).text.strip() == said
+
+    with_nginx(scenario)

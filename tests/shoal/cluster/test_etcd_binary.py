@@ -1,0 +1,81 @@
+"""Which etcd a cluster runs."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from shoal.cluster.live import etcd_binary
+from shoal.cluster.live.etcd_binary import EtcdFailed, choose, find_binary, packaged, remedy
+from shoal.packages import System
+from tests.support.stand_ins import stand_in
+
+
+@pytest.fixture
+def on_path(tmp_path, monkeypatch):
+    """Put one etcd of each version on PATH, behind the wheel's script as in a user's terminal."""
+
+    def put(*versions):
+        made = [stand_in(tmp_path / each, "etcd", f"etcd Version: {each}") for each in versions]
+        monkeypatch.setenv("PATH", ":".join(str(each.parent) for each in (Path(sys.executable), *made)))
+        return made
+
+    return put
+
+
+@pytest.mark.parametrize("version", ["3.4.22", "3.4.23", "3.5.6", "3.5.16", "3.6.0", "3.10.1"])
+def test_a_sound_etcd_on_path_wins(on_path, version):
+    (sound,) = on_path(version)
+    assert find_binary() == sound
+
+
+@pytest.mark.parametrize("version", ["3.3.25", "3.4.21", "3.5.0", "3.5.5"])
+def test_the_wheel_wins_over_an_unsound_one(on_path, version):
+    (unsound,) = on_path(version)
+    assert find_binary() == packaged("etcd")
+    assert choose().passed_over == (f"{unsound} has version {version}",)
+
+
+def test_the_first_sound_one_wins_also_behind_a_broken_one(on_path):
+    broken, _, sound, _ = on_path("broken", "3.5.2", "3.4.23", "3.6.1")
+    stand_in(broken.parent, "etcd", "no such library", code=127)
+    assert find_binary() == sound
+    assert choose().passed_over[0] == f"{broken} --version fails: no such library"
+
+
+def test_a_member_starts_again_with_the_etcd_that_wrote_its_data(on_path):
+    (upgraded,) = on_path("3.3.25")
+    first = find_binary()
+    stand_in(upgraded.parent, "etcd", "etcd Version: 3.4.23")  # which cannot open the data of 3.5
+    assert find_binary() == first
+
+
+def test_an_etcd_in_the_working_directory_is_not_run(tmp_path, monkeypatch):
+    monkeypatch.chdir(stand_in(tmp_path, "etcd", "etcd Version: 3.6.0").parent)
+    monkeypatch.setenv("PATH", ":.")
+    assert find_binary() == packaged("etcd")
+
+
+def test_without_the_wheel_an_unsound_one_runs_but_no_ancient_one(on_path, monkeypatch):
+    monkeypatch.setattr(etcd_binary, "packaged", lambda name: None)
+    _, unsound = on_path("3.3.25", "3.5.2")
+    assert find_binary() == unsound
+    on_path("3.3.25")
+    with pytest.raises(EtcdFailed, match=r"no etcd that Shoal can run \(.*etcd has version 3\.3\.25\): "):
+        find_binary()
+
+
+@pytest.mark.parametrize(
+    ("system", "words"),
+    [
+        (System("debian", "bookworm"), "sudo apt install etcd-server && sudo systemctl disable --now etcd"),
+        (System("ubuntu", "noble"), "sudo apt install etcd-server"),
+        (System("ubuntu", "jammy"), "on your PATH, for example from https://github.com/etcd-io"),
+        (System("fedora"), "sudo dnf install etcd"),
+        (System(""), "3.4.x from 3.4.22, or 3.5.6 or later"),
+    ],
+)
+def test_the_remedy_names_no_package_that_is_too_old(system, words):
+    assert words in remedy(system)

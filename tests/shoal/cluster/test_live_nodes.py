@@ -1,0 +1,127 @@
+"""What a play did to nodes of a live cluster is undone, however it was interrupted."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import socket
+import threading
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+from unittest.mock import AsyncMock
+
+import pytest
+
+from shoal.cluster.live import node_processes
+from shoal.cluster.record import Cluster, NodeEntry
+from shoal.cluster.testbed.nodes import LiveNodes
+from shoal.node.chaos.faults import Injection, Scope
+from shoal.node.chaos.kinds import Partition
+from shoal.node.chaos.table import FaultTable
+from shoal.node.config import NodeConfig
+from shoal.node.edge.clock import SystemClock
+from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.grpc.control import GrpcControl
+from shoal.node.errors import Unavailable
+from shoal.node.interfaces import Unreachable
+from tests.support.addresses import free_port, some_address
+from tests.support.rpc_nodes import serving
+
+
+async def test_a_fault_is_healed_though_its_node_was_not_heard_out(tmp_path: Path) -> None:
+    clock, faults, address = SystemClock(), FaultTable(random.Random(1)), some_address()
+    port = free_port(address, socket.SOCK_STREAM)
+    config = NodeConfig(name="node-1", directory=tmp_path, underlay_address=address, control_port=port)
+    cluster = Cluster(
+        name="c", directory=tmp_path, block=0, swarm=False, nodes=[NodeEntry(config=config, state="ready")]
+    )
+    async with serving(address, port, GrpcControl(clock), faults):
+        hosts = LiveNodes(cluster)
+        injecting = asyncio.create_task(
+            hosts.inject("node-1", Injection(Partition(), Scope(("node-2",)), 60.0, id="step-1"))
+        )
+        faults.listeners.append(lambda: injecting.cancel())
+        with pytest.raises(asyncio.CancelledError):
+            await injecting
+        assert len(faults.list(clock.now())) == 1
+        await hosts.heal()
+        assert faults.list(clock.now()) == ()
+        await hosts.close_clients()
+
+
+@asynccontextmanager
+async def with_a_cut(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[tuple[LiveNodes, Callable[[], int]]]:
+    """One node with the fault "cut", and a function that counts its faults."""
+    clock, faults, address = SystemClock(), FaultTable(random.Random(1)), some_address()
+    port = free_port(address, socket.SOCK_STREAM)
+    config = NodeConfig(name="node-1", directory=folder, underlay_address=address, control_port=port)
+    entry = NodeEntry(config=config, state="ready")
+    monkeypatch.setattr(NodeEntry, "is_alive", True)
+    monkeypatch.setattr(node_processes, "freeze", lambda _: True)
+    monkeypatch.setattr(node_processes, "resume", lambda _: True)
+    async with serving(address, port, GrpcControl(clock), faults):
+        hosts = LiveNodes(Cluster(name="c", directory=folder, block=0, swarm=False, nodes=[entry]))
+        monkeypatch.setattr(hosts, "entry", lambda _: entry)
+        await hosts.inject("node-1", Injection(Partition(), Scope(("node-2",)), 60.0, id="cut"))
+        yield hosts, lambda: len(faults.list(clock.now()))
+        await hosts.close_clients()
+
+
+@pytest.mark.parametrize(
+    ("error", "raised", "text"),
+    [
+        (Unreachable("timeout"), Unavailable, "cut stays in force on node-1"),
+        (KeyError("a bug"), KeyError, "a bug"),
+    ],
+)
+async def test_a_heal_that_fails_says_so_and_is_tried_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception, raised: type[Exception], text: str
+) -> None:
+    async with with_a_cut(tmp_path, monkeypatch) as (hosts, in_force):
+        with monkeypatch.context() as broken:
+            broken.setattr(NodeClient, "heal", AsyncMock(side_effect=error))
+            with pytest.raises(raised, match=text):
+                await hosts.heal(("cut",))
+        assert in_force() == 1
+        assert await hosts.put_right() == []
+        assert in_force() == 0
+
+
+async def test_a_frozen_node_is_healed_when_it_continues(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with with_a_cut(tmp_path, monkeypatch) as (hosts, in_force):
+        await hosts.pause("node-1")
+        await hosts.heal()
+        await hosts.resume("node-1")
+        assert in_force() == 0
+
+
+async def test_a_node_that_is_being_frozen_is_resumed_afterwards(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    entry = NodeEntry(config=NodeConfig(name="node-1", directory=tmp_path), state="ready")
+    hosts = LiveNodes(Cluster(name="c", directory=tmp_path, block=0, swarm=False, nodes=[entry]))
+    begun, may_end, done = threading.Event(), threading.Event(), list[str]()
+
+    def freeze(_: NodeEntry) -> bool:
+        begun.set()
+        may_end.wait(10)
+        done.append("frozen")
+        return True
+
+    monkeypatch.setattr(hosts, "entry", lambda _: entry)
+    monkeypatch.setattr(node_processes, "freeze", freeze)
+    monkeypatch.setattr(node_processes, "resume", lambda _: done.append("resumed"))
+    pausing = asyncio.create_task(hosts.pause("node-1"))
+    await asyncio.to_thread(begun.wait, 10)
+    pausing.cancel()  # the scenario was interrupted
+    undoing = asyncio.create_task(hosts.put_right())
+    await asyncio.wait([undoing], timeout=0.1)
+    may_end.set()
+    await undoing
+    assert done == ["frozen", "resumed"]
+    await hosts.close_clients()

@@ -1,0 +1,79 @@
+"""The setup.sh of an autograder, with mocks for the commands that would download or change the machine."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import subprocess
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from shoal.course.autograder import write_autograder
+from shoal.course.load import find, load
+from tests.support.sources import ROOT
+
+pytestmark = pytest.mark.slow
+
+DOWNLOAD = b"an archive"
+MOCKS = {
+    "apt-get": "",
+    "apt-cache": "exit 100",
+    "tar": "",
+    "node": "",
+    "uname": 'echo "$MACHINE"',
+    "curl": f"printf '{DOWNLOAD.decode()}' >node.tar.xz",
+    "python3": "exit 1",  # 3.10, as on Ubuntu 22.04
+    "python3.11": "mkdir -p venv/bin; cp mocks/pip mocks/python venv/bin",
+    "pip": "",
+    "python": "",
+}
+
+
+@pytest.fixture(scope="module")
+def files(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
+    path = tmp_path_factory.mktemp("autograder") / "grader.zip"
+    write_autograder(load(find("9")), (), path)
+    with zipfile.ZipFile(path) as archive:
+        return {name: archive.read(name).decode() for name in ("setup.sh", "requirements.txt")}
+
+
+def set_up(script: str, folder: Path, machine: str = "x86_64") -> tuple[int, str]:
+    """Exit code, and the error messages together with the calls of all mocks."""
+    (folder / "mocks").mkdir()
+    for name, body in MOCKS.items():
+        (folder / "mocks" / name).write_text(f'#!/bin/sh\necho "{name} $*" >&2\n{body}\n')
+        (folder / "mocks" / name).chmod(0o700)
+    (folder / "setup.sh").write_text(script.replace("/usr/local/bin/node", "node"))
+    environment = {**os.environ, "PATH": f"{folder}/mocks:{os.environ['PATH']}", "MACHINE": machine}
+    done = subprocess.run(["bash", folder / "setup.sh"], env=environment, capture_output=True, text=True)
+    return done.returncode, done.stderr
+
+
+def test_the_requirements_are_the_lock(files: dict[str, str]) -> None:
+    assert files["requirements.txt"] == (ROOT / "requirements/runtime.lock").read_text()
+
+
+@pytest.mark.parametrize(("machine", "platform"), [("x86_64", "x64"), ("aarch64", "arm64")])
+def test_it_installs_a_new_node_js_and_checks_the_hashes_of_packages(
+    machine: str, platform: str, files: dict[str, str], tmp_path: Path
+) -> None:
+    script = re.sub(r"\b[0-9a-f]{64}\b", hashlib.sha256(DOWNLOAD).hexdigest(), files["setup.sh"])
+    code, said = set_up(script, tmp_path, machine)
+    assert code == 0, said
+    [major] = re.findall(rf"^curl .* https://nodejs.org/dist/v(\d+)\S+-linux-{platform}.tar.xz$", said, re.M)
+    assert int(major) >= 18
+    assert re.search(r"^apt-get install .* python3.11-venv$", said, re.M)
+    assert re.search(r"^pip install .*--require-hashes --requirement requirements.txt$", said, re.M)
+
+
+def test_a_download_with_another_checksum_is_not_unpacked(files: dict[str, str], tmp_path: Path) -> None:
+    code, said = set_up(files["setup.sh"], tmp_path)
+    assert (code, "has a wrong checksum" in said, "\ntar " in said) == (1, True, False)
+
+
+def test_an_unknown_processor_is_refused(files: dict[str, str], tmp_path: Path) -> None:
+    code, said = set_up(files["setup.sh"], tmp_path, "riscv64")
+    assert (code, "needs an x86-64 or ARM64 machine, and this is riscv64" in said) == (1, True)

@@ -1,0 +1,147 @@
+"""Each lab gives its solution all points, and names each planted mistake. Its text can be typed."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from shoal.course.lab import LabError
+from shoal.course.load import LABS, LabFile, built_in, find, load
+from shoal.course.students import seed_of
+from shoal.course.submissions import write_files
+from shoal.course.verify import answer_of, verify, wrong_answers
+from tests.support.choice import sampled
+from tests.support.terminal import terminal
+
+NAMES = [folder.name for folder in built_in()]
+SEEDS = range(5)
+BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
+
+
+def test_the_course_has_fourteen_whole_labs_and_a_hundred_points() -> None:
+    labs = {folder: load(folder).lab(0) for folder in built_in()}
+    assert (len(labs), sum(lab.points for lab in labs.values())) == (14, 100)
+    for folder, lab in labs.items():
+        sentences = [wrong.says for wrong in wrong_answers(folder).values()]
+        assert len(set(sentences)) == len(sentences) >= 4, folder.name
+        assert len(lab.hints) == 3, folder.name
+    assert len({load(find("8")).values(seed)["cause"] for seed in SEEDS}) == 4
+
+
+@pytest.mark.parametrize("seed", sampled(SEEDS, "0"))
+@pytest.mark.parametrize("name", NAMES[:8])
+def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
+    assert verify(find(name), seed) == []
+
+
+@pytest.mark.parametrize("seed", sampled(range(2), "0"))
+@pytest.mark.parametrize("name", sampled(NAMES[8:13], "11-counter"))
+def test_each_program_gets_its_grade(name: str, seed: int) -> None:
+    """Lab 14 has too many planted mistakes for one test: see test_programs.py."""
+    assert verify(find(name), seed) == []
+
+
+@pytest.mark.parametrize(
+    ("name", "option"),
+    [
+        ("01-pieces", ""),
+        *(
+            pytest.param(name, option, marks=pytest.mark.exhaustive)
+            for name, option in [*((name, "") for name in NAMES[1:8]), ("05-overlay", "--live")]
+        ),
+    ],
+)
+def test_a_student_types_the_text_and_then_the_solution(
+    name: str, option: str, tmp_path: Path, docker_cli: str
+) -> None:
+    write_files(answer_of(find(name), seed_of("Ada", name)), tmp_path / "right")
+    with terminal(tmp_path) as type_in:
+        type_in(f"shoal lab start {name} --as Ada {option}")
+        type_in("".join(BLOCK.findall((tmp_path / f"lab-{name}" / "README.md").read_text())))
+        there = f'cd lab-{name}; eval "$(shoal env node-1)"\n'
+        assert ": 0 of " in type_in(f"{there} ! shoal lab check")
+        type_in(f"{there} cp ../right/* .; source answer.sh; shoal lab check")
+
+
+def test_a_hidden_fault_is_not_listed_logged_or_healed(tmp_path: Path, docker_cli: str) -> None:
+    near = load(find("5")).values(seed_of("Ada", "05-overlay"))["near"]
+    with terminal(tmp_path) as type_in:
+        said = type_in("shoal lab start 5 --as Ada; shoal chaos list; shoal chaos heal; shoal logs")
+        assert "No fault is active.\nHealed 0 faults." in said
+        assert "fault.injected" not in said
+        assert "100% packet loss" in type_in(
+            f'eval "$(shoal env {near})"; ! docker exec here ping -c1 -W1 -s1400 there'
+        )
+
+
+@pytest.mark.slow
+@pytest.mark.exhaustive
+def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -> None:
+    with terminal(tmp_path) as type_in:
+        said = type_in("shoal lab start 9 --language javascript; cd lab-09-ids; ! shoal lab check")
+        assert 'Not checked, because "Echo" fails.' in said
+        with (tmp_path / "lab-09-ids" / "main.js").open("a") as program:
+            program.write("let count = 0; node.on('echo', one => node.reply(one, { echo: one.echo }))\n")
+            program.write("node.on('generate', one => node.reply(one, { id: node.id + count++ }))\n")
+            program.write("console.error('I begin')\n")
+        said = type_in("cd lab-09-ids; ! shoal lab check")
+        assert "4 of 5 points" in said
+        replay = said.partition("Look: ")[2].splitlines()[0]
+        said = type_in(f"cd lab-09-ids; {replay}; shoal lab run echo; shoal lab hint 3; cat replay.html")
+        for words in (
+            "starts again",
+            "generate_ok id=",
+            "n1| I begin",
+            "Count the starts",
+            '"packet"',
+            "is dead",
+        ):
+            assert words in said
+
+
+@pytest.mark.exhaustive
+def test_a_teacher_hears_that_her_lab_misses_a_mistake(tmp_path: Path, docker_cli: str) -> None:
+    with terminal(tmp_path) as type_in:
+        assert "with 1 of 1 seeds" in type_in("shoal lab new mine; shoal lab verify mine --seeds 1")
+        said = type_in(
+            "sed -i 's/fetches: <<server>>/converged: true/' mine/lab.yaml; ! shoal lab verify mine --seeds 1"
+        )
+        assert "the default bridge: it should lose The visitor gets the page\n  It gets all points." in said
+
+
+@pytest.mark.slow
+def test_a_misspelt_field_gives_no_free_points(tmp_path: Path, docker_cli: str) -> None:
+    mine = shutil.copytree(LABS / "template", tmp_path / "mine")
+    misspelt = (
+        "{why: No container may wait., inspect: {container: visitor, field: State.Runing}, is_not: false}"
+    )
+    (mine / "lab.yaml").write_text(load(mine).text.replace("is: true\n", f"is: true\n      - {misspelt}\n"))
+    (problem,) = verify(mine, 0)
+    assert 'the field "State.Runing" would pass also if it were misspelt' in problem
+
+
+@pytest.mark.parametrize(
+    ("right", "wrong", "error"),
+    [
+        ("points: 2", "point: 2", 'line 27, column 5: "point" means nothing here: did you mean "points"?'),
+        ("needs: [The server runs]", "needs: [Other]", 'no earlier check has the name "Other"'),
+        ("do: expect", "do: expekt", 'did you mean "expect"?'),
+        ("fact: subnet", "fact: net", 'there is no fact "net": this lab has subnet'),
+        ("        is: true\n", "", "go together with is"),
+        ("<<octet>>", "<<octett>>", "<<octett>> has no value"),
+        ("10-200", "many", 'vary "octet" needs a list or a range'),
+        ("on: node-1", "on: node-7", 'there is no node "node-7"'),
+    ],
+)
+def test_a_mistake_in_a_lab_is_told(right: str, wrong: str, error: str) -> None:
+    with pytest.raises(LabError, match=re.escape(error)):
+        LabFile("mine", load(LABS / "template").text.replace(right, wrong)).lab(0)
+
+
+def test_a_misspelt_kind_of_mistake_gives_no_free_points() -> None:
+    text = load(LABS / "13-log").text.replace("[lost message,", "[lost mesage,")
+    with pytest.raises(LabError, match='did you mean "lost message"'):
+        LabFile("mine", text).lab(0)

@@ -1,0 +1,90 @@
+"""Full points mean a right program, and a right program in another style gets full points."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from shoal.course.grade import marks
+from shoal.course.grading import Job, grade
+from shoal.course.load import LABS, built_in, find, load
+from shoal.course.program_checks import ProgramChecks, choice_of, limits_here
+from shoal.course.submissions import write_files
+from shoal.course.verify import answer_of, verify, wrong_answers
+from tests.support.choice import sampled
+
+pytestmark = pytest.mark.slow
+
+RIGHT = Path(__file__).with_name("right")
+RAFT = find("14")
+MISTAKES = wrong_answers(RAFT)
+
+
+def lost_by(lab: str, name: str, text: str) -> str:
+    (library,) = LABS.glob(f"starters/*/node{Path(name).suffix}")
+    files = {name: text.encode(), library.name: library.read_bytes()}
+    return "".join(mark.reason() for mark in grade(Job(load(find(lab)), "", (1,), files, trusts=True)).marks)
+
+
+@pytest.mark.parametrize(
+    "name", sampled(MISTAKES, "votes of earlier terms count", "a client waits for an index")
+)
+def test_each_broken_rule_of_raft_gets_its_reason(name: str, tmp_path: Path) -> None:
+    """Plays only the runs that have the reason. `shoal lab verify 14` plays all, which takes minutes."""
+    wrong, lab = MISTAKES[name], load(RAFT).lab(0)
+    (check,) = (check for check in lab.checks if check.name in wrong.loses)
+    conditions = [
+        one for one in check.conditions if wrong.says in f"{one.why} {lab.runs[one.run]} {lab.silent}"
+    ]
+    lab = replace(lab, checks=(replace(check, needs=(), conditions=tuple(conditions)),))
+    write_files(answer_of(RAFT, 0, wrong), tmp_path / "app")
+    checks = ProgramChecks({0: lab}, choice_of(tmp_path / "app" / "main.py"), limits_here())
+    (mark,) = marks(lab, {}, checks.examine)
+    assert wrong.says in mark.why
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("seed", range(2))
+def test_the_solution_of_raft_gets_full_points(seed: int) -> None:
+    assert verify(RAFT, seed, only_solution=True) == []
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    "styles",
+    [
+        "no-op, ignores candidates, waits after a start, a new term restarts the timer",
+        "no-op, pre-vote, check quorum, refuses candidates",
+        "pre-vote as a flag, tries again, one entry at a time",
+        "only with heartbeats, slow",
+    ],
+)
+def test_a_raft_in_another_style_gets_full_points(styles: str) -> None:
+    text = (RIGHT / "raft.py").read_text().replace("STYLES = set()", f"STYLES = {styles.split(', ')}")
+    assert all(f'"{style}" ' in text for style in styles.split(", "))
+    assert lost_by("14", "main.py", text) == ""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("lab", "file"), [("12", "five_a_second.js"), ("14", "raft.js")])
+def test_a_right_answer_in_javascript_gets_full_points(lab: str, file: str, node_js: str) -> None:
+    assert lost_by(lab, "main.js", (RIGHT / file).read_text()) == ""
+
+
+@pytest.mark.parametrize("folder", built_in()[8:], ids=lambda folder: folder.name)
+def test_no_victim_key_or_value_is_the_same_for_all_seeds(folder: Path) -> None:
+    def constants(seed: int) -> set[str]:
+        found = set()
+        for name, run in load(folder).lab(seed).runs.items():
+            for number, step in enumerate(run.script):
+                nodes = sorted(node for node in getattr(step, "nodes", ()) if node[1:].isdigit())
+                chosen = [nodes] if nodes else []
+                fields = getattr(step, "body", {}) | getattr(step, "answer", {})
+                chosen += [fields[key] for key in data & fields.keys()]
+                found |= {f"{name}, step {number + 1}: {one}" for one in chosen}
+        return found
+
+    data = {"key", "value", "from", "to", "msg", "message", "delta", "echo", "offsets"}
+    assert set.intersection(*map(constants, range(4))) == set()

@@ -1,0 +1,93 @@
+"""A workload passes only what it has checked."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from shoal.cli.commands.maelstrom import MODELS
+from shoal.judge import Operation, Outcome
+from shoal.maelstrom.workloads import transactions
+from shoal.maelstrom.workloads.catalogue import WORKLOADS
+from shoal.maelstrom.workloads.workload import Options
+from tests.shoal.maelstrom.runs import run
+
+
+def workload(name, *models):
+    options = Options(("n1",), 1, consistency_models=models or ("strict-serializable",))
+    return WORKLOADS[name](options, random.Random(0))
+
+
+def txn(at, *steps, lasts=0.5):
+    asked = tuple((kind, key, None if kind == "r" else value) for kind, key, value in steps)
+    return Operation("c1", "txn", "", asked, steps, at, at + lasts, Outcome.OK, "n1")
+
+
+RIGHT = [txn(1, ("w", 0, 1)), txn(2, ("w", 0, 2)), txn(3, ("r", 0, 2))]
+STALE = [*RIGHT, txn(4, ("r", 0, 1))]
+
+
+def test_a_stale_read_is_found_beside_many_unanswered_writes():
+    unanswered = [txn(0, ("w", key, 1)).unanswered() for key in range(1, 26)]
+    (finding,) = workload("txn-rw-register").judge([*unanswered, *STALE]).findings
+    assert finding.kind == "not strict-serializable"
+
+
+def test_a_search_that_gives_up_is_no_pass(monkeypatch):
+    monkeypatch.setattr(transactions, "STEPS_MAX", 2)
+    assert workload("txn-rw-register").judge(STALE).word == "undecided"
+
+
+@pytest.mark.parametrize("model", MODELS)
+def test_each_consistency_model_is_checked(model):
+    assert workload("txn-rw-register", model).judge(RIGHT)
+    words = {"read-uncommitted": "passed", "read-committed": "passed"}
+    words |= {"strict-serializable": "failed", "strong-serializable": "failed"}
+    assert workload("txn-rw-register", model).judge(STALE).word == words.get(model, "undecided")
+    each_reads_the_other = [txn(1, ("w", 0, 1), ("r", 1, 1)), txn(1, ("w", 1, 1), ("r", 0, 1))]
+    verdict = workload("txn-rw-register", model).judge(each_reads_the_other)
+    assert verdict.word == ("passed" if model == "read-uncommitted" else "failed")
+    crossed_writes = [
+        txn(1, ("append", 0, 1), ("append", 1, 1)),
+        txn(1, ("append", 0, 2), ("append", 1, 2)),
+        txn(2, ("r", 0, (1, 2)), ("r", 1, (2, 1))),
+    ]
+    assert workload("txn-list-append", model).judge(crossed_writes).word == "failed"
+
+
+def test_transactions_on_thousands_of_keys_are_decided():
+    operations = [txn(key, ("w", key + 1, 1), ("r", key, 1 if key else None)) for key in range(2500)]
+    assert workload("txn-rw-register").judge(operations)
+
+
+@pytest.mark.parametrize("outcome", [Outcome.UNKNOWN, Outcome.FAILED])
+@pytest.mark.parametrize("name", WORKLOADS)
+def test_a_run_without_an_answer_is_no_pass(name, outcome):
+    one = workload(name)
+    requests = [one.next_request("c1") for _ in range(20)]
+    operations = [Operation("c1", r.function, r.key, r.argument, outcome=outcome) for r in requests]
+    assert one.judge(operations).word == "undecided"
+
+
+@pytest.mark.parametrize("name", ["g-set", "broadcast", "g-counter"])
+def test_a_last_read_that_is_refused_is_asked_again(name):
+    one = workload(name)
+    request = one.last_request("c1")
+    assert one.last_request("c1") is not None
+    one.follow_up("c1", request, None)
+    assert one.last_request("c1") is None
+
+
+@pytest.mark.parametrize(
+    ("shown", "word"), [([[0, 7]], "passed"), ([], "undecided"), ([[0, 7], [1, 8]], "failed")]
+)
+def test_a_log_must_show_what_was_sent(shown, word):
+    send = Operation("c1", "send", "0", 7, 0, 1, 2, Outcome.OK, "n1")
+    poll = Operation("c1", "poll", "", {"0": 0}, {"0": shown}, 3, 4, Outcome.OK, "n1")
+    assert workload("kafka").judge([send, poll]).word == word
+
+
+@pytest.mark.slow
+def test_a_run_without_a_request_is_no_pass():
+    assert run("echo", "echo.py", time_limit_s=0).verdict.word == "undecided"

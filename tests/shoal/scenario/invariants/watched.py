@@ -1,0 +1,77 @@
+"""Runs all checkers on a simulated world, for tests of invariants."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+
+from shoal.judge.verdict import Finding
+from shoal.node.agent import Agent
+from shoal.node.datapath.hop import Hop
+from shoal.scenario.exchanges import Exchange, operation
+from shoal.scenario.invariants.catalogue import checkers
+from shoal.simulator import loop
+from shoal.simulator.snapshots import WorldStateReader
+from shoal.simulator.world import World, WorldListener
+from tests.shoal.simulator.play import settle
+
+INTERVAL_S = 0.25
+RECOVERY_S = 12.0
+"""Longer than any problem may last before it is a violation."""
+
+Act = Callable[[World], Awaitable[None]]
+
+
+class Watched(WorldListener):
+    """Runs checkers on one world; ``violations`` are in the order in which they came."""
+
+    def __init__(self, world: World, names: tuple[str, ...] = ()) -> None:
+        self.world = world
+        self.violations: list[Finding] = []
+        self._state = WorldStateReader(world)
+        self._checkers = checkers(names)
+        world.listeners.append(self)
+        for name in world.hosts:
+            self.agent_created(name, world.agent(name))
+
+    def agent_created(self, node: str, agent: Agent) -> None:
+        """Check the hops of every agent."""
+        agent.switchboard.observers.add(lambda *moved: self._hop(node, Hop(*moved)))
+
+    def _hop(self, node: str, hop: Hop) -> None:
+        for checker in self._checkers:
+            self.violations.extend(checker.hop(node, hop))
+
+    def exchange_ended(self, exchange: Exchange) -> None:
+        """Check it if it is a transaction."""
+        if (done := operation(exchange, self.world.clock.now())) is not None:
+            for checker in self._checkers:
+                self.violations.extend(checker.operation(done))
+
+    def check(self) -> None:
+        """Check a snapshot now."""
+        snapshot = self._state.read(self.world.clock.now())
+        for checker in self._checkers:
+            self.violations.extend(checker.check(snapshot))
+
+    async def check_regularly(self) -> None:
+        """Check snapshots without end."""
+        while True:
+            self.check()
+            await self.world.clock.sleep(INTERVAL_S)
+
+
+def violations(act: Act, *, nodes: int = 3, seed: int = 1, names: tuple[str, ...] = ()) -> list[Finding]:
+    """Run ``act`` in a world, let the world recover, and return what checkers found."""
+
+    async def main() -> list[Finding]:
+        async with World(seed, nodes) as world:
+            await settle(world)
+            watched = Watched(world, names)
+            checking = world.loop.create_task(watched.check_regularly())
+            await act(world)
+            await settle(world, RECOVERY_S)
+            watched.check()
+            checking.cancel()
+            return watched.violations
+
+    return loop.run(main())

@@ -1,0 +1,31 @@
+"""Every piece of YAML in docs/scenarios.md can stand in a scenario file."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from shoal.scenario.load import parse
+from shoal.scenario.model import Scenario
+
+PAGE = Path(__file__).parents[3] / "docs" / "scenarios.md"
+PIECES = re.findall(r"^```yaml\n(.*?)^```$", PAGE.read_text(), re.DOTALL | re.MULTILINE)
+NAMES = ("kv-1", "kv-2", "n1", "n2", "n3", "alice", "bob")
+REST = (
+    "networks: {app: {}}\n",
+    "containers:\n" + "".join(f"  {name}: {{on: node-1, image: python}}\n" for name in NAMES),
+)
+
+
+@pytest.mark.parametrize("piece", PIECES, ids=lambda piece: piece.partition(":")[0])
+def test_a_piece_of_the_page_is_right(piece: str) -> None:
+    missing = "".join(
+        part for part in REST if not re.search(f"^{part.partition(':')[0]}:", piece, re.MULTILINE)
+    )
+    assert isinstance(parse(f"title: x\n{missing}{piece}"), Scenario)
+
+
+def test_the_page_has_pieces() -> None:
+    assert len(PIECES) >= 4

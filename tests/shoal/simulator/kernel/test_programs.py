@@ -1,0 +1,108 @@
+"""Ordinary Python programs run in simulated containers, and the same seed plays the same run."""
+
+from __future__ import annotations
+
+import pytest
+
+import shoal
+from tests.shoal.simulator.kernel.conftest import Computers, Play
+
+SERVER = """
+    import socketserver
+
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            for line in self.rfile:
+                self.wfile.write(line.upper())
+
+    socketserver.ThreadingTCPServer(("", 7000), Handler).serve_forever()
+"""
+CLIENT = """
+    import random, socket, threading, time, uuid
+
+    def talk(number):
+        with socket.create_connection(("server", 7000), timeout=5) as connection:
+            file = connection.makefile("rw")
+            for turn in range(3):
+                file.write(f"hello {number}.{turn}\\n")
+                file.flush()
+                print(f"{time.monotonic():.6f}", file.readline().strip())
+                time.sleep(random.random())
+
+    threads = [threading.Thread(target=talk, args=(number,)) for number in range(3)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    print(uuid.uuid4())
+"""
+
+
+async def conversation(computers: Computers) -> str:
+    await computers.start("node-1", "server", SERVER)
+    return (await computers.run("node-2", CLIENT)).text
+
+
+def test_threads_talk_to_a_server_on_another_host(play_programs: Play) -> None:
+    text = str(play_programs(conversation))
+    assert sorted(line.partition(" ")[2] for line in text.splitlines()[:-1]) == [
+        f"HELLO {number}.{turn}" for number in range(3) for turn in range(3)
+    ]
+
+
+def test_the_same_seed_plays_the_same_run(play_programs: Play) -> None:
+    first = play_programs(conversation, seed=3)
+    assert play_programs(conversation, seed=3) == first
+    assert play_programs(conversation, seed=4) != first
+
+
+def test_time_passes_only_while_a_program_waits(play_programs: Play) -> None:
+    program = """
+        import asyncio, datetime, time
+
+        before = time.monotonic(), datetime.datetime.now()
+        for _ in range(100_000):
+            pass
+        assert time.monotonic() == before[0]
+        asyncio.run(asyncio.sleep(3600))
+        print(round(time.monotonic() - before[0], 3), datetime.datetime.now() - before[1])
+    """
+
+    async def story(computers: Computers) -> object:
+        return await computers.run("node-1", program)
+
+    outcome = play_programs(story)
+    assert outcome.text == "3600.0 1:00:00\n"  # type: ignore[attr-defined]
+
+
+def test_a_program_that_never_waits_is_ended_with_its_line(play_programs: Play, monkeypatch: object) -> None:
+    program = """
+        def forget():
+            while True:
+                pass
+
+        forget()
+    """
+    monkeypatch.setattr("shoal.simulator.kernel.runtime.PATIENCE_S", 0.5)  # type: ignore[attr-defined]
+
+    async def story(computers: Computers) -> object:
+        return await computers.run("node-1", program)
+
+    outcome = play_programs(story)
+    assert outcome.code == 137  # type: ignore[attr-defined]
+    assert "without waiting for anything: it is in forget, <string> line" in outcome.text  # type: ignore[attr-defined]
+
+
+@pytest.mark.alone
+@pytest.mark.parametrize("end", ["import ctypes; ctypes.string_at(0)", "while True: pass"])
+def test_the_last_lines_of_a_program_that_crashes_or_hangs_are_kept(
+    box: shoal.Container, monkeypatch: pytest.MonkeyPatch, end: str
+) -> None:
+    monkeypatch.setattr("shoal.simulator.kernel.runtime.PATIENCE_S", 1.0)
+    program = f"import time\nprint('x' * 200_000); time.sleep(1); print('PANIC')\n{end}"
+    outcome = box.execute("python", "-c", program)
+    assert (outcome.code, outcome.text.count("x" * 200_000), outcome.text.count("PANIC\n")) == (137, 1, 1)
+
+
+def test_what_c_code_prints_is_in_the_log_at_the_end(box: shoal.Container) -> None:
+    assert box.execute("python", "-c", "import ctypes; ctypes.CDLL(None).write(2, b'in C', 4)").text == "in C"

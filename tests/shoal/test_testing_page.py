@@ -1,0 +1,84 @@
+"""docs/testing.md can be followed: its tests fail and pass where it says so.
+
+The page names a file before each block of code. A block is the whole file, or a change of it.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.slow
+
+ROOT = Path(__file__).parents[2]
+PAGE = (ROOT / "docs" / "testing.md").read_text()
+FILE = re.compile(r"`(\w+\.py)`[^`]*?:\n\n```python\n(.*?)^```$", re.DOTALL | re.MULTILINE)
+CHANGES = re.compile(r"`(\w+\.py)`[^`]*?:\n((?:\n```diff\n.*?^```\n)+)", re.DOTALL | re.MULTILINE)
+CHANGE = re.compile(r"^```diff\n(.*?)^```$", re.DOTALL | re.MULTILINE)
+
+
+def run(folder: Path, seeds: str) -> str:
+    """What pytest prints in a folder; it stops at the first failure."""
+    command = [sys.executable, "-m", "pytest", "-x", "-p", "no:cacheprovider", "--seeds", seeds]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False).stdout
+
+
+def change(folder: Path, changes: tuple[str, str]) -> None:
+    """Change a file as the page says."""
+    name, blocks = changes
+    text = (folder / name).read_text()
+    for block in CHANGE.findall(blocks):
+        lines = block.splitlines(keepends=True)
+        old, new = ("".join(line[1:] for line in lines if line[0] in kinds) for kinds in (" -", " +"))
+        assert text.count(old) == 1, f"{name} does not have this once:\n{old}"
+        text = text.replace(old, new)
+    (folder / name).write_text(text)
+
+
+def section(title: str) -> str:
+    """The text of the page from this title to the next one."""
+    return re.split(r"^##+ ", PAGE.partition(f"# {title}\n")[2], maxsplit=1, flags=re.MULTILINE)[0]
+
+
+@pytest.mark.exhaustive
+def test_the_first_ten_minutes(tmp_path: Path) -> None:
+    tmp_path.chmod(0o755)  # programs are no root users
+    for name, text in FILE.findall(section("Ten minutes with your first server")):
+        (tmp_path / name).write_text(text)
+    assert "AssertionError: assert '1\\n' != '1\\n'" in run(tmp_path, "0")
+
+    (remember,) = CHANGES.findall(section("Ten minutes with your first server"))
+    change(tmp_path, remember)
+    assert "1 passed" in run(tmp_path, "0")
+
+    power_fails, sync = CHANGES.findall(section("The machine loses power"))
+    change(tmp_path, power_fails)
+    assert "1 failed" in run(tmp_path, "0-9")
+    change(tmp_path, sync)
+    assert "10 passed" in run(tmp_path, "0-9")
+
+
+@pytest.mark.parametrize(
+    ("title", "example", "found"),
+    [
+        ("An election", "election", 'printed too often: "leader of term '),
+        ("A web service with retries", "shop", "Left contains one more item"),
+        ("A queue", "jobs", "Extra items in the right set"),
+    ],
+)
+@pytest.mark.exhaustive
+def test_an_example_fails_until_it_is_changed(tmp_path: Path, title: str, example: str, found: str) -> None:
+    folder = tmp_path / example
+    shutil.copytree(ROOT / "examples" / example, folder)
+    failure = run(folder, "0-99")
+    assert found in failure
+    seed = int(re.findall(r"--seeds (\d+)$", failure, re.MULTILINE)[0])
+
+    for changes in CHANGES.findall(section(title)):
+        change(folder, changes)
+    assert "1 passed" in run(folder, str(seed))

@@ -1,0 +1,89 @@
+"""A page in a real Chromium, which must make no error and no request to another origin."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import urlsplit
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import Locator, Page, expect, sync_playwright
+
+from tests.node.images.terminal import Terminal
+from tests.support.session import need_command
+from tests.support.waiting import PROCESSES_PATIENCE_S
+
+EVIL = "<img src=x onerror=alert(1)>"
+TABS_MAX = 150
+
+
+@contextlib.contextmanager
+def opened(address: str, **options: Any) -> Iterator[Page]:
+    """Playwright holds the event loop of this thread, so it ends with each test."""
+    chromium = need_command("chromium", "chromium")
+    expect.set_options(timeout=1000 * PROCESSES_PATIENCE_S)
+    errors: list[str] = []
+    asked: list[str] = []
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=chromium)
+        page = browser.new_page(viewport={"width": 1280, "height": 1100}, **options)
+        page.on("pageerror", lambda error: errors.append(str(error.stack)))
+        page.on("console", lambda said: errors.append(said.text) if said.type == "error" else None)
+        page.on("request", lambda request: asked.append(request.url))
+        page.on("websocket", lambda socket: asked.append(socket.url))
+        page.goto(address)
+        yield page
+        browser.close()
+    assert errors == []
+    assert {urlsplit(url).netloc for url in asked} == {urlsplit(address).netloc}
+
+
+def address_in(text: str) -> str:
+    (address,) = re.findall(r"http://127\.0\.0\.1:\d+/\?token=\S+", text)
+    return str(address)
+
+
+@contextlib.contextmanager
+def served(sh: Terminal, arguments: str) -> Iterator[str]:
+    """The address of `shoal web ARGUMENTS`."""
+    with sh.start(f"exec shoal web {arguments}") as process:
+        try:
+            yield address_in(next(line for line in process.stdout or () if "playing it" not in line))
+        finally:
+            process.terminate()
+
+
+def headline(page: Page) -> Locator:
+    return page.get_by_role("status", name="The worst thing")
+
+
+def host(page: Page, name: str) -> Locator:
+    return page.get_by_role("group", name=name, exact=True)
+
+
+def details(page: Page) -> Locator:
+    return page.get_by_role("region", name="Details")
+
+
+def button(page: Page, name: str) -> Locator:
+    return page.get_by_role("button", name=name, exact=True)
+
+
+def tab_to(target: Locator, key: str = "Enter") -> None:
+    """Press Tab until it has the focus, and then a key."""
+    for _ in range(TABS_MAX):
+        if target.evaluate("one => one === document.activeElement"):
+            target.page.keyboard.press(key)
+            return
+        target.page.keyboard.press("Tab")
+    pytest.fail(f"Tab does not reach {target}")
+
+
+def assert_accessible(page: Page) -> None:
+    for scheme in ("dark", "light"):
+        page.emulate_media(color_scheme=scheme)
+        found = Axe().run(page)
+        assert not found.violations_count, found.generate_report()

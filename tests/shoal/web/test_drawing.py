@@ -1,0 +1,167 @@
+"""The drawing tells the truth, stands still, and fits on a beamer."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
+from shoal.scenario.load import parse
+from shoal.scenario.result import Result
+from shoal.web import document
+from shoal.web.recorder import Recorder
+from shoal.web.runs import Recording, about_run, record_simulation
+from tests.node.images.terminal import Terminal
+from tests.shoal.web.browser import assert_accessible, button, details, headline, host, opened
+
+pytestmark = [pytest.mark.slow, pytest.mark.exhaustive]
+
+CUTS = parse("""
+title: Two cuts
+nodes: 5
+networks: {app: {}}
+containers:
+  web: {on: node-1, network: app}
+  client: {on: node-3, network: app}
+traffic: [{from: client, to: web, every: 100ms, timeout: 100ms}]
+timeline:
+  - {at: 3s, do: partition, groups: [[node-1], [node-3]], planes: [data], for: 2s}
+  - {at: 6s, do: partition, groups: [[node-1, node-2], [node-3, node-4, node-5]], planes: [data], for: 2s}
+""")
+RED_COLUMNS = """() => {
+  const canvas = document.querySelector("canvas"), { width, height } = canvas;
+  const { data } = canvas.getContext("2d").getImageData(0, 0, width, height), found = new Set();
+  for (let n = 0; n < data.length; n += 4) if (data[n] > data[n + 1] + 100) found.add((n / 4) % width);
+  return found.size && [...found].map((x) => x + canvas.getBoundingClientRect().left);
+}"""
+
+
+@pytest.fixture
+def beamer(tmp_path: Path) -> Iterator[Page]:
+    with opened(report(tmp_path, *record_simulation(CUTS, 0))) as page:
+        page.set_viewport_size({"width": 1280, "height": 720})
+        yield page
+
+
+def report(folder: Path, recording: Recording, result: Result) -> str:
+    inside = document.whole(about_run(recording, CUTS, result, "shoal sim"), recording.journal)
+    (file := folder / "run.html").write_text(document.page(inside), "utf-8")
+    return file.as_uri()
+
+
+def go_to(page: Page, seconds: float) -> None:
+    page.evaluate("seconds => shoal.goTo(shoal.about.origin + seconds)", seconds)
+
+
+def dashed(page: Page) -> list[int]:
+    """The numbers of the hosts beside which the lane app is dashed."""
+    cells = page.locator("[data-network=app] .cell").all()
+    painted = [one.evaluate("one => getComputedStyle(one).backgroundImage") for one in cells]
+    return [number for number, paint in enumerate(painted, 1) if "repeating" in paint]
+
+
+def test_a_lane_is_dashed_only_where_nothing_passes_and_no_host_moves(beamer: Page) -> None:
+    places = [one.bounding_box() for one in beamer.get_by_role("group", name="node-").all()]
+    go_to(beamer, 4.5)
+    assert dashed(beamer) == [], "node-2 still reaches both"
+    expect(beamer.locator("[data-network=app]").get_by_text("✂ partly")).to_have_count(2)
+    go_to(beamer, 7.5)
+    assert dashed(beamer) == [2, 3]
+    trouble = host(beamer, "node-1").get_by_text("no way to")
+    assert trouble.evaluate("one => one.scrollHeight <= one.clientHeight + 1"), "all of it can be read"
+    assert [one.bounding_box() for one in beamer.get_by_role("group", name="node-").all()] == places
+
+
+def test_traffic_is_thick_drops_burst_at_their_host_and_time_goes_slowly(beamer: Page) -> None:
+    thickness = "one => parseFloat(one.style.getPropertyValue('--thickness'))"
+    go_to(beamer, 2.9)
+    busy, idle = (beamer.locator(f"[data-network={name}]").evaluate(thickness) for name in ("app", "lan"))
+    assert busy > idle
+    go_to(beamer, 4.5)
+    red, card = beamer.wait_for_function(RED_COLUMNS).json_value(), host(beamer, "node-3").bounding_box()
+    assert card is not None
+    assert card["x"] < max(red) < card["x"] + card["width"]
+    assert max(red) - min(red) > 100, "its name stands beside it"
+    beamer.get_by_label("Speed").select_option("0.01 ×")
+    begun = beamer.evaluate("performance.now()")
+    button(beamer, "Play").click()
+    beamer.wait_for_function("() => shoal.moment - shoal.about.origin > 4.503")
+    assert beamer.evaluate("performance.now()") - begun > 250
+
+
+def test_a_spark_cannot_be_selected_through_what_covers_it(beamer: Page) -> None:
+    go_to(beamer, 2.9)
+    spark = beamer.wait_for_function(
+        "() => shoal.sparksAt === shoal.moment && shoal.sparks.drawn[0]"
+    ).json_value()
+    board = beamer.locator(".board").bounding_box()
+    assert board is not None
+    point = {"clientX": board["x"] + spark["x"], "clientY": board["y"] + spark["y"]}
+    details(beamer).dispatch_event("pointerdown", point)
+    expect(details(beamer)).to_contain_text("What you can do")
+    beamer.mouse.click(point["clientX"], point["clientY"])
+    expect(details(beamer)).to_contain_text("Its walk")
+
+
+def test_a_report_runs_no_other_script(beamer: Page, tmp_path: Path) -> None:
+    file = tmp_path / "run.html"
+    file.write_text(file.read_text("utf-8") + "<script>window.ran = true</script>", "utf-8")
+    other = beamer.context.browser.new_page()  # type: ignore[union-attr]
+    with other.expect_console_message(lambda said: "Content Security Policy" in said.text):
+        other.goto(file.as_uri())
+    expect(headline(other)).to_be_visible()
+    assert other.evaluate("window.ran") is None
+
+
+def test_fifty_hosts_are_seen_at_once(tmp_path: Path) -> None:
+    recorder = Recorder((recording := Recording()).journal)
+    recorder.advance(0.0)
+    many = tuple(
+        ContainerOverview(name=f"c{n}", image="nginx", status="running", is_simulated=False)
+        for n in range(20)
+    )
+    for number in range(1, 51):
+        recorder.answered(f"node-{number}", Overview(host=HostOverview(containers=many)), ())
+    recorder.absent("node-37", "dead")
+    with opened(report(tmp_path, recording, Result(title="Large", world="live", seed=0))) as page:
+        page.set_viewport_size({"width": 1280, "height": 720})
+        for part in (host(page, "node-1"), host(page, "node-50"), page.get_by_label("Moment")):
+            expect(part).to_be_in_viewport(ratio=0.9)
+        host(page, "node-37").get_by_role("button", name="dead").click()
+        expect(details(page).get_by_role("img", name="real container")).to_have_count(20)
+        assert_accessible(page)
+
+
+def test_the_replay_of_a_lab_shows_all_nodes_and_their_messages(sh: Terminal) -> None:
+    sh("shoal lab start 10-broadcast; cd lab-10-broadcast; shoal lab replay long-cut || test -s replay.html")
+    with opened((sh.folder / "lab-10-broadcast/replay.html").as_uri()) as page:
+        expect(headline(page)).to_contain_text("refuses topology")
+        expect(host(page, "n5")).to_be_in_viewport(ratio=0.9)
+        page.get_by_role("button", name=re.compile("^lan ")).click()
+        details(page).get_by_role("button", name="topology").first.click()
+        expect(details(page)).to_contain_text("→")
+
+
+def test_the_headline_says_or_back_only_if_that_is_true_for_all(tmp_path: Path) -> None:
+    cuts = parse("""
+title: One cut goes both ways, and one does not
+nodes: 4
+timeline:
+  - {at: 1s, do: partition, groups: [[node-1], [node-3]], planes: [data], for: 2s}
+  - {at: 1s, do: partition, groups: [[node-2], [node-3]], planes: [data], one_way: true, for: 2s}
+""")
+    with opened(report(tmp_path, *record_simulation(cuts, 0))) as page:
+        go_to(page, 2)
+        expect(headline(page)).to_contain_text("Nothing gets from node-1 and node-2 to node-3.")
+
+
+def test_an_undecided_run_says_so_at_its_end(tmp_path: Path) -> None:
+    idle = parse("title: Idle\nnodes: 1\ntimeline: [{at: 1s, do: name-server-silent, for: 1s}]")
+    with opened(report(tmp_path, *record_simulation(idle, 0))) as page:
+        expect(page.locator("header .chip")).to_have_text("UNDECIDED")
+        go_to(page, 2)
+        expect(headline(page)).to_contain_text("touched nothing")

@@ -1,0 +1,201 @@
+"""A person uses the page of a real cluster."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from tests.node.images.terminal import Terminal
+from tests.shoal.web.browser import (
+    EVIL,
+    assert_accessible,
+    button,
+    details,
+    headline,
+    host,
+    opened,
+    served,
+    tab_to,
+)
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.exhaustive]
+
+
+@pytest.fixture
+def page(address: str, sh: Terminal) -> Iterator[Page]:
+    with opened(address, permissions=["clipboard-read", "clipboard-write"]) as page:
+        expect(host(page, "node-3")).to_contain_text("probe")
+        yield page
+    sh("shoal chaos heal")
+
+
+def test_a_container_appears_within_a_second_and_is_gone_in_the_past(page: Page, sh: Terminal) -> None:
+    delays = []
+    for number in range(3):
+        sh(f"on node-2 run -d --name new-{number} alpine sleep 1000")
+        begun = time.monotonic()
+        host(page, "node-2").get_by_role("button", name=f"real container new-{number} 172").wait_for()
+        delays.append(time.monotonic() - begun)
+    assert sorted(delays)[1] < 1
+    slider = page.get_by_label("Moment")
+    slider.drag_to(slider, source_position={"x": 600, "y": 10}, target_position={"x": 20, "y": 10})
+    expect(page.get_by_role("banner")).to_contain_text("the past")
+    expect(page.get_by_role("main")).not_to_contain_text("new-2")
+    button(page, "Live").click()
+    expect(host(page, "node-2")).to_contain_text("new-2")
+    sh("on node-2 rm -f new-0 new-1 new-2")
+
+
+def test_a_cut_is_drawn_from_host_to_host(page: Page, sh: Terminal) -> None:
+    host(page, "node-3").drag_to(host(page, "node-1"))
+    command = "shoal chaos partition node-3 node-1 --for 20s"
+    button(page, f"Copy {command}").click()
+    assert page.evaluate("navigator.clipboard.readText()") == command
+    button(page, "Cut").click()
+    expect(headline(page)).to_contain_text("Nothing gets from node-1 to node-3, or back")
+    assert "no traffic" in sh("shoal chaos list")
+    expect(page.get_by_role("list", name="Lost")).to_contain_text("underlay_fault, an injected fault")
+    assert_accessible(page)
+    for name, words in (("Delay", "200"), ("Lose", "30")):
+        button(page, name).click()
+        expect(page.get_by_role("list", name="Faults")).to_contain_text(re.compile(f"{words} ?(ms|%)"))
+
+
+def test_the_keyboard_is_enough(page: Page, sh: Terminal) -> None:
+    tab_to(host(page, "node-2").get_by_role("button").first, "ArrowRight")
+    page.keyboard.press("Enter")
+    tab_to(page.get_by_label("Duration"), "End")
+    tab_to(button(page, "Cut"))
+    expect(headline(page)).to_contain_text("node-3 is cut off from all other hosts")
+    assert "no traffic" in sh("shoal chaos list")
+    tab_to(page.get_by_text("The swarm as a table"))
+    expect(page.get_by_role("row", name="node-3 ✂ cut off")).to_be_visible()
+    assert_accessible(page)
+    tab_to(page.get_by_label("Moment"), "Home")
+    expect(headline(page)).not_to_contain_text("cut off")
+    tab_to(button(page, "Live"))
+    tab_to(button(page, "Heal"))
+    expect(page.get_by_role("list", name="Events").get_by_role("listitem").first).to_contain_text(
+        "fault ends"
+    )
+    tab_to(page.get_by_role("button", name=re.compile("^app ")))
+    tab_to(page.get_by_role("list", name="The last packets").get_by_role("button").first)
+    expect(details(page)).to_contain_text("Inner headers")
+
+
+def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Terminal, tshark: Path) -> None:
+    page.get_by_role("button", name=re.compile("^app .* packets")).click()
+    expect(page.get_by_text("leave the kernel's fast way")).to_be_visible()
+    page.get_by_role("list", name="The last packets").wait_for()
+    button(page, "Span from here").click()
+    expect(details(page)).to_contain_text(re.compile(r"\d\d packets"))
+    button(page, "Span to here").click()
+    with page.expect_download() as download:
+        button(page, "Save as pcapng").click()
+    assert "ip:udp:vxlan:eth:ethertype:ip:icmp" in sh(
+        f"tshark -r {download.value.path()} -T fields -e frame.protocols"
+    )
+    button(page, "Clear the span").click()
+    expect(page.get_by_role("region", name="Time")).not_to_contain_text("selected")
+    details(page).get_by_role("button", name="echo request").first.click()
+    button(page, "Back to app").click()
+    spark = page.evaluate("shoal.sparks.drawn.find(one => one.packet.value.text.includes('request'))")
+    page.locator(".board").click(position={"x": spark["x"], "y": spark["y"]})
+    for words in ("VXLAN VNI", "4789", "ICMP echo", "sent by", "delivered to"):
+        expect(details(page)).to_contain_text(words)
+    assert_accessible(page)
+
+
+def test_terminals_lead_to_docker_and_into_a_container(page: Page, sh: Terminal) -> None:
+    page.set_viewport_size({"width": 1280, "height": 720})
+    for opener, prompt, keys, answer in (
+        ("node-1", "node-1$", "id\ndocker ps --format {{.Image}}", "Only docker commands.*nginx"),
+        ("db", "#", "echo $((6 * 7))x; sleep 777", "42x"),
+    ):
+        host(page, "node-1").get_by_role("button", name=opener).click()
+        button(page, "Terminal").click()
+        expect(screen := page.locator(".xterm-rows")).to_contain_text(prompt)
+        page.keyboard.type(f"{keys}\n")
+        expect(screen).to_contain_text(re.compile(answer))
+        for part in (headline(page), host(page, "node-3"), screen):
+            expect(part).to_be_in_viewport(ratio=0.9)
+    assert_accessible(page)
+    page.keyboard.press("Shift+Tab")
+    expect(button(page, "Close the terminal")).to_be_focused()
+    assert "sleep 777" in sh("docker top db")
+    page.keyboard.press("Enter")
+    wait_until(lambda: not re.search(r"sleep 777| sh$", sh("docker top db"), re.MULTILINE))
+
+
+def test_the_address_bar_has_no_secret_and_a_small_screen_keeps_the_headline(page: Page) -> None:
+    assert re.fullmatch(r"http://127.0.0.1:\d+/", page.url)
+    page.set_viewport_size({"width": 1280, "height": 720})
+    page.reload()
+    host(page, "node-2").get_by_role("button").first.click()
+    for part in (headline(page), host(page, "node-3"), button(page, "Kill"), page.get_by_label("Moment")):
+        expect(part).to_be_in_viewport(ratio=0.9)
+
+
+def test_tasks_are_told_from_containers_and_names_stay_text(page: Page, sh: Terminal) -> None:
+    sh(f"docker service create -d --name site --replicas 2 nginx; docker network create '{EVIL}'")
+    expect(page.get_by_role("img", name="real task of site")).to_have_count(2)
+    expect(page.get_by_text("site 2 of 2")).to_be_visible()
+    expect(page.get_by_role("list", name="Events")).to_contain_text("site.2 runs on")
+    page.get_by_role("button", name=EVIL).click()
+    expect(details(page)).to_contain_text(f"Network {EVIL}")
+    expect(page.locator("img")).to_have_count(0)
+    sh(f"docker service rm site; docker network rm '{EVIL}'")
+
+
+def test_a_page_in_the_background_has_no_connection_to_a_node(page: Page, address: str, sh: Terminal) -> None:
+    port = address.split(":")[2].partition("/")[0]
+    (server,) = set(re.findall(r"pid=\d+,", sh(f"ss -Hltnp sport = :{port}")))
+    connections = f"ss -Htnp state established 'sport != :{port}'"
+    hide = "hidden => { Object.defineProperty(document, 'hidden', {value: hidden, configurable: true});"
+    hide += "document.dispatchEvent(new Event('visibilitychange')); }"  # headless, it hides nothing
+    page.get_by_role("button", name=re.compile("^app ")).click()
+    assert server in sh(connections)
+    page.evaluate(hide, True)
+    wait_until(lambda: server not in sh(connections))
+    sh("shoal chaos loss 100% --on node-3; fails on node-3 exec probe ping -c 1 -W 1 db; shoal chaos heal")
+    sh("docker create --name meanwhile alpine")
+    page.evaluate(hide, False)
+    expect(host(page, "node-1")).to_contain_text("meanwhile")
+    since = "shoal.journal.between('drops', shoal.journal.spans('unseen').at(-1).from, Infinity)"
+    assert "underlay_fault" not in str(page.evaluate(since)), "old drops are no news"
+
+
+def test_a_read_only_page_changes_nothing(address: str, sh: Terminal) -> None:
+    with served(sh, "--read-only") as other, opened(other) as page:
+        host(page, "node-2").get_by_role("button").first.click()
+        expect(details(page)).to_contain_text("Host node-2")
+        expect(button(page, "Kill")).to_have_count(0)
+        page.evaluate("shoal.tell('chaos partition node-2 --for 20s'); shoal.openTerminal('node-1', '')")
+        expect(page.get_by_role("status", name="Answer")).to_have_text("this page is read-only")
+        expect(page.locator(".xterm-rows")).to_contain_text("this page is read-only")
+
+
+@pytest.mark.parametrize(("action", "state"), [("Freeze", "frozen"), ("Kill", "dead")])
+def test_a_host_comes_back_by_itself(page: Page, action: str, state: str) -> None:
+    host(page, "node-2").get_by_role("button").first.click()
+    page.get_by_label("Duration").select_option("5 s")
+    button(page, action).click()
+    expect(headline(page)).to_contain_text(f"node-2 is {state}")
+    expect(host(page, "node-2")).to_contain_text("alive")
+
+
+def test_a_fault_from_before_is_no_event_and_a_restart_ends_it(address: str, sh: Terminal) -> None:
+    sh("shoal chaos delay 1ms --on node-2 --for 300s")
+    with served(sh, "") as other, opened(other) as page:
+        expect(headline(page)).to_contain_text("Broken on purpose on node-2")
+        expect(page.get_by_role("main")).not_to_contain_text("A fault begins")
+        host(page, "node-2").get_by_role("button").first.click()
+        button(page, "Restart").click()
+        expect(page.get_by_role("list", name="Events")).to_contain_text("A fault ends on node-2")
+        expect(host(page, "node-2")).to_contain_text("alive")

@@ -1,0 +1,133 @@
+"""What it costs a node to be watched: frames a second through its switchboard, with and without, in pairs.
+
+Seconds are those that the node's process had a processor: what else the machine does is nobody's fault here.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import AsyncExitStack
+from pathlib import Path
+from typing import Any
+
+from shoal.kvstore.memory import MemoryCluster
+from shoal.node.agent import Agent
+from shoal.node.config import NodeConfig
+from shoal.node.datapath.segment import Port, Segment
+from shoal.node.dependencies import Seams
+from shoal.node.edge.clock import SystemClock
+from shoal.node.edge.sockets.underlay import UdpUnderlay
+from shoal.node.edge.telemetry.event_log import LogTelemetry
+from shoal.node.edge.telemetry.exporters import Watchers
+from shoal.node.edge.telemetry.log_output import LogOutput
+from shoal.node.interfaces import Channel
+from shoal.simulator.transport import Fabric
+from tests.support.addresses import free_port, some_address
+from tests.support.real_broker import running_broker
+from tests.tools.bench.bench_datapath import ONE, TWO, frame
+
+PAIRS = 7
+ROUND_S = 2.5
+"""Long enough for snapshots, for metrics and for Prometheus to ask twice."""
+BATCH = 500
+"""Frames between two turns of the event loop."""
+TARGET = 0.95
+
+PROMETHEUS = """
+import sys, time, urllib.request
+while True:
+    urllib.request.urlopen(sys.argv[1]).read()
+    time.sleep(1)
+"""
+
+
+def ports(agent: Agent) -> Port:
+    """Two containers' ports on one segment of the node; the first one."""
+    segment = Segment("app", "app")
+    agent.switchboard.add_segment(segment)
+    one, two = (Port(f"eth{number}", mac, lambda *_: None, 1450) for number, mac in enumerate((ONE, TWO)))
+    for port in (one, two):
+        agent.switchboard.plug(segment, port)
+        segment.bridge.static[port.mac] = port
+    return one
+
+
+async def forward(agent: Agent) -> float:
+    """Frames a second, while the event loop has its turns."""
+    port, data = ports(agent), frame(56)
+    sent, began, worked = 0, time.monotonic(), time.process_time()
+    while (now := time.monotonic()) - began < ROUND_S:
+        for _ in range(BATCH):
+            agent.switchboard.transmit(port, data, now)
+        sent += BATCH
+        await asyncio.sleep(0)
+    return sent / (time.process_time() - worked)
+
+
+async def play(directory: Path, broker: str) -> float:
+    """One round with a fresh node; without a broker nobody watches it at all."""
+    clock, address = SystemClock(), some_address()
+    metrics_port = free_port(address, socket.SOCK_STREAM) if broker else 0
+    config = NodeConfig(
+        name="node-1", directory=directory, underlay_address=address, broker=broker, metrics_port=metrics_port
+    )
+    async with AsyncExitStack() as parts:
+        output = LogOutput(directory / "node.log")
+        log = LogTelemetry(config.name, output, clock)
+        parts.callback(log.close)
+        underlay = UdpUnderlay(
+            address, {channel: free_port(address, socket.SOCK_DGRAM) for channel in Channel}
+        )
+        parts.callback(underlay.close)
+        fabric = Fabric(clock, random.Random(1))
+        own = MemoryCluster(clock.now).session("node-1")
+        watchers = Watchers(config, clock, log, output)
+        parts.push_async_callback(watchers.close)
+        seams = Seams(clock, underlay, fabric.control(address), None, own, watchers)
+        agent = Agent(config, seams, random.Random(1))
+        parts.push_async_callback(agent.stop)
+        await agent.start()
+        if not broker:
+            return await forward(agent)
+        await watchers.start(agent, underlay)
+        url = f"http://{address}:{metrics_port}/metrics"
+        with subprocess.Popen([sys.executable, "-c", PROMETHEUS, url]) as prometheus:  # noqa: ASYNC220
+            try:
+                return await forward(agent)
+            finally:
+                prometheus.kill()
+
+
+async def pairs() -> tuple[float, float]:
+    """The median ratio of all pairs, and the median of frames a second when watched."""
+    ratios, rates = [], []
+    with tempfile.TemporaryDirectory() as home:
+        async with running_broker("amqtt", Path(home)) as broker:
+            for number in range(PAIRS):
+                order = ("", broker.address) if number % 2 else (broker.address, "")
+                rate = {one: await play(Path(home), one) for one in order}
+                ratios.append(rate[broker.address] / rate[""])
+                rates.append(rate[broker.address])
+    return statistics.median(ratios), statistics.median(rates)
+
+
+def measure() -> dict[str, Any]:
+    """See tests/tools/bench/__main__.py."""
+    ratio, rate = asyncio.run(pairs())
+    row = {
+        "what": "frames through a node with a broker and Prometheus",
+        "value": rate,
+        "unit": "frames/s",
+        "target": f"at least {TARGET:g} x",
+        "ok": ratio >= TARGET,
+        "baseline": rate / ratio,
+        "ratio": ratio,
+    }
+    return {"title": "Telemetry (compared with the same node without it)", "rows": [row]}

@@ -1,0 +1,190 @@
+"""`make compose-test`: the Compose files of deploy/ on a real Docker engine, and stack.yaml on a real swarm.
+
+    dockerd in namespaces of its own --> images, without a registry --> docker compose up --> the story
+                                                   |--> the same in deploy/whole --> its story
+                                                   '--> three engines --> docker stack deploy --> its story
+
+Exit code 0: all is as it should be; 1: something is not; 2: there is no engine to try it on. What takes
+long to make is kept in ~/.cache/shoal; nothing else is left behind.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import fcntl
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import TypeVar
+
+from tests.support import debian
+from tests.tools.compose import clone, images, mirror, stack, whole
+from tests.tools.compose.project import Failed, Project
+from tests.tools.compose.story import SCENES
+from tests.tools.differential import hosts, packages
+
+T = TypeVar("T")
+BUILDX = "usr/libexec/docker/cli-plugins/docker-buildx"
+LOOKS = (
+    ("ps", "--all"),
+    ("logs", "--tail", "3", "mqtt", "etcd-1", "etcd-2", "etcd-3"),
+    ("logs", "--tail", "20", "node"),
+)
+"""What a failure is understood by."""
+STACK_LOOKS = (("stack", "ps", "--no-trunc", "shoal"), ("service", "logs", "--tail", "20", "shoal_node"))
+WHOLE_LOOKS = (("ps", "--all"), ("logs", "--tail", "20"))
+KINDS = ("compose", "stack", "whole")
+
+
+def main() -> int:
+    """The exit code."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    parser = argparse.ArgumentParser(prog="make compose-test", description=__doc__.split("\n")[0])
+    parser.add_argument("kinds", nargs="*", default=KINDS, help="only compose, stack or whole")
+    kinds = parser.parse_args().kinds
+    if unknown := set(kinds) - set(KINDS):
+        parser.error(f"there is no part {min(unknown)}: choose from {', '.join(KINDS)}")
+    begun = time.monotonic()
+
+    def say(text: str) -> None:
+        print(f"{time.monotonic() - begun:6.1f} s  {text}", flush=True)
+
+    if os.geteuid() != 0:
+        print("A real Docker engine needs root: sudo make compose-test", file=sys.stderr)
+        return 2
+    try:
+        _download(kinds, say)
+        with _engine(say) as (host, deploy):
+            failed = ("compose" in kinds or "stack" in kinds) and _play(host, deploy, kinds, say)
+            if "whole" in kinds:
+                failed |= _play_whole(host, deploy, say)
+            return int(failed)
+    except (packages.NoEngine, debian.NoPackages) as trouble:
+        print(f"There is no engine to try it on: {trouble}", file=sys.stderr)
+        return 2
+    except Failed as failure:
+        print(f"FAILED before the story: {failure}", file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        print("Interrupted; nothing is left behind.", file=sys.stderr)
+        return 130
+
+
+def _download(kinds: Sequence[str], say: debian.Say) -> None:
+    """Fill the cache. pip runs beside apt, of which only one can run. Raises NoEngine, NoPackages."""
+    with ThreadPoolExecutor() as pool:
+        wheels = pool.submit(images.wheels, say)
+        packages.find(say)
+        if "whole" in kinds:
+            mirror.prepare(say)
+        wheels.result()
+
+
+@contextlib.contextmanager
+def _engine(say: debian.Say) -> Iterator[tuple[hosts.Host, Path]]:
+    """A running engine, and the folder deploy/ of a clone as on Windows. Raises NoEngine."""
+    tree = packages.find(say)
+    with _kept(say) as data, hosts.engine(tree, data) as host:
+        say(f"Docker engine {tree.version} runs in namespaces of its own")
+        yield host, clone.beside(host) / "deploy"
+
+
+@contextlib.contextmanager
+def _project(host: hosts.Host, folder: Path, needed: Iterable[str], say: debian.Say) -> Iterator[Project]:
+    """The project of a folder. The engine gets the images that it cannot pull. Raises NoPackages."""
+    buildx = debian.tree("sid", ("docker-buildx",), say) / BUILDX
+    images.load(["docker", "--host", f"unix://{host.socket}"], needed, say)
+    with hosts.folder("home") as home:
+        project = Project(host, home, buildx, folder)
+        project.compose("down", "--volumes", "--timeout", "0")  # what a run that was killed has left
+        try:
+            yield project
+        finally:
+            with contextlib.suppress(Failed):
+                project.compose("down", "--volumes", "--timeout", "0")
+                project.docker("image", "prune", "--force")
+
+
+def _build(project: Project, image: str, base: str, say: debian.Say) -> None:
+    project.build()
+    size, below = (int(project.docker("image", "inspect", "-f", "{{.Size}}", n)) for n in (image, base))
+    say(f"the image {image} is built: {(size - below) / 1e6:.0f} MB on top of {below / 1e6:.0f} MB")
+
+
+@contextlib.contextmanager
+def _kept(say: debian.Say) -> Iterator[Path | None]:
+    """Where the engine keeps images from one run to the next, if the disk is one that it can use."""
+    folder = debian.cache() / "compose"
+    folder.mkdir(parents=True, exist_ok=True)
+    if subprocess.check_output(["stat", "-f", "-c", "%T", str(folder)], text=True).strip() == "overlayfs":
+        yield None
+        return
+    with (folder.parent / "compose.lock").open("w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            say("waiting for another run to end")
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        yield folder
+
+
+def _play(host: hosts.Host, deploy: Path, kinds: Sequence[str], say: debian.Say) -> bool:
+    """Play the stories of compose.yaml and stack.yaml, which share their image; whether one failed."""
+    with _project(host, deploy, (images.BASE, images.SERVICES), say) as project:
+        with images.index(host, say):
+            _build(project, "shoal", images.BASE, say)
+        failed = "compose" in kinds and _story(SCENES, project, LOOKS, project.compose, say)
+        project.compose("down", "--volumes", "--timeout", "0")
+        return ("stack" in kinds and _play_stack(project, say)) or failed
+
+
+def _play_whole(host: hosts.Host, deploy: Path, say: debian.Say) -> bool:
+    """Whether it failed."""
+    with (
+        _project(host, deploy / "whole", (images.DEBIAN,), say) as project,
+        images.index(host, say),
+        images.debian_mirror(host, say),
+    ):
+        _build(project, "shoal-whole:1000-1000", images.DEBIAN, say)
+        failed = _story(whole.SCENES, project, WHOLE_LOOKS, project.compose, say)
+        project.compose("down", "--volumes", "--timeout", "0", "--rmi", "all")  # `up` must build it next time
+        return failed
+
+
+def _play_stack(project: Project, say: debian.Say) -> bool:
+    """Whether it failed."""
+    archive = project.home / "images.tar"
+    project.docker("save", "--output", str(archive), "shoal", images.SERVICES)
+    with stack.machines(packages.find(say), project.home, archive) as swarm:
+        say(f"{stack.MACHINES} engines form a swarm")
+        return _story(stack.SCENES, swarm, STACK_LOOKS, lambda *look: swarm.docker(1, *look), say)
+
+
+def _story(
+    scenes: Iterable[Callable[[T], str]],
+    stage: T,
+    looks: Iterable[tuple[str, ...]],
+    look_at: Callable[..., str],
+    say: debian.Say,
+) -> bool:
+    """Play one scene after the other; whether one failed."""
+    for scene in scenes:
+        try:
+            say(scene(stage))
+        except Failed as failure:
+            print(f"\nFAILED in {scene.__name__}: {failure}\n", file=sys.stderr)
+            for look in looks:
+                with contextlib.suppress(Failed):
+                    print(look_at(*look), file=sys.stderr)
+            return True
+    return False
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,134 @@
+"""The images that the cluster needs, without any registry: Python, etcd and mosquitto as Debian has them.
+
+    Debian's packages --> folders --> docker import --> the base of deploy/Dockerfile, and its neighbours
+    PyPI's packages ----> a folder --> an index that only containers reach --> docker compose build
+
+The folders are kept in the cache.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import platform
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+import certifi
+
+from tests.support import debian
+from tests.support.debian import NoPackages, Say
+from tests.tools.compose import mirror
+from tests.tools.differential.hosts import Host
+
+ROOT = Path(__file__).parents[3]
+LOCK = ROOT / "requirements" / "runtime.lock"
+BASE = "python"
+SERVICES = "services"
+DEBIAN = "debian"
+TREES = {
+    BASE: ("trixie", ("python3", "python3-pip", "libstdc++6", "passwd", "dash", "coreutils")),
+    SERVICES: ("trixie", ("etcd-server", "etcd-client", "mosquitto", "mosquitto-clients")),
+}
+"""What python:3.13-slim is made of as well, and the programs of the other two images."""
+INDEX_PORT, MIRROR_PORT = 8000, 8001
+PIP_CONF = f"[global]\nindex-url = http://172.17.0.1:{INDEX_PORT}\ntrusted-host = 172.17.0.1\n"
+FILES = {
+    DEBIAN: {
+        "etc/pip.conf": PIP_CONF,
+        "etc/apt/sources.list": f"deb [trusted=yes] http://172.17.0.1:{MIRROR_PORT} ./\n",
+    },
+    BASE: {
+        "etc/pip.conf": PIP_CONF,
+        "etc/ssl/certs/ca-certificates.crt": certifi.contents(),  # pip reads it in any case
+    },
+    SERVICES: {"mosquitto-no-auth.conf": "listener 1883\nallow_anonymous true\n"},
+}
+"""What they have beside packages: where to build from, and what eclipse-mosquitto brings along."""
+CHANGES = {BASE: "ENV PATH=/usr/bin:/usr/sbin", SERVICES: 'CMD ["etcd"]', DEBIAN: 'CMD ["bash"]'}
+GLIBC_MINOR_MAX = 41
+"""Of Debian 13."""
+
+
+def load(docker: list[str], names: Iterable[str], say: Say) -> None:
+    """Import these images with the command ``docker``, if its engine lacks them. Raises NoPackages."""
+    for name in names:
+        if subprocess.run([*docker, "image", "inspect", name], capture_output=True).returncode == 0:
+            continue
+        tree = mirror.prepare(say)[0] if name == DEBIAN else debian.tree(*TREES[name], say)
+        say(f"importing the image {name}")
+        for path, text in FILES[name].items():
+            (tree / path).parent.mkdir(parents=True, exist_ok=True)
+            (tree / path).write_text(text)
+        archive = subprocess.Popen(["tar", "-c", "-C", str(tree), "."], stdout=subprocess.PIPE)
+        imported = [*docker, "import", "--change", CHANGES[name], "-", name]
+        subprocess.run(imported, stdin=archive.stdout, stdout=subprocess.DEVNULL, check=True)
+        archive.wait()
+
+
+def index(host: Host, say: Say) -> contextlib.AbstractContextManager[None]:
+    """An index of the locked packages, which only containers of this engine reach."""
+    return _served(host, wheels(say), INDEX_PORT)
+
+
+def debian_mirror(host: Host, say: Say) -> contextlib.AbstractContextManager[None]:
+    """The same for the packages of Debian that deploy/whole/Dockerfile installs."""
+    return _served(host, mirror.prepare(say)[1], MIRROR_PORT)
+
+
+@contextlib.contextmanager
+def _served(host: Host, folder: Path, port: int) -> Iterator[None]:
+    command = [sys.executable, "-m", "http.server", "--directory", str(folder), str(port)]
+    serving = subprocess.Popen(
+        ["nsenter", f"--net=/proc/{host.pid}/ns/net", *command],
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    )
+    try:
+        yield
+    finally:
+        serving.kill()
+        serving.wait()
+
+
+def wheels(say: Say) -> Path:
+    """A folder for each locked package, with its file for the base image. Raises NoPackages."""
+    name = hashlib.sha256(LOCK.read_bytes()).hexdigest()[:16]
+    folder = debian.cache() / "wheels" / name
+    if folder.exists():
+        return folder
+    say("downloading the locked packages")
+    shutil.rmtree(folder.parent, ignore_errors=True)  # those of an older lock
+    making = folder.with_name("making")
+    wanted = ["--no-deps", "--require-hashes", "--requirement", str(LOCK), "--dest", str(making)]
+    fitting = [
+        "--only-binary",
+        ":all:",
+        "--python-version",
+        "3.13",
+        *(f"--platform={t}" for t in _platforms()),
+    ]
+    done = subprocess.run(
+        [sys.executable, "-m", "pip", "download", *wanted, *fitting],
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if done.returncode != 0:
+        raise NoPackages(f"pip cannot download the locked packages: {done.stderr.strip()}")
+    for wheel in list(making.iterdir()):
+        project = re.sub(r"[-_.]+", "-", wheel.name.partition("-")[0]).lower()  # as PEP 503 has it
+        (making / project).mkdir()
+        wheel.rename(making / project / wheel.name)
+    return making.rename(folder)
+
+
+def _platforms() -> Iterator[str]:
+    machine = platform.machine()
+    yield f"manylinux2014_{machine}"
+    for minor in range(17, GLIBC_MINOR_MAX + 1):
+        yield f"manylinux_2_{minor}_{machine}"

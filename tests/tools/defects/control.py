@@ -1,0 +1,294 @@
+"""Deliberate defects of the control plane: allocation, membership, views."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import ExitStack
+from typing import Any
+
+from shoal.kvstore import mvcc
+from shoal.kvstore.follow import Snapshot, follow
+from shoal.kvstore.store import Batch, Delete, Transaction
+from shoal.node.networks import reconciler
+from shoal.node.networks.endpoints import EndpointLifecycle
+from shoal.node.state import keys, store_cache, transactions, view, vni
+from shoal.node.swarm import membership
+from shoal.scenario.exchanges import SWARM
+from shoal.simulator.exchange_reporter import ReportingStore
+from tests.tools.defects.planting import defect, swap
+
+# -- allocation -----------------------------------------------------------------------------------
+
+
+@defect("outages")
+def address_without_compare(stack: ExitStack) -> None:
+    """A node gives out an address without a check that it is still free."""
+
+    def make(create: Any) -> Any:
+        def careless(*arguments: Any) -> Any:
+            record, transaction = create(*arguments)
+            return record, Transaction((), transaction.operations)
+
+        return careless
+
+    swap(stack, transactions, "create_endpoint", make)
+
+
+@defect("churn")
+def gateway_not_set_aside(stack: ExitStack) -> None:
+    """A container can get the gateway address of its network."""
+    swap(stack, transactions, "_reservations", lambda _: lambda network: [])
+
+
+@defect("churn")
+def vni_without_a_look(stack: ExitStack) -> None:
+    """Every new overlay gets the same VNI."""
+    swap(stack, vni, "choose", lambda _: lambda taken, last: vni.VNI_FIRST + 1)
+
+
+@defect("churn", seeds=8)
+def network_without_compare(stack: ExitStack) -> None:
+    """A new network takes its VNI and its subnet without a check that they are still free."""
+
+    def make(create: Any) -> Any:
+        def careless(*arguments: Any) -> Any:
+            record, transaction = create(*arguments)
+            return record, Transaction((), transaction.operations)
+
+        return careless
+
+    swap(stack, transactions, "create_network", make)
+
+
+@defect("churn")
+def released_twice(stack: ExitStack) -> None:
+    """A node releases an endpoint twice. By the second time, somebody else can have its address."""
+
+    def make(release: Any) -> Any:
+        async def again(self: EndpointLifecycle, network: Any, endpoint: Any) -> None:
+            await asyncio.sleep(0.3)
+            address = endpoint.address.partition("/")[0]
+            gone = Delete(keys.endpoint(network.id, endpoint.id)), Delete(keys.address(network.id, address))
+            await self._ledgers["swarm"].store.commit(Transaction((), gone))
+
+        async def twice(self: EndpointLifecycle, network: Any, endpoint: Any) -> None:
+            await release(self, network, endpoint)
+            if network.scope == "swarm":
+                late.append(asyncio.get_running_loop().create_task(again(self, network, endpoint)))
+
+        late: list[asyncio.Task[None]] = []
+        return twice
+
+    swap(stack, EndpointLifecycle, "_release", make)
+
+    def lowest(choose: Any) -> Any:
+        return lambda network, taken, last, serial: choose(network, taken, "", serial=False)
+
+    swap(stack, transactions.ipam, "choose_address", lowest)
+
+
+@defect("churn")
+def address_not_released(stack: ExitStack) -> None:
+    """An endpoint is removed, but its address stays taken."""
+
+    def make(release: Any) -> Any:
+        def half(*arguments: Any) -> Any:
+            transaction = release(*arguments)
+            return Transaction(transaction.compares, transaction.operations[:1])
+
+        return half
+
+    swap(stack, transactions, "release_endpoint", make)
+
+
+@defect("churn")
+def network_leaves_keys(stack: ExitStack) -> None:
+    """A network is removed, but some of its keys stay in the store."""
+
+    def make(remove: Any) -> Any:
+        def half(*arguments: Any) -> Any:
+            transaction = remove(*arguments)
+            kept = (keys.ADDRESSES, keys.LAST_ADDRESS)
+            operations = tuple(act for act in transaction.operations if not act.key.startswith(kept))
+            return Transaction(transaction.compares, operations)
+
+        return half
+
+    swap(stack, transactions, "remove_network", make)
+
+
+@defect("outages")
+def held_endpoint_swept(stack: ExitStack) -> None:
+    """The sweeper releases an endpoint that a container still uses."""
+
+    def make(sweep: Any) -> Any:
+        async def careless(self: Any, telemetry: Any) -> None:
+            in_use = self._endpoints.in_use
+            if len(in_use) > 2:
+                self._endpoints._compensations.mark_unused(next(iter(in_use)))
+            await sweep(self, telemetry)
+
+        return careless
+
+    swap(stack, reconciler.Reconciler, "release_left_overs", make)
+
+
+@defect("churn", seeds=6)
+def held_too_late(stack: ExitStack) -> None:
+    """A node protects a new endpoint from the sweeper only after the store has confirmed it."""
+
+    def make(record: Any) -> Any:
+        async def late(self: EndpointLifecycle, network: Any, draft: Any, address: str = "") -> Any:
+            recording = asyncio.get_running_loop().create_task(record(self, network, draft, address))
+            await asyncio.sleep(0)
+            self._compensations.mark_unused(draft.id)
+            try:
+                return await recording
+            finally:
+                self._compensations.mark_in_use(draft.id)
+
+        return late
+
+    swap(stack, EndpointLifecycle, "_create", make)
+
+
+@defect("outages")
+def left_overs_not_swept(stack: ExitStack) -> None:
+    """A node never releases what it could not release while the store was away."""
+
+    async def idle(self: Any, telemetry: Any) -> None:
+        return
+
+    swap(stack, reconciler.Reconciler, "release_left_overs", lambda _: idle)
+
+
+# -- membership -----------------------------------------------------------------------------------
+
+
+@defect("outages")
+def lease_that_never_ends(stack: ExitStack) -> None:
+    """The lease of a node lasts a thousand times too long."""
+
+    def make(join: Any) -> Any:
+        async def forever(self: Any, lease_s: float) -> None:
+            await join(self, 1000 * lease_s)
+
+        return forever
+
+    swap(stack, membership.Membership, "join", make)
+
+
+@defect("outages")
+def lapsed_for_good(stack: ExitStack) -> None:
+    """A node that has lost its lease once never becomes a member again."""
+
+    def make(join: Any) -> Any:
+        joined: dict[int, None] = {}
+
+        async def once(self: Any, lease_s: float) -> None:
+            if id(self) in joined:
+                raise StoreUnavailableForGood("no more")
+            joined[id(self)] = None
+            await join(self, lease_s)
+
+        return once
+
+    swap(stack, membership.Membership, "join", make)
+
+
+class StoreUnavailableForGood(membership.StoreUnavailable):
+    """See lapsed_for_good."""
+
+
+# -- views ----------------------------------------------------------------------------------------
+
+News = AsyncIterator[Snapshot | Batch]
+
+
+def _tells_of_an_end(news: Snapshot | Batch) -> bool:
+    return isinstance(news, Batch) and any(event.item is None for event in news.events)
+
+
+def _twisted(stack: ExitStack, twist: Callable[[News], News]) -> None:
+    swap(
+        stack,
+        store_cache,
+        "follow",
+        lambda _: (
+            lambda store, *arguments, **options: (
+                twist(follow(store, *arguments, **options))
+                if isinstance(store, ReportingStore) and store.name == SWARM
+                else follow(store, *arguments, **options)
+            )
+        ),
+    )
+
+
+@defect("churn")
+def watch_skips_a_revision(stack: ExitStack) -> None:
+    """A node misses every second deletion in the store."""
+
+    async def skip(news: News) -> News:
+        count = 0
+        async for one in news:
+            count += _tells_of_an_end(one)
+            if count % 2 or not _tells_of_an_end(one):
+                yield one
+
+    _twisted(stack, skip)
+
+
+@defect("churn")
+def news_out_of_order(stack: ExitStack) -> None:
+    """A node processes a deletion in the store after the change that follows it."""
+
+    async def exchange(news: News) -> News:
+        late = None
+        async for one in news:
+            if late is None and _tells_of_an_end(one):
+                late = one
+                continue
+            yield one
+            if late is not None:
+                yield late
+                late = None
+
+    _twisted(stack, exchange)
+
+
+@defect("outages")
+def relist_forgets_deletions(stack: ExitStack) -> None:
+    """When a node lists the store again after lost history, it keeps keys that were deleted meanwhile."""
+    swap(stack, mvcc, "HISTORY_BATCHES_MAX", lambda _: 2)
+
+    def make(fold: Any) -> Any:
+        def lenient(self: view.View, news: Snapshot | Batch) -> Any:
+            if isinstance(news, Snapshot):
+                events = tuple(mvcc.Event(item.key, item) for item in news.items)
+                news = Batch(news.revision, events)
+            return fold(self, news)
+
+        return lenient
+
+    swap(stack, view.View, "fold", make)
+
+
+@defect("outages")
+def deaf_after_an_outage(stack: ExitStack) -> None:
+    """A node does not watch the store again after the connection broke."""
+
+    async def once(news: News) -> News:
+        async for one in news:
+            yield one
+
+    def make(_: Any) -> Any:
+        def deaf(*arguments: Any, sleep: Any, **options: Any) -> News:
+            async def forever(seconds: float) -> None:
+                await sleep(1e6)
+
+            return once(follow(*arguments, sleep=forever, **options))
+
+        return deaf
+
+    swap(stack, store_cache, "follow", make)

@@ -1,0 +1,134 @@
+"""Causes random faults: in nodes, links, the store and clocks. Several can run at the same time."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Sequence
+
+import msgspec
+
+from shoal.node.chaos.kinds import Flows, Mode, Plane
+from shoal.node.errors import NodeError, Unavailable
+from shoal.scenario import model
+from shoal.scenario.containers import Seconds
+from shoal.scenario.descriptions import describe
+from shoal.scenario.faults import injections
+from shoal.scenario.testbed import Stage
+from tests.tools.nemesis.history import Absences, History
+
+LASTS_S = (1, 3, 8, 15)
+AWAY_S = (0.0, 0.5, 2.0, 6.0)
+"""How long a node is down or frozen. The lease is 3 s, so the others notice only the longer times."""
+PAUSE_S = 0.5, 4.0
+AWAY_MAX = 2
+MEMBERS = 3
+"""The members of the store in a live cluster."""
+
+
+class Nemesis:
+    """Causes one fault after the other, and repairs those that do not end by themselves."""
+
+    def __init__(self, name: str, stage: Stage, history: History, absences: Absences, seed: int) -> None:
+        self.name = name
+        self._stage = stage
+        self._story = history
+        self._absences = absences
+        self._rng = random.Random(f"{seed}/{name}")
+        self._faults = 0
+
+    async def work(self, until: float) -> None:
+        """Cause faults until this time."""
+        acts = (
+            self._kill,
+            self._freeze,
+            self._fault,
+            self._fault,
+            self._fault,
+            self._fault,
+            self._lose_member,
+        )
+        while self._stage.now() < until:
+            try:
+                await self._rng.choice(acts)()
+            except NodeError as error:
+                self._story.find(f"{self.name} cannot go on: {error}")
+            await self._stage.sleep_until(self._stage.now() + self._rng.uniform(*PAUSE_S))
+
+    async def _kill(self) -> None:
+        if (node := self._victim()) is not None:
+            self._story.add(self.name, f"kills {node}")
+            await self._stage.kill(node)
+            await self._stage.sleep_until(self._stage.now() + self._rng.choice(AWAY_S))
+            await self._stage.start(node)
+            self._back(node)
+
+    async def _freeze(self) -> None:
+        if (node := self._victim()) is not None:
+            self._story.add(self.name, f"freezes {node}")
+            await self._stage.pause(node)
+            await self._stage.sleep_until(self._stage.now() + self._rng.choice(AWAY_S))
+            await self._stage.resume(node)
+            self._back(node)
+
+    def _victim(self) -> str | None:
+        """Choose a node to take down, if not too many are down already."""
+        there = [node for node in self._stage.nodes() if node not in self._absences.away]
+        if len(self._absences.away) >= AWAY_MAX or len(there) < 2:
+            return None
+        node = self._rng.choice(there)
+        self._absences.begin(node)
+        return node
+
+    def _back(self, node: str) -> None:
+        self._absences.end(node)
+        self._story.add(self.name, f"has given {node} back")
+
+    async def _fault(self) -> None:
+        self._faults += 1
+        step = fault(self._rng, self._stage.nodes(), f"{self.name[-4:]}-{self._faults}")
+        self._story.add(self.name, describe(step))
+        for node, injection in injections(step, self._stage.nodes(), {}):
+            try:
+                await self._stage.inject(node, injection)
+            except Unavailable:  # it is down or busy; the users check whether it should answer
+                self._story.add(self.name, f"does not reach {node}")
+
+    async def _lose_member(self) -> None:
+        if self._stage.world == "simulated":
+            return await self._fault()  # its store has no members
+        member, lasts = self._rng.randint(1, MEMBERS), float(self._rng.choice(LASTS_S))
+        self._story.add(self.name, f"store member {member} is lost for {lasts:g} s")
+        return await self._stage.lose_store_member(member, lasts)
+
+
+def fault(rng: random.Random, nodes: Sequence[str], identity: str) -> model.FaultStep:
+    """Choose a random fault of any kind."""
+    on = (rng.choice(nodes),)
+    shuffled = rng.sample(nodes, len(nodes))
+    cut = rng.randint(1, len(nodes) - 1)
+    groups = (tuple(shuffled[:cut]), tuple(shuffled[cut:]))
+    steps: tuple[model.FaultStep, ...] = (
+        *(model.PartitionStep(at=0, lasts=1, groups=groups) for _ in range(4)),
+        model.PartitionStep(at=0, lasts=1, groups=groups, one_way=True),
+        model.PartitionStep(at=0, lasts=1, groups=groups, mode=Mode.REJECT),
+        model.PartitionStep(at=0, lasts=1, groups=groups, flap=1.0),
+        model.PartitionStep(at=0, lasts=1, groups=groups, planes=(Plane.DATA,)),
+        model.PartitionStep(at=0, lasts=1, groups=groups, planes=(Plane.CONTROL,)),
+        model.PartitionStep(at=0, lasts=1, groups=groups, flows=Flows.ESTABLISHED),
+        model.LossStep(at=0, lasts=1, on=on, rate=0.2),
+        model.DelayStep(at=0, lasts=1, on=on, delay=0.1),
+        model.ReorderStep(at=0, lasts=1, on=on, rate=0.2),
+        model.DuplicateStep(at=0, lasts=1, on=on, rate=0.2),
+        model.CorruptStep(at=0, lasts=1, on=on, rate=0.05),
+        model.MtuStep(at=0, lasts=1, on=on, mtu=600),
+        model.SlowNodeStep(at=0, lasts=1, on=on, delay=0.3),
+        model.ClockSkewStep(at=0, lasts=1, on=on, rate=rng.choice((0.2, 3.0))),
+        *(model.StoreUnavailableStep(at=0, lasts=1, on=on) for _ in range(2)),
+        model.StoreSlowStep(at=0, lasts=1, on=on, delay=0.5),
+        model.WatchStalledStep(at=0, lasts=1, on=on),
+        model.NameServerSilentStep(at=0, lasts=1, on=on),
+        model.PortDeadStep(at=0, lasts=1, on=on),
+        model.FlowsKeptStep(at=0, lasts=1, on=on),
+    )
+    lasts = Seconds(rng.choice(LASTS_S))
+    return msgspec.structs.replace(rng.choice(steps), lasts=lasts, id=identity)

@@ -1,0 +1,77 @@
+"""Runs the stress test in a simulated world or on a live cluster of its own."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+from shoal.cluster import lifecycle
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.testbed.testbed import LiveStage
+from shoal.simulator import loop
+from shoal.simulator.latencies import timing_of
+from shoal.simulator.testbed import SimStage
+from shoal.simulator.world import World
+from tests.tools.nemesis.history import History
+from tests.tools.nemesis.nemesis import MEMBERS
+from tests.tools.nemesis.stress import StressPlan, run_stress
+
+FORM_S = 1.0
+BUG = "node.bug"
+
+
+def simulated(
+    seed: int, nodes: int, plan: StressPlan, emit: Callable[[str], object] = lambda _: None
+) -> History:
+    """Play it on virtual time: the same seed gives the same story."""
+
+    async def play() -> History:
+        world = World(seed, nodes, timing=timing_of(seed))
+        stage = SimStage(world)
+        history = History(stage.now, emit)
+        async with world:
+            await world.clock.sleep(FORM_S)
+            await run_stress(stage, history, seed, plan)
+            await world.end()
+        for happening in world.log.events:
+            if happening.event == BUG:
+                history.find(str(happening))
+        return history
+
+    return loop.run(play())
+
+
+async def live(
+    seed: int,
+    nodes: int,
+    plan: StressPlan,
+    emit: Callable[[str], object] = lambda _: None,
+    logs: Path | None = None,
+) -> History:
+    """Start a cluster whose store has several members, play it there, and end the cluster.
+
+    If something was found, what nodes and supervisor have logged is copied to ``logs``.
+    """
+    name = f"nemesis-{os.getpid()}"
+    cluster = lifecycle.start(
+        ClusterOptions(name=name, nodes=nodes, etcd_members=MEMBERS, temporary=True, broker=""),
+        lambda _: None,
+    )
+    try:
+        async with LiveStage(name) as stage:
+            history = History(stage.now, emit)
+            await run_stress(stage, history, seed, plan)
+        for log in cluster.directory.rglob("*.log*"):
+            for line in log.read_text(errors="replace").splitlines():
+                if BUG in line:
+                    history.find(f"{log.parent.name}: {line}")
+        if history.found and logs is not None:
+            for log in cluster.directory.rglob("*.log*"):
+                kept = logs / log.relative_to(cluster.directory)
+                kept.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(log, kept)
+        return history
+    finally:
+        lifecycle.stop(name)
