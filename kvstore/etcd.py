@@ -15,9 +15,9 @@ from typing import Any
 import grpc
 from aetcd import rpc
 
-from shoal.kvstore.errors import LeaseExpired, StoreError, StoreUnavailable
-from shoal.kvstore.etcd_connection import EtcdConnection, Refused
-from shoal.kvstore.etcd_messages import (
+from .errors import LeaseExpired, StoreError, StoreUnavailable
+from .etcd_connection import EtcdConnection, Refused
+from .etcd_messages import (
     MATCHES_ALL,
     compared_items,
     key_bytes,
@@ -25,8 +25,8 @@ from shoal.kvstore.etcd_messages import (
     prefix_range,
     txn_request,
 )
-from shoal.kvstore.etcd_watch import EtcdWatch
-from shoal.kvstore.store import Batch, CommitResult, KeyValue, Listing, Put, Transaction
+from .etcd_watch import EtcdWatch
+from .store import Batch, CommitResult, KeyValue, Listing, Put, Transaction
 
 CALL_TIMEOUT_S = 2.0
 

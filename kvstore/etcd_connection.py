@@ -16,8 +16,8 @@ from typing import Any
 import grpc.aio
 from aetcd import rpc
 
-from shoal.kvstore.errors import OutcomeUnknown, StoreError, StoreUnavailable
-from shoal.kvstore.etcd_messages import MATCHES_ALL
+from .errors import OutcomeUnknown, StoreError, StoreUnavailable
+from .etcd_messages import MATCHES_ALL
 
 LISTING_BYTES_MAX = 64 * 1024 * 1024
 """The longest answer that is accepted (gRPC's own default is 4 MiB)."""

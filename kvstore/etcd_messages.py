@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from aetcd import rpc
 
-from shoal.kvstore.store import Compare, Delete, Event, KeyValue, Put, Transaction
+from .store import Compare, Delete, Event, KeyValue, Put, Transaction
 
 MATCHES_ALL = b"\0"
 """Used as first key and as end, it selects all keys."""

@@ -17,10 +17,10 @@ from itertools import groupby
 import grpc.aio
 from aetcd import rpc
 
-from shoal.kvstore.errors import Compacted, Rewound, StoreError, StoreUnavailable
-from shoal.kvstore.etcd_connection import BROKEN, told
-from shoal.kvstore.etcd_messages import event, prefix_range
-from shoal.kvstore.store import Batch
+from .errors import Compacted, Rewound, StoreError, StoreUnavailable
+from .etcd_connection import BROKEN, told
+from .etcd_messages import event, prefix_range
+from .store import Batch
 
 CREATE_S = 2.0
 """How long etcd may take to open a watch."""

@@ -12,8 +12,8 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import dataclass
 from random import Random
 
-from shoal.kvstore.errors import Compacted, StoreError
-from shoal.kvstore.store import Batch, KeyValue, Store
+from .errors import Compacted, StoreError
+from .store import Batch, KeyValue, Store
 
 BACKOFF_MIN_S = 0.05
 BACKOFF_MAX_S = 1.0

@@ -7,9 +7,9 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import asynccontextmanager, contextmanager
 
-from shoal.kvstore.errors import Compacted, StoreError, StoreUnavailable
-from shoal.kvstore.mvcc import HISTORY_BATCHES_MAX, Mvcc, below
-from shoal.kvstore.store import Batch, CommitResult, KeyValue, Listing, Transaction
+from .errors import Compacted, StoreError, StoreUnavailable
+from .mvcc import HISTORY_BATCHES_MAX, Mvcc, below
+from .store import Batch, CommitResult, KeyValue, Listing, Transaction
 
 WATCH_BATCHES_MAX = HISTORY_BATCHES_MAX
 """Batches that wait for a slow reader. A reader that is further behind must resume from history."""

@@ -13,10 +13,10 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
-from shoal.kvstore.errors import StoreUnavailable
-from shoal.kvstore.live import LiveMvcc, Watch, Watches
-from shoal.kvstore.mvcc import Mvcc
-from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
+from .errors import StoreUnavailable
+from .live import LiveMvcc, Watch, Watches
+from .mvcc import Mvcc
+from .wrapper import Answer, Argument, StoreWrapper
 
 
 async def at_once() -> None:

@@ -18,8 +18,8 @@ from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import islice, takewhile
 
-from shoal.kvstore.errors import Compacted, LeaseExpired, Rewound, StoreError
-from shoal.kvstore.store import Batch, CommitResult, Delete, Event, KeyValue, Listing, Put, Transaction
+from .errors import Compacted, LeaseExpired, Rewound, StoreError
+from .store import Batch, CommitResult, Delete, Event, KeyValue, Listing, Put, Transaction
 
 FIRST_REVISION = 1
 """The revision of a store in which nothing has happened yet (etcd's too)."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shoal.kvstore.errors import StoreUnavailable
-from shoal.kvstore.store import Store
-from shoal.kvstore.wrapper import StoreWrapper
+from .errors import StoreUnavailable
+from .store import Store
+from .wrapper import StoreWrapper
 
 MISSING = "there is no store"
 

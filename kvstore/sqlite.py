@@ -23,11 +23,12 @@ from dataclasses import astuple
 from pathlib import Path
 from typing import Any
 
-from shoal.kvstore.errors import StoreError, StoreUnavailable
-from shoal.kvstore.live import LiveMvcc
-from shoal.kvstore.mvcc import FIRST_REVISION, Mvcc
-from shoal.kvstore.store import Batch, KeyValue
 from shoal.stored_formats import STORE, UnknownFormat
+
+from .errors import StoreError, StoreUnavailable
+from .live import LiveMvcc
+from .mvcc import FIRST_REVISION, Mvcc
+from .store import Batch, KeyValue
 
 APPLICATION = 0x6B767374
 """Marks a file as a store of this program: "kvst" (sqlite.org/pragma.html#pragma_application_id)."""

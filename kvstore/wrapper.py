@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from typing import TypeVar
 
-from shoal.kvstore.store import Batch, CommitResult, KeyValue, Listing, Store, Transaction
+from .store import Batch, CommitResult, KeyValue, Listing, Store, Transaction
 
 Argument = TypeVar("Argument")
 Answer = TypeVar("Answer")

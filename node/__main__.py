@@ -14,8 +14,8 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
 
-from shoal.node.config import ConfigError, NodeConfig, load
-from shoal.node.edge.sockets.address_discovery import complete
+from .config import ConfigError, NodeConfig, load
+from .edge.sockets.address_discovery import complete
 
 USAGE = 2
 """The exit code for a wrong setting."""
@@ -36,7 +36,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except ConfigError as error:
         print(error, file=sys.stderr)  # noqa: T201
         return USAGE
-    from shoal.node.edge.process import run  # heavy: whoever wrote something wrong hears of it at once
+    from .edge.process import run  # heavy: whoever wrote something wrong hears of it at once
 
     def ready() -> None:
         print(f"{config.name} answers at unix://{config.socket_path}", flush=True)  # noqa: T201

@@ -10,89 +10,90 @@ import random
 from collections.abc import Sequence
 
 from shoal.kvstore.optional import OptionalStore
-from shoal.node.api.app import App
-from shoal.node.api.backend import Backend
-from shoal.node.builder.builder import Builder
-from shoal.node.chaos.clock import FaultyClock
-from shoal.node.chaos.container_ports import ContainerFaults
-from shoal.node.chaos.control import FaultyControl
-from shoal.node.chaos.failpoints import NameServerFailpoint, NewsFailpoint, PublishedPortFailpoint
-from shoal.node.chaos.fast_path_policy import Undisturbed
-from shoal.node.chaos.kinds import Plane
-from shoal.node.chaos.lan_link import LanLink
-from shoal.node.chaos.outside import FaultyOutside, FaultyTelemetry
-from shoal.node.chaos.places import Places
-from shoal.node.chaos.store import FaultyStore
-from shoal.node.chaos.table import FaultTable
-from shoal.node.chaos.transit import Transit
-from shoal.node.chaos.underlay import FaultyUnderlay
-from shoal.node.config import NodeConfig
-from shoal.node.containers.connect import ContainerNetworks
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.containers import Containers
-from shoal.node.containers.execs import Execs
-from shoal.node.containers.instances import Instances
-from shoal.node.containers.migration import migrate_containers
-from shoal.node.containers.node_restart import kill_containers, restore_containers, stop_containers
-from shoal.node.containers.programs import Programs
-from shoal.node.containers.runtimes import Runtimes
-from shoal.node.containers.sandbox_builder import SandboxBuilder
-from shoal.node.containers.supervisor import ContainerSupervisor
-from shoal.node.containers.volumes import Volumes
-from shoal.node.containers.writable_layers import VOLUMES, WritableLayers
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.switchboard import Switchboard
-from shoal.node.dependencies import Seams
-from shoal.node.dns.zones import Zones
-from shoal.node.drivers.base import Driver, DriverTable
-from shoal.node.drivers.bridge import BridgeDriver
-from shoal.node.drivers.firewall import Firewall
-from shoal.node.drivers.machine import LAN_INTERFACE, Machine
-from shoal.node.drivers.macvlan import MacvlanDriver
-from shoal.node.drivers.null import HostDriver, NullDriver
-from shoal.node.drivers.overlay import OverlayDriver
-from shoal.node.drivers.remote import RemoteDriver
-from shoal.node.forming.swarm_mode import SwarmMode
-from shoal.node.images.images import Images
-from shoal.node.images.transfers import Transfers
-from shoal.node.interfaces import Channel
-from shoal.node.internet.egress import way_out
-from shoal.node.internet.notices import Notices
-from shoal.node.model.times import rfc3339
-from shoal.node.networks import bootstrap
-from shoal.node.networks.balancers import Balancers
-from shoal.node.networks.controller import Controller
-from shoal.node.networks.endpoints import EndpointLifecycle
-from shoal.node.networks.ipam_drivers import IpamDrivers
-from shoal.node.networks.lifecycle import NetworkLifecycle
-from shoal.node.networks.plugin_discovery import PluginDiscovery
-from shoal.node.networks.port_mapper import PortMapper
-from shoal.node.networks.reconciler import Reconciler
-from shoal.node.networks.routing_mesh import RoutingMesh
-from shoal.node.observe.captures import Captures
-from shoal.node.observe.latency import Stopwatch, TimedControl, TimedStore
-from shoal.node.observe.metrics import MetricsReader
-from shoal.node.observe.overview import OverviewReader
-from shoal.node.observe.status import CheckerStateReader, StatusReader
-from shoal.node.observe.system import System
-from shoal.node.plugins.compensations import Compensations
-from shoal.node.plugins.plugin import PluginTable
-from shoal.node.runtime.console import Console
-from shoal.node.runtime.runtime import Runtime
-from shoal.node.services.manager_events import ManagerEvents
-from shoal.node.services.service_logs import ServiceLogs
-from shoal.node.services.services import Services
-from shoal.node.services.task_list import Tasks
-from shoal.node.stack.balancing_sandbox import BalancingSandbox
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.state.engine_events import Events
-from shoal.node.state.ipam import DefaultPools
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.unreadable import UnreadableRecords
-from shoal.node.swarm.address_book import AddressBook
-from shoal.node.swarm.membership import Membership
-from shoal.node.tasks import TaskScope, bug_fields
+
+from .api.app import App
+from .api.backend import Backend
+from .builder.builder import Builder
+from .chaos.clock import FaultyClock
+from .chaos.container_ports import ContainerFaults
+from .chaos.control import FaultyControl
+from .chaos.failpoints import NameServerFailpoint, NewsFailpoint, PublishedPortFailpoint
+from .chaos.fast_path_policy import Undisturbed
+from .chaos.kinds import Plane
+from .chaos.lan_link import LanLink
+from .chaos.outside import FaultyOutside, FaultyTelemetry
+from .chaos.places import Places
+from .chaos.store import FaultyStore
+from .chaos.table import FaultTable
+from .chaos.transit import Transit
+from .chaos.underlay import FaultyUnderlay
+from .config import NodeConfig
+from .containers.connect import ContainerNetworks
+from .containers.container_records import ContainerRecords
+from .containers.containers import Containers
+from .containers.execs import Execs
+from .containers.instances import Instances
+from .containers.migration import migrate_containers
+from .containers.node_restart import kill_containers, restore_containers, stop_containers
+from .containers.programs import Programs
+from .containers.runtimes import Runtimes
+from .containers.sandbox_builder import SandboxBuilder
+from .containers.supervisor import ContainerSupervisor
+from .containers.volumes import Volumes
+from .containers.writable_layers import VOLUMES, WritableLayers
+from .datapath.counters import Counters
+from .datapath.drops import Drop
+from .datapath.switchboard import Switchboard
+from .dependencies import Seams
+from .dns.zones import Zones
+from .drivers.base import Driver, DriverTable
+from .drivers.bridge import BridgeDriver
+from .drivers.firewall import Firewall
+from .drivers.machine import LAN_INTERFACE, Machine
+from .drivers.macvlan import MacvlanDriver
+from .drivers.null import HostDriver, NullDriver
+from .drivers.overlay import OverlayDriver
+from .drivers.remote import RemoteDriver
+from .forming.swarm_mode import SwarmMode
+from .images.images import Images
+from .images.transfers import Transfers
+from .interfaces import Channel
+from .internet.egress import way_out
+from .internet.notices import Notices
+from .model.times import rfc3339
+from .networks import bootstrap
+from .networks.balancers import Balancers
+from .networks.controller import Controller
+from .networks.endpoints import EndpointLifecycle
+from .networks.ipam_drivers import IpamDrivers
+from .networks.lifecycle import NetworkLifecycle
+from .networks.plugin_discovery import PluginDiscovery
+from .networks.port_mapper import PortMapper
+from .networks.reconciler import Reconciler
+from .networks.routing_mesh import RoutingMesh
+from .observe.captures import Captures
+from .observe.latency import Stopwatch, TimedControl, TimedStore
+from .observe.metrics import MetricsReader
+from .observe.overview import OverviewReader
+from .observe.status import CheckerStateReader, StatusReader
+from .observe.system import System
+from .plugins.compensations import Compensations
+from .plugins.plugin import PluginTable
+from .runtime.console import Console
+from .runtime.runtime import Runtime
+from .services.manager_events import ManagerEvents
+from .services.service_logs import ServiceLogs
+from .services.services import Services
+from .services.task_list import Tasks
+from .stack.balancing_sandbox import BalancingSandbox
+from .stack.sandbox import Sandbox
+from .state.engine_events import Events
+from .state.ipam import DefaultPools
+from .state.store_cache import Ledger
+from .state.unreadable import UnreadableRecords
+from .swarm.address_book import AddressBook
+from .swarm.membership import Membership
+from .tasks import TaskScope, bug_fields
 
 
 class Agent:

@@ -12,8 +12,9 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.settings import AUTO, EXPECTED, complaint, converted, unknown
 from shoal.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
+
+from .settings import AUTO, EXPECTED, complaint, converted, unknown
 
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
 REPEATED = {"default_address_pools": "default_address_pool"}

@@ -7,10 +7,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from shoal.kvstore.store import Store
-from shoal.node.chaos.fast_path_policy import Undisturbed
-from shoal.node.datapath.counters import Counters
-from shoal.node.images.content import Content, NoContent
-from shoal.node.interfaces import (
+
+from .chaos.fast_path_policy import Undisturbed
+from .datapath.counters import Counters
+from .images.content import Content, NoContent
+from .interfaces import (
     Clock,
     Control,
     Internet,
@@ -23,9 +24,9 @@ from shoal.node.interfaces import (
     Telemetry,
     Underlay,
 )
-from shoal.node.programs.simulated_runtime import SimulatedRuntime
-from shoal.node.runtime.runtime import Runtime
-from shoal.node.state.store_cache import Fold, fold_in_place
+from .programs.simulated_runtime import SimulatedRuntime
+from .runtime.runtime import Runtime
+from .state.store_cache import Fold, fold_in_place
 
 
 @dataclass(frozen=True, slots=True)

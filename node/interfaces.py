@@ -20,7 +20,8 @@ from enum import StrEnum
 from typing import Protocol
 
 from shoal.kvstore.store import Store
-from shoal.node.errors import Unavailable
+
+from .errors import Unavailable
 
 
 class Channel(StrEnum):

@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from functools import partial
 from typing import Any, TypeVar
 
-from shoal.node.interfaces import Clock
+from .interfaces import Clock
 
 AGAIN_S = 5.0
 """Until something that a bug has ended begins anew."""

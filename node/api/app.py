@@ -10,30 +10,30 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 
-from shoal.node import errors
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json.system import dotted
-from shoal.node.api.http import Answer, Hijack, Request, Response, json_response
-from shoal.node.api.router import Route, Router, routes_of
-from shoal.node.api.routes.absent import AbsentRoutes
-from shoal.node.api.routes.containers import ContainerRoutes
-from shoal.node.api.routes.execs import ExecRoutes
-from shoal.node.api.routes.files import FileRoutes
-from shoal.node.api.routes.forming import FormingRoutes
-from shoal.node.api.routes.images import ImageRoutes
-from shoal.node.api.routes.networks import NetworkRoutes
-from shoal.node.api.routes.nodes import NodeRoutes
-from shoal.node.api.routes.programs import ProgramRoutes
-from shoal.node.api.routes.service_logs import ServiceLogRoutes
-from shoal.node.api.routes.services import ServiceRoutes
-from shoal.node.api.routes.shared_files import SharedFileRoutes
-from shoal.node.api.routes.system import SystemRoutes
-from shoal.node.api.routes.transfers import TransferRoutes
-from shoal.node.api.routes.volumes import VolumeRoutes
-from shoal.node.api.showing import Showing
-from shoal.node.errors import InvalidParameter, NodeError
-from shoal.node.interfaces import Clock
-from shoal.node.model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION
+from .. import errors
+from ..errors import InvalidParameter, NodeError
+from ..interfaces import Clock
+from ..model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION
+from .backend import Backend
+from .docker_json.system import dotted
+from .http import Answer, Hijack, Request, Response, json_response
+from .router import Route, Router, routes_of
+from .routes.absent import AbsentRoutes
+from .routes.containers import ContainerRoutes
+from .routes.execs import ExecRoutes
+from .routes.files import FileRoutes
+from .routes.forming import FormingRoutes
+from .routes.images import ImageRoutes
+from .routes.networks import NetworkRoutes
+from .routes.nodes import NodeRoutes
+from .routes.programs import ProgramRoutes
+from .routes.service_logs import ServiceLogRoutes
+from .routes.services import ServiceRoutes
+from .routes.shared_files import SharedFileRoutes
+from .routes.system import SystemRoutes
+from .routes.transfers import TransferRoutes
+from .routes.volumes import VolumeRoutes
+from .showing import Showing
 
 ENGINE_HEADERS: Mapping[str, str] = {
     "Api-Version": dotted(API_VERSION),

@@ -9,25 +9,25 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
-from shoal.node.builder.builder import Builder
-from shoal.node.containers.connect import ContainerNetworks
-from shoal.node.containers.containers import Containers
-from shoal.node.containers.execs import Execs
-from shoal.node.containers.programs import Programs
-from shoal.node.containers.volumes import Volumes
-from shoal.node.forming.formation import Formation
-from shoal.node.images.images import Images
-from shoal.node.images.transfers import Transfers
-from shoal.node.interfaces import NoOutside, Outside
-from shoal.node.model.output import Output
-from shoal.node.networks.controller import Controller
-from shoal.node.observe.system import System
-from shoal.node.services.service_logs import ServiceLogs
-from shoal.node.services.services import Services
-from shoal.node.services.shared_files import SharedFiles
-from shoal.node.services.task_list import Tasks
-from shoal.node.state.engine_events import Events
-from shoal.node.swarm.swarm import Swarm
+from ..builder.builder import Builder
+from ..containers.connect import ContainerNetworks
+from ..containers.containers import Containers
+from ..containers.execs import Execs
+from ..containers.programs import Programs
+from ..containers.volumes import Volumes
+from ..forming.formation import Formation
+from ..images.images import Images
+from ..images.transfers import Transfers
+from ..interfaces import NoOutside, Outside
+from ..model.output import Output
+from ..networks.controller import Controller
+from ..observe.system import System
+from ..services.service_logs import ServiceLogs
+from ..services.services import Services
+from ..services.shared_files import SharedFiles
+from ..services.task_list import Tasks
+from ..state.engine_events import Events
+from ..swarm.swarm import Swarm
 
 Item = TypeVar("Item", covariant=True)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, TypeVar
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 Value = TypeVar("Value")
 

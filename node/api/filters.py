@@ -10,8 +10,8 @@ from collections.abc import Collection, Mapping
 
 import msgspec
 
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.pattern import BadPattern, compiled
+from ..errors import InvalidParameter
+from ..model.pattern import BadPattern, compiled
 
 Filters = Mapping[str, tuple[str, ...]]
 """The values of each filter, by the filter's name."""

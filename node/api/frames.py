@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 import struct
 
-from shoal.node.model.output import Output
+from ..model.output import Output
 
 _HEAD = struct.Struct(">BxxxL")
 _LINES = re.compile(rb"[^\n]*\n|[^\n]+")

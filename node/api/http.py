@@ -16,9 +16,9 @@ from urllib.parse import parse_qsl, unquote
 
 import msgspec
 
-from shoal.node.api.fields import Fields
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.facts import API_VERSION
+from ..errors import InvalidParameter
+from ..model.facts import API_VERSION
+from .fields import Fields
 
 JSON_TYPE = "application/json"
 """Without a charset: the CLI prints the raw body if the type is not exactly this."""

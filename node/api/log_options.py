@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from shoal.node.api.http import MULTIPLEXED_STREAM, RAW_STREAM, Request
-from shoal.node.api.timestamps import moment
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.output import LogSpec
+from ..errors import InvalidParameter
+from ..model.output import LogSpec
+from .http import MULTIPLEXED_STREAM, RAW_STREAM, Request
+from .timestamps import moment
 
 MULTIPLEXED_SINCE = (1, 42)
 

@@ -9,13 +9,13 @@ import re
 from ipaddress import ip_address
 from typing import Any
 
-from shoal.node.api.docker_json.host_config import UNSET
-from shoal.node.api.fields import Fields
-from shoal.node.api.parse_network import endpoint_spec
-from shoal.node.api.shapes import CONFIG, HOST_CONFIG, Shape, kept
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.container import ContainerSpec, ExecSpec, RestartPolicy
-from shoal.node.model.network import EndpointSpec
+from ..errors import InvalidParameter
+from ..model.container import ContainerSpec, ExecSpec, RestartPolicy
+from ..model.network import EndpointSpec
+from .docker_json.host_config import UNSET
+from .fields import Fields
+from .parse_network import endpoint_spec
+from .shapes import CONFIG, HOST_CONFIG, Shape, kept
 
 RESTART_POLICIES = ("no", "always", "on-failure", "unless-stopped")
 PORTS_MAX = SIZE_MAX = 65_535

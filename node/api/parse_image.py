@@ -8,14 +8,14 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.api.fields import Fields
-from shoal.node.api.http import Request
-from shoal.node.api.parse_container import container_spec
-from shoal.node.builder.build import BuildOptions
-from shoal.node.builder.builder import CommitOptions
-from shoal.node.errors import InvalidParameter
-from shoal.node.images.content import Credentials
-from shoal.node.model.reference import DOCKER_HUB, Reference, parse_reference
+from ..builder.build import BuildOptions
+from ..builder.builder import CommitOptions
+from ..errors import InvalidParameter
+from ..images.content import Credentials
+from ..model.reference import DOCKER_HUB, Reference, parse_reference
+from .fields import Fields
+from .http import Request
+from .parse_container import container_spec
 
 NO_BUILDKIT = "BuildKit is not offered here: set DOCKER_BUILDKIT=0, as `shoal env` does"
 _NUMBERS = {

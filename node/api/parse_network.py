@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from ipaddress import IPv6Network
 
-from shoal.node import errors
-from shoal.node.api.fields import Fields
-from shoal.node.drivers.options import parse_bool
-from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
+from .. import errors
+from ..drivers.options import parse_bool
+from ..model.network import EndpointSpec, NetworkSpec, Subnet
+from .fields import Fields
 
 
 def network_spec(body: Fields) -> NetworkSpec:

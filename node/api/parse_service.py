@@ -9,10 +9,10 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from shoal.node.api.http import Request
-from shoal.node.api.read_struct import read_struct
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.service_spec import NetworkAttachment, ServiceSpec, TaskContainerSpec, docker_name
+from ..errors import InvalidParameter
+from ..model.service_spec import NetworkAttachment, ServiceSpec, TaskContainerSpec, docker_name
+from .http import Request
+from .read_struct import read_struct
 
 _VERSION = re.compile(r"[0-9]{1,19}")
 

@@ -11,11 +11,11 @@ from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any
 
-from shoal.node.api.http import JSON_TYPE, Stream, json_bytes
-from shoal.node.builder.running import CommandFailed
-from shoal.node.errors import NodeError
-from shoal.node.images.content import Tell
-from shoal.node.tasks import start_task
+from ..builder.running import CommandFailed
+from ..errors import NodeError
+from ..images.content import Tell
+from ..tasks import start_task
+from .http import JSON_TYPE, Stream, json_bytes
 
 WAITING_MAX = 256
 """So many lines wait for a slow client; then the work waits."""

@@ -6,8 +6,8 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 
-from shoal.node.errors import Failed, InvalidParameter
-from shoal.node.model.container import ProcessRow
+from ..errors import Failed, InvalidParameter
+from ..model.container import ProcessRow
 
 FULL = ("", "-ef", "-fe", "ef")
 BY_USE = ("aux", "-aux", "u")

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 import msgspec
 from msgspec import inspect
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 Struct = TypeVar("Struct", bound=msgspec.Struct)
 

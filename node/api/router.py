@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass
 from typing import TypeVar
 
-from shoal.node.api.http import Answer, Request
+from .http import Answer, Request
 
 Handler = Callable[..., Awaitable[Answer]]
 """Takes the request and the values of the path's parameters."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from shoal.node.api import filters as by
-from shoal.node.api.filters import Filters
-from shoal.node.errors import Failed, InvalidParameter
-from shoal.node.model.event import EngineEvent
-from shoal.node.model.facts import NodeSeen
-from shoal.node.model.mount import VOLUME_DRIVER, VolumeRecord
-from shoal.node.model.network import NetworkRecord
+from ..errors import Failed, InvalidParameter
+from ..model.event import EngineEvent
+from ..model.facts import NodeSeen
+from ..model.mount import VOLUME_DRIVER, VolumeRecord
+from ..model.network import NetworkRecord
+from . import filters as by
+from .filters import Filters
 
 NETWORK_FILTERS = ("dangling", "driver", "id", "label", "name", "scope", "type")
 PRUNE_FILTERS = ("label", "label!", "until")

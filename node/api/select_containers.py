@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import get_args
 
-from shoal.node.api import filters as by
-from shoal.node.api.docker_json.containers import Shown, ports_in_list
-from shoal.node.api.filters import Filters
-from shoal.node.errors import Failed, InvalidParameter, NotFound
-from shoal.node.model import times
-from shoal.node.model.container import ContainerRecord, Status
+from ..errors import Failed, InvalidParameter, NotFound
+from ..model import times
+from ..model.container import ContainerRecord, Status
+from . import filters as by
+from .docker_json.containers import Shown, ports_in_list
+from .filters import Filters
 
 CONTAINER_FILTERS = (
     "ancestor",

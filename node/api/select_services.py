@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from shoal.node.api import filters as by
-from shoal.node.api.filters import Filters
-from shoal.node.errors import Failed
-from shoal.node.model.service import TASK_STATES, ServiceRecord
-from shoal.node.services.shared_files import SharedFile
-from shoal.node.services.task_list import TaskSeen
+from ..errors import Failed
+from ..model.service import TASK_STATES, ServiceRecord
+from ..services.shared_files import SharedFile
+from ..services.task_list import TaskSeen
+from . import filters as by
+from .filters import Filters
 
 SERVICE_FILTERS = ("id", "label", "mode", "name", "runtime")
 SECRET_FILTERS = ("id", "label", "name", "names")

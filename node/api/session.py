@@ -12,11 +12,11 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass
 
-from shoal.node.api.backend import Terminal
-from shoal.node.api.frames import framed
-from shoal.node.api.http import Connection
-from shoal.node.errors import InvalidParameter, NodeError
-from shoal.node.tasks import start_task
+from ..errors import InvalidParameter, NodeError
+from ..tasks import start_task
+from .backend import Terminal
+from .frames import framed
+from .http import Connection
 
 DETACH_DEFAULT = b"\x10\x11"
 KEYS_MAX = 16

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
 
-from shoal.node.api.fields import Fields
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
+from .fields import Fields
 
 Shape: TypeAlias = Mapping[str, "Callable[[Fields, str], Any] | Shape | tuple[Shape]"]
 """For each key: a function that reads it, the shape of an object, or the shape of a list's objects."""

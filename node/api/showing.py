@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import containers as container_json
-from shoal.node.api.docker_json.containers import Shown
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.link import names_by_target
-from shoal.node.model.network import NetworkRecord
-from shoal.node.runtime.catalogue import size_of
+from ..errors import InvalidParameter, NotFound
+from ..interfaces import Clock
+from ..model.container import ContainerRecord
+from ..model.link import names_by_target
+from ..model.network import NetworkRecord
+from ..runtime.catalogue import size_of
+from .backend import Backend
+from .docker_json import containers as container_json
+from .docker_json.containers import Shown
 
 
 class Showing:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from datetime import UTC, datetime
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 SECONDS_MAX = 10_000_000_000
 """The year 2286. A later time is a mistake."""

@@ -15,17 +15,11 @@ from typing import Any
 
 from msgspec import structs
 
-from shoal.node.builder import settings
-from shoal.node.builder.copying import copy_work, is_ignored
-from shoal.node.builder.dockerfile import Instruction, Mistake, parse
-from shoal.node.builder.running import Runner, mounts_of
-from shoal.node.builder.stages import declared, placed, stages_of
-from shoal.node.builder.step import Step, Work
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.images.content import ANONYMOUS, BuildFiles, BuiltStep, Credentials, Folder
-from shoal.node.images.transfers import Transfers
-from shoal.node.model.container import ContainerSpec
-from shoal.node.model.image import (
+from ..errors import InvalidParameter, NotFound
+from ..images.content import ANONYMOUS, BuildFiles, BuiltStep, Credentials, Folder
+from ..images.transfers import Transfers
+from ..model.container import ContainerSpec
+from ..model.image import (
     HistoryEntry,
     ImageFiles,
     ImageRecord,
@@ -35,8 +29,14 @@ from shoal.node.model.image import (
     new_image,
     short_digest,
 )
-from shoal.node.model.reference import parse_reference
-from shoal.node.runtime import catalogue
+from ..model.reference import parse_reference
+from ..runtime import catalogue
+from . import settings
+from .copying import copy_work, is_ignored
+from .dockerfile import Instruction, Mistake, parse
+from .running import Runner, mounts_of
+from .stages import declared, placed, stages_of
+from .step import Step, Work
 
 PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "NO_PROXY", "ALL_PROXY")
 """Commands get these build arguments without an ARG, also in small letters."""

@@ -9,19 +9,19 @@ from datetime import UTC, datetime
 
 from msgspec.structs import replace
 
-from shoal.node.builder.build import PROXIES, Build, BuildOptions
-from shoal.node.builder.running import Runner
-from shoal.node.builder.settings import with_changes
-from shoal.node.containers.containers import Containers
-from shoal.node.containers.defaults import BUILD_LABEL, config_of, with_image
-from shoal.node.containers.programs import Programs
-from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound, Unavailable
-from shoal.node.images.content import Content, Tell
-from shoal.node.images.images import Images
-from shoal.node.images.transfers import Transfers
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerSpec
-from shoal.node.model.image import HistoryEntry, ImageConfig, Platform, derived, empty_image, short_digest
+from ..containers.containers import Containers
+from ..containers.defaults import BUILD_LABEL, config_of, with_image
+from ..containers.programs import Programs
+from ..errors import Conflict, Failed, InvalidParameter, NotFound, Unavailable
+from ..images.content import Content, Tell
+from ..images.images import Images
+from ..images.transfers import Transfers
+from ..interfaces import Clock
+from ..model.container import ContainerSpec
+from ..model.image import HistoryEntry, ImageConfig, Platform, derived, empty_image, short_digest
+from .build import PROXIES, Build, BuildOptions
+from .running import Runner
+from .settings import with_changes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -6,13 +6,13 @@ import posixpath
 import re
 from collections.abc import Sequence
 
-from shoal.node.builder.dockerfile import Instruction, Mistake
-from shoal.node.builder.settings import absolute
-from shoal.node.builder.step import Step, Work, mode_of
-from shoal.node.builder.words import expand
-from shoal.node.errors import NotFound
-from shoal.node.images.content import Permissions, Selection
-from shoal.node.model.pattern import wildcard
+from ..errors import NotFound
+from ..images.content import Permissions, Selection
+from ..model.pattern import wildcard
+from .dockerfile import Instruction, Mistake
+from .settings import absolute
+from .step import Step, Work, mode_of
+from .words import expand
 
 _URL = re.compile(r"https?://[^/?#]*([^?#]*).*")
 _LETTERS = re.compile("[ugoa]*([-+=][rwxXst]*)+")

@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 INSTRUCTIONS_MAX = 1_000
 INSTRUCTION_CHARACTERS_MAX = 65_535

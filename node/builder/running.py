@@ -14,20 +14,20 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.node.builder.copying import select
-from shoal.node.builder.dockerfile import Instruction, Mistake
-from shoal.node.builder.settings import DEFAULT_SHELL, Expand, absolute, command_of, variables_of
-from shoal.node.builder.step import Step, Work, mode_of
-from shoal.node.containers.containers import Containers
-from shoal.node.containers.defaults import BUILD_LABEL
-from shoal.node.containers.programs import Programs
-from shoal.node.errors import Failed, NodeError, NotFound
-from shoal.node.images.content import BuildFiles, Content, Lease, Selection, Tell
-from shoal.node.model.container import ContainerSpec
-from shoal.node.model.ids import short
-from shoal.node.model.image import ImageConfig, ImageRecord, Layer, new_image
-from shoal.node.model.output import STDERR, STDOUT, AttachSpec
-from shoal.node.tasks import start_task
+from ..containers.containers import Containers
+from ..containers.defaults import BUILD_LABEL
+from ..containers.programs import Programs
+from ..errors import Failed, NodeError, NotFound
+from ..images.content import BuildFiles, Content, Lease, Selection, Tell
+from ..model.container import ContainerSpec
+from ..model.ids import short
+from ..model.image import ImageConfig, ImageRecord, Layer, new_image
+from ..model.output import STDERR, STDOUT, AttachSpec
+from ..tasks import start_task
+from .copying import select
+from .dockerfile import Instruction, Mistake
+from .settings import DEFAULT_SHELL, Expand, absolute, command_of, variables_of
+from .step import Step, Work, mode_of
 
 SCRIPT = "/dev/heredoc"
 MOUNT_OPTIONS = {

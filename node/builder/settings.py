@@ -9,11 +9,11 @@ from collections.abc import Callable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from shoal.node.builder.dockerfile import Instruction, Mistake, parse, with_heredocs
-from shoal.node.builder.words import expand
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.image import Healthcheck, ImageConfig
-from shoal.node.runtime.signals import number_of
+from ..errors import InvalidParameter
+from ..model.image import Healthcheck, ImageConfig
+from ..runtime.signals import number_of
+from .dockerfile import Instruction, Mistake, parse, with_heredocs
+from .words import expand
 
 Expand = Callable[[str], str]
 """Replaces the variables in a word."""

@@ -7,13 +7,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
-from shoal.node.builder import settings
-from shoal.node.builder.copying import paths_of
-from shoal.node.builder.dockerfile import Instruction, Mistake
-from shoal.node.builder.running import MountNotOffered, mounts_of
-from shoal.node.builder.words import expand
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.image import ImageConfig
+from ..errors import InvalidParameter
+from ..model.image import ImageConfig
+from . import settings
+from .copying import paths_of
+from .dockerfile import Instruction, Mistake
+from .running import MountNotOffered, mounts_of
+from .words import expand
 
 STAGES_MAX = 100
 

@@ -6,11 +6,11 @@ import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 
-from shoal.node.builder.dockerfile import Instruction, Mistake
-from shoal.node.builder.settings import variables_of
-from shoal.node.builder.words import expand
-from shoal.node.images.content import BuildFiles, Folder
-from shoal.node.model.image import ImageFiles, ImageRecord, Layer
+from ..images.content import BuildFiles, Folder
+from ..model.image import ImageFiles, ImageRecord, Layer
+from .dockerfile import Instruction, Mistake
+from .settings import variables_of
+from .words import expand
 
 
 @dataclass(frozen=True, slots=True)

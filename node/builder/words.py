@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from shoal.node.builder.dockerfile import Mistake
-from shoal.node.model.pattern import wildcard
+from ..model.pattern import wildcard
+from .dockerfile import Mistake
 
 CHARACTERS_MAX = 1 << 20
 DEPTH_MAX = 20

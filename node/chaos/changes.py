@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass
 
-from shoal.node.chaos.table import ActiveFault, FaultTable
-from shoal.node.interfaces import Clock
+from ..interfaces import Clock
+from .table import ActiveFault, FaultTable
 
 CHANGE_S_MIN = 0.001
 """The shortest wait for a change: rounding may give the present moment again."""

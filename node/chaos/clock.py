@@ -13,8 +13,8 @@ from collections.abc import Callable
 from copy import copy
 from weakref import WeakValueDictionary
 
-from shoal.node.chaos.table import ClockPace, FaultTable
-from shoal.node.interfaces import Clock, Timer
+from ..interfaces import Clock, Timer
+from .table import ClockPace, FaultTable
 
 SKEWED_MAX = 4096
 

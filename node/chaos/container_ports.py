@@ -18,21 +18,21 @@ from dataclasses import replace
 from functools import partial
 from itertools import product
 
-from shoal.node.chaos.delay_line import DelayLine
-from shoal.node.chaos.faults import Direction, Fault, IpProtocol, Scope, Traffic
-from shoal.node.chaos.impairments import DELIVER, Verdict
-from shoal.node.chaos.kinds import ClockSkew, Mode, Plane
-from shoal.node.chaos.places import NO_PLACE, Place, Places, names_of, namespace_owner
-from shoal.node.chaos.senders import REFUSAL
-from shoal.node.chaos.table import FaultTable
-from shoal.node.chaos.transit import Transit
-from shoal.node.chaos.underlay import HELD_MAX
-from shoal.node.datapath.segment import Port
-from shoal.node.datapath.switchboard import ETHERNET_BYTES, Switchboard, lose, pass_on
-from shoal.node.interfaces import Clock, Timer
-from shoal.node.model.container import ContainerRecord
-from shoal.node.wire import ethernet, icmp, ipv4
-from shoal.node.wire.malformed import Malformed
+from ..datapath.segment import Port
+from ..datapath.switchboard import ETHERNET_BYTES, Switchboard, lose, pass_on
+from ..interfaces import Clock, Timer
+from ..model.container import ContainerRecord
+from ..wire import ethernet, icmp, ipv4
+from ..wire.malformed import Malformed
+from .delay_line import DelayLine
+from .faults import Direction, Fault, IpProtocol, Scope, Traffic
+from .impairments import DELIVER, Verdict
+from .kinds import ClockSkew, Mode, Plane
+from .places import NO_PLACE, Place, Places, names_of, namespace_owner
+from .senders import REFUSAL
+from .table import FaultTable
+from .transit import Transit
+from .underlay import HELD_MAX
 
 REAL_RUNTIME = "crun"
 """The runtime of containers with real programs."""

@@ -14,10 +14,10 @@ from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import aclosing
 from typing import TypeVar
 
-from shoal.node.chaos.faults import Direction, Traffic
-from shoal.node.chaos.kinds import Mode, Plane
-from shoal.node.chaos.table import FaultTable
-from shoal.node.interfaces import Clock, Control, ControlHandler, Unreachable
+from ..interfaces import Clock, Control, ControlHandler, Unreachable
+from .faults import Direction, Traffic
+from .kinds import Mode, Plane
+from .table import FaultTable
 
 Answer = TypeVar("Answer")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 from collections.abc import Callable
 
-from shoal.node.interfaces import Clock
+from ..interfaces import Clock
 
 
 class DelayLine:

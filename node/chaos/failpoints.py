@@ -10,13 +10,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from shoal.node.chaos.faults import Direction, Traffic
-from shoal.node.chaos.impairments import DELIVER, Verdict
-from shoal.node.chaos.kinds import Mode, Plane
-from shoal.node.chaos.table import FaultTable
-from shoal.node.interfaces import Clock
-from shoal.node.model.address import format_ipv4
-from shoal.node.model.failpoint import OPEN, Disruption
+from ..interfaces import Clock
+from ..model.address import format_ipv4
+from ..model.failpoint import OPEN, Disruption
+from .faults import Direction, Traffic
+from .impairments import DELIVER, Verdict
+from .kinds import Mode, Plane
+from .table import FaultTable
 
 LOST = Disruption(lost=True)
 REFUSED = Disruption(refused=True)

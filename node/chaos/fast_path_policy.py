@@ -15,14 +15,14 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-from shoal.node.chaos.container_ports import ContainerFaults
-from shoal.node.chaos.faults import Direction, Traffic
-from shoal.node.chaos.kinds import Plane
-from shoal.node.chaos.table import FaultTable
-from shoal.node.chaos.underlay import Names
-from shoal.node.datapath.segment import Segment
-from shoal.node.datapath.switchboard import Switchboard
-from shoal.node.interfaces import Channel, Clock, Timer
+from ..datapath.segment import Segment
+from ..datapath.switchboard import Switchboard
+from ..interfaces import Channel, Clock, Timer
+from .container_ports import ContainerFaults
+from .faults import Direction, Traffic
+from .kinds import Plane
+from .table import FaultTable
+from .underlay import Names
 
 
 @dataclass(frozen=True, slots=True)

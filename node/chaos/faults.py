@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from shoal.node.chaos.kinds import BETWEEN_NODES, Flows, Kind, Plane
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
+from .kinds import BETWEEN_NODES, Flows, Kind, Plane
 
 FAULT_S_MAX = 3600.0
 """The longest duration, so that a forgotten fault ends within an hour."""

@@ -13,9 +13,9 @@ import random
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from shoal.node.chaos import kinds
-from shoal.node.chaos.faults import Fault, Traffic
-from shoal.node.chaos.kinds import OWN_PLANES, Flows, Mode
+from . import kinds
+from .faults import Fault, Traffic
+from .kinds import OWN_PLANES, Flows, Mode
 
 ORDER = (
     *(kinds.Partition, kinds.MtuLimit, kinds.Loss, kinds.Corrupt, kinds.Duplicate, kinds.Bandwidth),

@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import ClassVar
 
-from shoal.node.errors import InvalidParameter
-from shoal.node.interfaces import Channel
+from ..errors import InvalidParameter
+from ..interfaces import Channel
 
 DELAY_S_MAX = 60.0
 FLAP_S_MIN, FLAP_S_MAX = 0.01, 1800.0

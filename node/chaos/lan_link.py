@@ -10,16 +10,16 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
 
-from shoal.node.chaos.delay_line import DelayLine
-from shoal.node.chaos.faults import Direction, Traffic
-from shoal.node.chaos.impairments import DELIVER, Verdict
-from shoal.node.chaos.kinds import Plane
-from shoal.node.chaos.table import FaultTable
-from shoal.node.chaos.underlay import HELD_MAX
-from shoal.node.drivers.machine import LAN_VNI
-from shoal.node.interfaces import Clock, Conversation
-from shoal.node.swarm.address_book import LAN
-from shoal.node.tasks import start_task
+from ..drivers.machine import LAN_VNI
+from ..interfaces import Clock, Conversation
+from ..swarm.address_book import LAN
+from ..tasks import start_task
+from .delay_line import DelayLine
+from .faults import Direction, Traffic
+from .impairments import DELIVER, Verdict
+from .kinds import Plane
+from .table import FaultTable
+from .underlay import HELD_MAX
 
 SEGMENT_BYTES = 1460
 """The payload of a full TCP segment on Ethernet."""

@@ -13,14 +13,14 @@ from __future__ import annotations
 import errno
 from collections.abc import Awaitable, Callable
 
-from shoal.node.chaos.changes import wait_for_change
-from shoal.node.chaos.delay_line import DelayLine
-from shoal.node.chaos.failpoints import judge_port
-from shoal.node.chaos.faults import Direction, Traffic
-from shoal.node.chaos.kinds import Mode, Plane
-from shoal.node.chaos.lan_link import FaultyDatagrams, FaultyStream, LanLink
-from shoal.node.chaos.table import FaultTable
-from shoal.node.interfaces import Clock, Conversation, HostPort, Outside, RealPort, Telemetry
+from ..interfaces import Clock, Conversation, HostPort, Outside, RealPort, Telemetry
+from .changes import wait_for_change
+from .delay_line import DelayLine
+from .failpoints import judge_port
+from .faults import Direction, Traffic
+from .kinds import Mode, Plane
+from .lan_link import FaultyDatagrams, FaultyStream, LanLink
+from .table import FaultTable
 
 HELD_MAX = 1000
 """Events that can be delayed at one time; more are lost."""

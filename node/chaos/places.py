@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from shoal.node.model.address import parse_cidr, parse_ipv4
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import short
-from shoal.node.model.network import NetworkRecord
-from shoal.node.state.store_cache import Ledger
+from ..model.address import parse_cidr, parse_ipv4
+from ..model.container import ContainerRecord
+from ..model.ids import short
+from ..model.network import NetworkRecord
+from ..state.store_cache import Ledger
 
 HOST = "host"
 """The network mode of containers that use the network namespace of their host."""

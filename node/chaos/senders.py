@@ -14,8 +14,8 @@ from __future__ import annotations
 
 import msgspec
 
-from shoal.node.chaos.faults import Direction, IpProtocol, Traffic
-from shoal.node.chaos.kinds import Plane
+from .faults import Direction, IpProtocol, Traffic
+from .kinds import Plane
 
 MARK = b"\x53"
 DATAGRAM_BYTES_MAX = 65_507

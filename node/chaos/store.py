@@ -18,11 +18,12 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from shoal.kvstore.errors import OutcomeUnknown, StoreError, StoreUnavailable
 from shoal.kvstore.store import Batch, Store
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
-from shoal.node.chaos.changes import wait_for_change
-from shoal.node.chaos.faults import Direction, Traffic
-from shoal.node.chaos.kinds import Plane
-from shoal.node.chaos.table import FaultTable
-from shoal.node.interfaces import Clock, Timer
+
+from ..interfaces import Clock, Timer
+from .changes import wait_for_change
+from .faults import Direction, Traffic
+from .kinds import Plane
+from .table import FaultTable
 
 CHANGES = ("commit", "grant", "revoke")
 """If the answer to one of these is lost, nobody knows whether it was done."""

@@ -12,10 +12,10 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from shoal.node.chaos.faults import Fault, Injection, Scope, Traffic
-from shoal.node.chaos.impairments import DELIVER, Impairment, Verdict, apply_all
-from shoal.node.chaos.kinds import ClockSkew, Flows, Plane, StalledWatch
-from shoal.node.errors import Conflict, Unavailable
+from ..errors import Conflict, Unavailable
+from .faults import Fault, Injection, Scope, Traffic
+from .impairments import DELIVER, Impairment, Verdict, apply_all
+from .kinds import ClockSkew, Flows, Plane, StalledWatch
 
 FAULTS_MAX = 64
 """Faults in force at one time. The number is limited because every datagram is checked against each."""

@@ -11,14 +11,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import NamedTuple, TypeVar
 
-from shoal.node.chaos.faults import Traffic
-from shoal.node.chaos.senders import Senders
-from shoal.node.drivers.firewall import Firewall
-from shoal.node.stack.balancing_sandbox import BalancingSandbox
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.stack.translation.flow import End, Flow, flow_of, quoted_flow
-from shoal.node.wire import ethernet, ipv4
-from shoal.node.wire.malformed import Malformed
+from ..drivers.firewall import Firewall
+from ..stack.balancing_sandbox import BalancingSandbox
+from ..stack.sandbox import Sandbox
+from ..stack.translation.flow import End, Flow, flow_of, quoted_flow
+from ..wire import ethernet, ipv4
+from ..wire.malformed import Malformed
+from .faults import Traffic
+from .senders import Senders
 
 FLOWS_MAX = 16_384
 """Then the flow that has been silent longest is forgotten. Its next packet enters it again."""

@@ -11,13 +11,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from shoal.node.chaos.delay_line import DelayLine
-from shoal.node.chaos.faults import Direction, Traffic
-from shoal.node.chaos.impairments import Verdict
-from shoal.node.chaos.kinds import PLANE_OF, Mode
-from shoal.node.chaos.senders import MARK, Senders, split_trailer, with_trailer
-from shoal.node.chaos.table import FaultTable
-from shoal.node.interfaces import Channel, Clock, Underlay
+from ..interfaces import Channel, Clock, Underlay
+from .delay_line import DelayLine
+from .faults import Direction, Traffic
+from .impairments import Verdict
+from .kinds import PLANE_OF, Mode
+from .senders import MARK, Senders, split_trailer, with_trailer
+from .table import FaultTable
 
 HELD_MAX = 20_000
 """Datagrams that can be delayed at one time; more are lost, as in a full queue."""

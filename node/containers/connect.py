@@ -11,15 +11,15 @@ from collections.abc import Callable
 
 import msgspec
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.instances import ContainerInstance, Instances
-from shoal.node.containers.sandbox_builder import SandboxBuilder
-from shoal.node.errors import Failed, Forbidden, InvalidParameter, NodeError, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.network import EndpointSpec, NetworkRecord
-from shoal.node.model.times import rfc3339
-from shoal.node.networks.validate_endpoint import check_endpoint
+from ..errors import Failed, Forbidden, InvalidParameter, NodeError, NotFound
+from ..interfaces import Clock
+from ..model.container import ContainerRecord
+from ..model.network import EndpointSpec, NetworkRecord
+from ..model.times import rfc3339
+from ..networks.validate_endpoint import check_endpoint
+from .container_records import ContainerRecords
+from .instances import ContainerInstance, Instances
+from .sandbox_builder import SandboxBuilder
 
 SHARED_MODES = ("host", "container:")
 

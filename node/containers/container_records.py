@@ -8,17 +8,18 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from shoal.kvstore.store import Compare, Delete, Put, Transaction, absent
-from shoal.node.containers import volume_records
-from shoal.node.errors import Conflict, InvalidParameter, NotFound
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import NAME_PATTERN
-from shoal.node.model.link import names_by_target, renamed_link
-from shoal.node.model.mount import VolumeRecord
-from shoal.node.model.network import PublishedPort
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+
+from ..errors import Conflict, InvalidParameter, NotFound
+from ..model.container import ContainerRecord
+from ..model.ids import NAME_PATTERN
+from ..model.link import names_by_target, renamed_link
+from ..model.mount import VolumeRecord
+from ..model.network import PublishedPort
+from ..state import keys
+from ..state.codec import encode
+from ..state.store_cache import Ledger
+from ..state.view import View
+from . import volume_records
 
 CONTAINERS_MAX = 10_000
 """More than that on one node are refused."""

@@ -10,8 +10,26 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.containers.container_records import ContainerRecords, check_name
-from shoal.node.containers.defaults import (
+from ..errors import (
+    Conflict,
+    Failed,
+    InvalidParameter,
+    NodeError,
+    NotModified,
+    Unavailable,
+)
+from ..images.images import Images
+from ..interfaces import Clock
+from ..model.container import ContainerRecord, ContainerSpec, RestartPolicy
+from ..model.ids import local_id
+from ..model.image import ImageRecord
+from ..model.network import EndpointRecord, NetworkRecord
+from ..model.reference import parse_reference
+from ..model.times import rfc3339
+from ..runtime import catalogue
+from ..runtime.signals import SIGKILL
+from .container_records import ContainerRecords, check_name
+from .defaults import (
     arguments_of,
     check_spec,
     free_name,
@@ -22,31 +40,13 @@ from shoal.node.containers.defaults import (
     with_image,
     with_joined_by_id,
 )
-from shoal.node.containers.instances import ContainerInstance, Instances
-from shoal.node.containers.mounts import requested_mounts
-from shoal.node.containers.resources import check_resources, updated
-from shoal.node.containers.restart_policy import ends_for_good, stop_signal
-from shoal.node.containers.sandbox_builder import SandboxBuilder
-from shoal.node.containers.supervisor import ContainerSupervisor
-from shoal.node.containers.volumes import Volumes
-from shoal.node.errors import (
-    Conflict,
-    Failed,
-    InvalidParameter,
-    NodeError,
-    NotModified,
-    Unavailable,
-)
-from shoal.node.images.images import Images
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord, ContainerSpec, RestartPolicy
-from shoal.node.model.ids import local_id
-from shoal.node.model.image import ImageRecord
-from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.model.reference import parse_reference
-from shoal.node.model.times import rfc3339
-from shoal.node.runtime import catalogue
-from shoal.node.runtime.signals import SIGKILL
+from .instances import ContainerInstance, Instances
+from .mounts import requested_mounts
+from .resources import check_resources, updated
+from .restart_policy import ends_for_good, stop_signal
+from .sandbox_builder import SandboxBuilder
+from .supervisor import ContainerSupervisor
+from .volumes import Volumes
 
 STOP_TIMEOUT_S = 10
 """How long `docker stop` waits for the program before it is killed."""

@@ -12,20 +12,20 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.health import check_health
-from shoal.node.containers.log_drivers import check_log, with_driver
-from shoal.node.containers.resources import check_resources, with_swap
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.model.container import ContainerRecord, ContainerSpec, LinkRecord
-from shoal.node.model.ids import container_name
-from shoal.node.model.image import Healthcheck, ImageConfig, without_nulls
-from shoal.node.model.link import parse_link
-from shoal.node.model.network import EndpointSpec, NetworkRecord
-from shoal.node.networks.validate_endpoint import check_endpoints
-from shoal.node.runtime.capabilities import chosen
-from shoal.node.runtime.security_options import security_options
-from shoal.node.runtime.signals import number_of
+from ..errors import InvalidParameter, NotFound
+from ..model.container import ContainerRecord, ContainerSpec, LinkRecord
+from ..model.ids import container_name
+from ..model.image import Healthcheck, ImageConfig, without_nulls
+from ..model.link import parse_link
+from ..model.network import EndpointSpec, NetworkRecord
+from ..networks.validate_endpoint import check_endpoints
+from ..runtime.capabilities import chosen
+from ..runtime.security_options import security_options
+from ..runtime.signals import number_of
+from .container_records import ContainerRecords
+from .health import check_health
+from .log_drivers import check_log, with_driver
+from .resources import check_resources, with_swap
 
 BUILD_LABEL = "shoal.build"
 """Marks the containers of builds, which a host removes when it starts. So no image can give it."""

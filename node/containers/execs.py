@@ -7,18 +7,18 @@ from collections.abc import AsyncIterator
 
 import msgspec
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.instances import Instances
-from shoal.node.containers.supervisor import ContainerSupervisor
-from shoal.node.errors import Conflict, NodeError, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord, ExecRecord, ExecSpec
-from shoal.node.model.ids import local_id
-from shoal.node.model.output import AttachSpec, Output
-from shoal.node.runtime.console import LOG_BYTES_MAX, Console, Reader
-from shoal.node.runtime.runtime import Task, exit_code_of
-from shoal.node.runtime.users import User
-from shoal.node.tasks import TaskScope
+from ..errors import Conflict, NodeError, NotFound
+from ..interfaces import Clock
+from ..model.container import ContainerRecord, ExecRecord, ExecSpec
+from ..model.ids import local_id
+from ..model.output import AttachSpec, Output
+from ..runtime.console import LOG_BYTES_MAX, Console, Reader
+from ..runtime.runtime import Task, exit_code_of
+from ..runtime.users import User
+from ..tasks import TaskScope
+from .container_records import ContainerRecords
+from .instances import Instances
+from .supervisor import ContainerSupervisor
 
 EXECS_MAX = 1000
 """Exec instances that a node remembers; beyond it, the oldest that does not run is forgotten."""

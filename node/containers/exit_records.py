@@ -11,12 +11,12 @@ from collections.abc import Awaitable, Callable
 
 import msgspec
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.instances import ContainerInstance
-from shoal.node.errors import NotFound, Unavailable
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord, Ended
-from shoal.node.tasks import TaskScope
+from ..errors import NotFound, Unavailable
+from ..interfaces import Clock
+from ..model.container import ContainerRecord, Ended
+from ..tasks import TaskScope
+from .container_records import ContainerRecords
+from .instances import ContainerInstance
 
 RETRY_S = 1.0
 

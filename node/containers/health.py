@@ -13,15 +13,15 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.containers.instances import ContainerInstance
-from shoal.node.errors import InvalidParameter, NodeError
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord, ExecSpec, Health, Probe
-from shoal.node.model.ids import local_id
-from shoal.node.model.times import NANOSECONDS, rfc3339
-from shoal.node.runtime.console import Console
-from shoal.node.runtime.runtime import Task
-from shoal.node.runtime.signals import SIGKILL
+from ..errors import InvalidParameter, NodeError
+from ..interfaces import Clock
+from ..model.container import ContainerRecord, ExecSpec, Health, Probe
+from ..model.ids import local_id
+from ..model.times import NANOSECONDS, rfc3339
+from ..runtime.console import Console
+from ..runtime.runtime import Task
+from ..runtime.signals import SIGKILL
+from .instances import ContainerInstance
 
 SHORTEST_NS = 1_000_000
 LOG_MAX = 5

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from shoal.node.dns import files
-from shoal.node.dns.outside import MACHINE_NAMES
-from shoal.node.networks.running_sandbox import RunningSandbox
+from ..dns import files
+from ..dns.outside import MACHINE_NAMES
+from ..networks.running_sandbox import RunningSandbox
 
 
 @dataclass(frozen=True, slots=True)

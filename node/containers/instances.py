@@ -10,16 +10,16 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.runtimes import Runtimes
-from shoal.node.containers.writable_layers import WritableLayers
-from shoal.node.errors import Conflict, Failed, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord, Ended, Health, WaitCondition
-from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.node.runtime import catalogue
-from shoal.node.runtime.console import Console
-from shoal.node.runtime.runtime import ContainerFiles, PrivateFile, Task
+from ..errors import Conflict, Failed, NotFound
+from ..interfaces import Clock
+from ..model.container import ContainerRecord, Ended, Health, WaitCondition
+from ..networks.running_sandbox import RunningSandbox
+from ..runtime import catalogue
+from ..runtime.console import Console
+from ..runtime.runtime import ContainerFiles, PrivateFile, Task
+from .container_records import ContainerRecords
+from .runtimes import Runtimes
+from .writable_layers import WritableLayers
 
 
 @dataclass(slots=True, eq=False)

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from shoal.node.containers.instances import Instances
-from shoal.node.dns import files
-from shoal.node.errors import Failed, NotFound
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import short
-from shoal.node.model.network import DEFAULT_BRIDGE, EndpointRecord
-from shoal.node.networks.port_requests import exposed_ports
+from ..dns import files
+from ..errors import Failed, NotFound
+from ..model.container import ContainerRecord
+from ..model.ids import short
+from ..model.network import DEFAULT_BRIDGE, EndpointRecord
+from ..networks.port_requests import exposed_ports
+from .instances import Instances
 
 _NOT_PASSED_ON = ("HOME", "PATH")
 

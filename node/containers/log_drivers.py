@@ -12,11 +12,11 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from shoal.node import errors
-from shoal.node.drivers.options import parse_int
-from shoal.node.errors import Failed, InvalidParameter
-from shoal.node.model.container import ContainerRecord
-from shoal.node.runtime.console import LOG_BYTES_MAX
+from .. import errors
+from ..drivers.options import parse_int
+from ..errors import Failed, InvalidParameter
+from ..model.container import ContainerRecord
+from ..runtime.console import LOG_BYTES_MAX
 
 DEFAULT = "json-file"
 NONE = "none"

@@ -11,12 +11,12 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.defaults import LINKING_MODES, with_image
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.model.container import ContainerRecord, LinkRecord
-from shoal.node.model.link import parse_link
-from shoal.node.runtime import catalogue
+from ..errors import InvalidParameter, NotFound
+from ..model.container import ContainerRecord, LinkRecord
+from ..model.link import parse_link
+from ..runtime import catalogue
+from .container_records import ContainerRecords
+from .defaults import LINKING_MODES, with_image
 
 
 async def migrate_containers(records: ContainerRecords) -> None:

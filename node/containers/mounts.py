@@ -19,9 +19,9 @@ from typing import Any
 
 from msgspec import structs
 
-from shoal.node.errors import Failed, InvalidParameter, NotFound
-from shoal.node.model.container import ContainerRecord, ContainerSpec
-from shoal.node.model.mount import MountPoint, VolumeSpec
+from ..errors import Failed, InvalidParameter, NotFound
+from ..model.container import ContainerRecord, ContainerSpec
+from ..model.mount import MountPoint, VolumeSpec
 
 PROPAGATIONS = ("rprivate", "private", "rshared", "shared", "rslave", "slave")
 FLAG_GROUPS = (("ro", "rw"), ("z", "Z"), PROPAGATIONS, ("nocopy",), ("consistent", "cached", "delegated"))

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import asyncio
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.instances import Instances
-from shoal.node.containers.restart_policy import starts_with_node, stop_signal
-from shoal.node.containers.supervisor import ContainerSupervisor
-from shoal.node.model.times import rfc3339
-from shoal.node.runtime.signals import SIGKILL
+from ..model.times import rfc3339
+from ..runtime.signals import SIGKILL
+from .container_records import ContainerRecords
+from .instances import Instances
+from .restart_policy import starts_with_node, stop_signal
+from .supervisor import ContainerSupervisor
 
 STOP_TIMEOUT_S = 1.0
 """How long a program that handles its stop signal may take when its node stops."""

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.defaults import BUILD_LABEL
-from shoal.node.containers.instances import ContainerInstance, Instances
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.event import EngineEvent
-from shoal.node.model.output_events import Ended, Named, OutputEvent, Started, Wrote
-from shoal.node.state.engine_events import Events
+from ..model.container import ContainerRecord
+from ..model.event import EngineEvent
+from ..model.output_events import Ended, Named, OutputEvent, Started, Wrote
+from ..state.engine_events import Events
+from .container_records import ContainerRecords
+from .defaults import BUILD_LABEL
+from .instances import ContainerInstance, Instances
 
 
 def tap_output(

@@ -7,11 +7,8 @@ from collections.abc import AsyncIterator, Sequence
 
 import msgspec
 
-from shoal.node.containers.instances import ContainerInstance, Instances
-from shoal.node.containers.log_drivers import check_readable
-from shoal.node.containers.supervisor import ContainerSupervisor
-from shoal.node.errors import Conflict
-from shoal.node.model.container import (
+from ..errors import Conflict
+from ..model.container import (
     ContainerRecord,
     Ended,
     Health,
@@ -20,9 +17,12 @@ from shoal.node.model.container import (
     Usage,
     WaitCondition,
 )
-from shoal.node.model.output import AttachSpec, LogSpec, Output
-from shoal.node.runtime.console import Reader
-from shoal.node.runtime.runtime import ContainerFiles
+from ..model.output import AttachSpec, LogSpec, Output
+from ..runtime.console import Reader
+from ..runtime.runtime import ContainerFiles
+from .instances import ContainerInstance, Instances
+from .log_drivers import check_readable
+from .supervisor import ContainerSupervisor
 
 
 class Terminal:

@@ -12,8 +12,8 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.errors import Conflict, InvalidParameter
-from shoal.node.model.container import ContainerRecord, RestartPolicy
+from ..errors import Conflict, InvalidParameter
+from ..model.container import ContainerRecord, RestartPolicy
 
 MEMORY_BYTES_MIN = 6 * 1024 * 1024
 PERIOD_US = range(1_000, 1_000_001)

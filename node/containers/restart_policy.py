@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.times import NEVER
-from shoal.node.runtime.signals import SIGKILL, number_of
+from ..model.container import ContainerRecord
+from ..model.times import NEVER
+from ..runtime.signals import SIGKILL, number_of
 
 BACKOFF_MIN_S = 0.1
 BACKOFF_MAX_S = 60.0

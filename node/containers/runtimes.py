@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.container import ContainerRecord, ContainerSpec
-from shoal.node.model.mount import MountPoint
-from shoal.node.runtime.catalogue import Image
-from shoal.node.runtime.runtime import Runtime, VolumeFiles
+from ..errors import InvalidParameter
+from ..model.container import ContainerRecord, ContainerSpec
+from ..model.mount import MountPoint
+from ..runtime.catalogue import Image
+from ..runtime.runtime import Runtime, VolumeFiles
 
 ENGINE_RUNTIMES = ("runc", "io.containerd.runc.v2")
 """Compose files name these. They mean any runtime that can."""

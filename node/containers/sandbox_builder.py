@@ -19,19 +19,19 @@ import random
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from shoal.node.containers.host_names import HostNames
-from shoal.node.containers.instances import Instances
-from shoal.node.containers.links import links_of
-from shoal.node.dns import files
-from shoal.node.errors import Conflict, Failed, NodeError, NotFound
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.failpoint import Failpoint
-from shoal.node.model.ids import short
-from shoal.node.model.network import DEFAULT_BRIDGE, EndpointSpec, NetworkRecord, PublishedPort
-from shoal.node.networks.endpoints import EndpointLifecycle
-from shoal.node.networks.port_mapper import PortMapper
-from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.node.stack.sandbox import Sandbox
+from ..dns import files
+from ..errors import Conflict, Failed, NodeError, NotFound
+from ..model.container import ContainerRecord
+from ..model.failpoint import Failpoint
+from ..model.ids import short
+from ..model.network import DEFAULT_BRIDGE, EndpointSpec, NetworkRecord, PublishedPort
+from ..networks.endpoints import EndpointLifecycle
+from ..networks.port_mapper import PortMapper
+from ..networks.running_sandbox import RunningSandbox
+from ..stack.sandbox import Sandbox
+from .host_names import HostNames
+from .instances import Instances
+from .links import links_of
 
 JOINED_PREFIX = "container:"
 

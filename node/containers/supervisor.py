@@ -17,25 +17,25 @@ import asyncio
 import random
 from collections.abc import Callable
 
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.exit_records import ExitRecords
-from shoal.node.containers.health import HealthMonitor, health_check
-from shoal.node.containers.instances import ContainerInstance, Instances
-from shoal.node.containers.log_drivers import kept_bytes
-from shoal.node.containers.restart_policy import STEADY_S, backoff_s, starts_again
-from shoal.node.containers.sandbox_builder import JOINED_PREFIX, SandboxBuilder
-from shoal.node.containers.volumes import Volumes
-from shoal.node.errors import NodeError, Unavailable
-from shoal.node.interfaces import Clock
-from shoal.node.model import times
-from shoal.node.model.container import ContainerRecord, Ended, Health
-from shoal.node.model.times import rfc3339
-from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.node.runtime import catalogue
-from shoal.node.runtime.runtime import CANNOT_START_CODE, ProgramSpec, Task, exit_code_of
-from shoal.node.runtime.signals import SIGKILL
-from shoal.node.state.engine_events import Events
-from shoal.node.tasks import TaskScope
+from ..errors import NodeError, Unavailable
+from ..interfaces import Clock
+from ..model import times
+from ..model.container import ContainerRecord, Ended, Health
+from ..model.times import rfc3339
+from ..networks.running_sandbox import RunningSandbox
+from ..runtime import catalogue
+from ..runtime.runtime import CANNOT_START_CODE, ProgramSpec, Task, exit_code_of
+from ..runtime.signals import SIGKILL
+from ..state.engine_events import Events
+from ..tasks import TaskScope
+from .container_records import ContainerRecords
+from .exit_records import ExitRecords
+from .health import HealthMonitor, health_check
+from .instances import ContainerInstance, Instances
+from .log_drivers import kept_bytes
+from .restart_policy import STEADY_S, backoff_s, starts_again
+from .sandbox_builder import JOINED_PREFIX, SandboxBuilder
+from .volumes import Volumes
 
 
 class ContainerSupervisor:

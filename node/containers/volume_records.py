@@ -10,13 +10,14 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from shoal.kvstore.store import Compare, Delete, Put
-from shoal.node.errors import Conflict, InvalidParameter, NotFound
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import NAME_PATTERN
-from shoal.node.model.mount import ANONYMOUS_LABEL, VOLUME_DRIVER, VolumeRecord, VolumeSpec
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.view import View
+
+from ..errors import Conflict, InvalidParameter, NotFound
+from ..model.container import ContainerRecord
+from ..model.ids import NAME_PATTERN
+from ..model.mount import ANONYMOUS_LABEL, VOLUME_DRIVER, VolumeRecord, VolumeSpec
+from ..state import keys
+from ..state.codec import encode
+from ..state.view import View
 
 VOLUMES_MAX = 10_000
 """More than that on one node are refused."""

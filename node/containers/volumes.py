@@ -16,18 +16,19 @@ from pathlib import Path
 from msgspec import structs
 
 from shoal.kvstore.store import Transaction
-from shoal.node.containers.mounts import MountRequest
-from shoal.node.containers.runtimes import Runtimes
-from shoal.node.containers.volume_records import adding, new_volume, removing, users_of
-from shoal.node.errors import Conflict, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import local_id
-from shoal.node.model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord, VolumeSpec
-from shoal.node.model.times import rfc3339
-from shoal.node.state.engine_events import Events
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+
+from ..errors import Conflict, NotFound
+from ..interfaces import Clock
+from ..model.container import ContainerRecord
+from ..model.ids import local_id
+from ..model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord, VolumeSpec
+from ..model.times import rfc3339
+from ..state.engine_events import Events
+from ..state.store_cache import Ledger
+from ..state.view import View
+from .mounts import MountRequest
+from .runtimes import Runtimes
+from .volume_records import adding, new_volume, removing, users_of
 
 
 class Volumes:

@@ -19,12 +19,13 @@ import msgspec
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import OPERATIONS_MAX, VALUE_BYTES_MAX, Delete, Put, Store, Transaction
-from shoal.node.interfaces import Clock
-from shoal.node.model.output import Output
-from shoal.node.runtime.console import Console
-from shoal.node.runtime.runtime import SavedFiles
-from shoal.node.state import keys
-from shoal.node.tasks import TaskScope
+
+from ..interfaces import Clock
+from ..model.output import Output
+from ..runtime.console import Console
+from ..runtime.runtime import SavedFiles
+from ..state import keys
+from ..tasks import TaskScope
 
 VOLUMES = "volumes"
 """The layer with the files of all volumes; the others have the id of their container."""

@@ -9,8 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from shoal.node.model.address import ZERO_MAC, format_ipv4
-from shoal.node.wire import arp, ethernet
+from ..model.address import ZERO_MAC, format_ipv4
+from ..wire import arp, ethernet
 
 AGEING_S = 300.0
 """The default ageing time of the standard, and of Linux."""

@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from shoal.node.datapath.drops import ON_THE_WAY, Drop
-from shoal.node.datapath.observers import Observers
-from shoal.node.interfaces import Channel
-from shoal.node.model.status import DropCount
+from ..interfaces import Channel
+from ..model.status import DropCount
+from .drops import ON_THE_WAY, Drop
+from .observers import Observers
 
 
 @dataclass(slots=True)

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import msgspec
 
-from shoal.node.datapath.drops import Drop
-from shoal.node.interfaces import Channel
+from ..interfaces import Channel
+from .drops import Drop
 
 
 class ObservationPoint(msgspec.Struct, frozen=True, eq=False, gc=False):

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from shoal.node.datapath.drops import Drop
+from .drops import Drop
 
 
 class Role(StrEnum):

@@ -11,10 +11,10 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.hop import ObservationPoint
-from shoal.node.interfaces import Channel
-from shoal.node.wire import vxlan
+from ..interfaces import Channel
+from ..wire import vxlan
+from .drops import Drop
+from .hop import ObservationPoint
 
 Hear = Callable[[float, ObservationPoint, bytes], None]
 """Takes the three parts of a hop. To make an object for each hop would cost too much time (hop.py)."""

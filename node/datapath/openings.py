@@ -7,8 +7,8 @@ passes. So a program that sends to an isolated neighbour gets no answer, and no 
 
 from __future__ import annotations
 
-from shoal.node.datapath.segment import Port
-from shoal.node.wire import ethernet, ipv4
+from ..wire import ethernet, ipv4
+from .segment import Port
 
 _PORTS_BYTES = 4
 _OFFSET_MASK = 0x1FFF

@@ -10,11 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from shoal.node.datapath.address_table import AddressTable, NeighborTable
-from shoal.node.datapath.hop import NOWHERE, ObservationPoint
-from shoal.node.datapath.macvlan import Role
-from shoal.node.datapath.vtep import Vtep
-from shoal.node.interfaces import Channel
+from ..interfaces import Channel
+from .address_table import AddressTable, NeighborTable
+from .hop import NOWHERE, ObservationPoint
+from .macvlan import Role
+from .vtep import Vtep
 
 POINTS_MAX = 8192
 """Observation points that are kept for each direction. When the table is full, all are forgotten."""

@@ -25,17 +25,17 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from shoal.node.datapath import openings
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.hop import ObservationPoint
-from shoal.node.datapath.macvlan import obstacle
-from shoal.node.datapath.segment import Port, Segment
-from shoal.node.datapath.tunnels import Tunnels, untag
-from shoal.node.datapath.vtep import Vtep
-from shoal.node.interfaces import Channel
-from shoal.node.wire import arp, ethernet, vlan
-from shoal.node.wire.malformed import Malformed
+from ..interfaces import Channel
+from ..wire import arp, ethernet, vlan
+from ..wire.malformed import Malformed
+from . import openings
+from .counters import Counters
+from .drops import Drop
+from .hop import ObservationPoint
+from .macvlan import obstacle
+from .segment import Port, Segment
+from .tunnels import Tunnels, untag
+from .vtep import Vtep
 
 WORK_MAX = 4096
 """Frames that can wait in the work list: replies to replies within one call."""

@@ -6,12 +6,12 @@ cable, VNI 1 --> lan --+-- no tag, or tag 0 --> lan
 
 from __future__ import annotations
 
-from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.segment import Segment
-from shoal.node.datapath.vtep import Vtep
-from shoal.node.interfaces import Channel
-from shoal.node.wire import vlan
-from shoal.node.wire.malformed import Malformed
+from ..interfaces import Channel
+from ..wire import vlan
+from ..wire.malformed import Malformed
+from .drops import Drop
+from .segment import Segment
+from .vtep import Vtep
 
 
 class Tunnels:

@@ -13,8 +13,8 @@ from __future__ import annotations
 
 import zlib
 
-from shoal.node.datapath.address_table import AddressTable
-from shoal.node.wire import vlan, vxlan
+from ..wire import vlan, vxlan
+from .address_table import AddressTable
 
 PEERS_MAX = 2048
 FLOWS_MAX = 4096

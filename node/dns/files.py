@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 INTERNAL_SERVER = "127.0.0.11"
 """Where a sandbox's own name server listens."""

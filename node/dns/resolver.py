@@ -29,8 +29,8 @@ import dns.rdatatype
 import dns.rdtypes.ANY.PTR
 import dns.rrset
 
-from shoal.node.dns.outside import is_worth_asking
-from shoal.node.dns.zone import Zone
+from .outside import is_worth_asking
+from .zone import Zone
 
 TIME_TO_LIVE_S = 600
 ANSWER_MIN_BYTES = 512

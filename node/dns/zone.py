@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from shoal.node.errors import Unavailable
+from ..errors import Unavailable
 
 ENDPOINTS_MAX = 65_536
 """The number of addresses in the largest default pool, a /16."""

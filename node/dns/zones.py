@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from shoal.node.dns.zone import Zone
-from shoal.node.model.network import EndpointRecord, NetworkRecord
+from ..model.network import EndpointRecord, NetworkRecord
+from .zone import Zone
 
 _SERVICE = "service of "
 

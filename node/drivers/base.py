@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from shoal.node.model.network import (
+from ..model.network import (
     EndpointOptions,
     EndpointRecord,
     NetworkRecord,
@@ -25,7 +25,7 @@ from shoal.node.model.network import (
     PublishedPort,
     Scope,
 )
-from shoal.node.stack.sandbox import Sandbox
+from ..stack.sandbox import Sandbox
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,16 +13,16 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address
 
-from shoal.node import errors
-from shoal.node.datapath.segment import Port, Segment
-from shoal.node.drivers.base import Driver, JoinInfo
-from shoal.node.drivers.firewall import ISOLATED, NAT, NAT_UNPROTECTED, PROTOCOLS, ROUTED, BridgeRules
-from shoal.node.drivers.machine import Machine
-from shoal.node.drivers.options import announcement_schedule, boolean, check_device_name, mtu, parse_error
-from shoal.node.errors import Failed, Forbidden, InvalidParameter
-from shoal.node.model.ids import short
-from shoal.node.model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec, Scope
-from shoal.node.stack.sandbox import Sandbox
+from .. import errors
+from ..datapath.segment import Port, Segment
+from ..errors import Failed, Forbidden, InvalidParameter
+from ..model.ids import short
+from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec, Scope
+from ..stack.sandbox import Sandbox
+from .base import Driver, JoinInfo
+from .firewall import ISOLATED, NAT, NAT_UNPROTECTED, PROTOCOLS, ROUTED, BridgeRules
+from .machine import Machine
+from .options import announcement_schedule, boolean, check_device_name, mtu, parse_error
 
 NAME_OPTION = "com.docker.network.bridge.name"
 ICC_OPTION = "com.docker.network.bridge.enable_icc"

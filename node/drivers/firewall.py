@@ -16,18 +16,18 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from ipaddress import IPv4Address
 
-from shoal.node.datapath.drops import Drop
-from shoal.node.model.address import ZERO_IPV4
-from shoal.node.model.failpoint import Failpoint, PortFailpoint
-from shoal.node.stack.forward import ForwardedPacket, Refusal
-from shoal.node.stack.interface import LOOPBACK
-from shoal.node.stack.name_sockets import PORT as NAME_SERVER_PORT
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.stack.translation.flow import End, Flow
-from shoal.node.stack.translation.translator import Translator
-from shoal.node.wire import icmp, ipv4
-from shoal.node.wire.ipv4 import Packet
-from shoal.node.wire.tcp import ACK, SYN
+from ..datapath.drops import Drop
+from ..model.address import ZERO_IPV4
+from ..model.failpoint import Failpoint, PortFailpoint
+from ..stack.forward import ForwardedPacket, Refusal
+from ..stack.interface import LOOPBACK
+from ..stack.name_sockets import PORT as NAME_SERVER_PORT
+from ..stack.sandbox import Sandbox
+from ..stack.translation.flow import End, Flow
+from ..stack.translation.translator import Translator
+from ..wire import icmp, ipv4
+from ..wire.ipv4 import Packet
+from ..wire.tcp import ACK, SYN
 
 NAT, NAT_UNPROTECTED, ROUTED, ISOLATED = "nat", "nat-unprotected", "routed", "isolated"
 PROTOCOLS = {"tcp": ipv4.PROTOCOL_TCP, "udp": ipv4.PROTOCOL_UDP}

@@ -15,15 +15,15 @@ from __future__ import annotations
 
 import random
 
-from shoal.node.config import NodeConfig
-from shoal.node.datapath.macvlan import Role
-from shoal.node.datapath.segment import Port, Segment
-from shoal.node.datapath.switchboard import Switchboard
-from shoal.node.datapath.vtep import Vtep
-from shoal.node.drivers.firewall import Firewall
-from shoal.node.interfaces import Channel
-from shoal.node.model.address import address_mac, format_mac, parse_ipv4, parse_mac, random_mac
-from shoal.node.stack.sandbox import Sandbox
+from ..config import NodeConfig
+from ..datapath.macvlan import Role
+from ..datapath.segment import Port, Segment
+from ..datapath.switchboard import Switchboard
+from ..datapath.vtep import Vtep
+from ..interfaces import Channel
+from ..model.address import address_mac, format_mac, parse_ipv4, parse_mac, random_mac
+from ..stack.sandbox import Sandbox
+from .firewall import Firewall
 
 LAN_VNI = 1
 """The VNI of the LAN's frames. They have a UDP port of their own, so overlays may use the same VNI."""

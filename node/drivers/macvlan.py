@@ -13,17 +13,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from shoal.node.datapath.macvlan import Role
-from shoal.node.datapath.segment import Port
-from shoal.node.drivers.base import Driver, JoinInfo
-from shoal.node.drivers.machine import LAN_MTU, Machine
-from shoal.node.drivers.options import announcement_schedule
-from shoal.node.drivers.parents import DUMMY_PREFIX, Parent, Parents
-from shoal.node.errors import Failed
-from shoal.node.model.address import parse_mac
-from shoal.node.model.ids import short
-from shoal.node.model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec, Scope
-from shoal.node.stack.sandbox import Sandbox
+from ..datapath.macvlan import Role
+from ..datapath.segment import Port
+from ..errors import Failed
+from ..model.address import parse_mac
+from ..model.ids import short
+from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec, Scope
+from ..stack.sandbox import Sandbox
+from .base import Driver, JoinInfo
+from .machine import LAN_MTU, Machine
+from .options import announcement_schedule
+from .parents import DUMMY_PREFIX, Parent, Parents
 
 PARENT_OPTION = "parent"
 MODE_OPTION = "macvlan_mode"

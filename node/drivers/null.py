@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shoal.node.drivers.base import Driver
-from shoal.node.errors import Forbidden
-from shoal.node.model.network import NetworkSpec, Scope
+from ..errors import Forbidden
+from ..model.network import NetworkSpec, Scope
+from .base import Driver
 
 
 class NullDriver(Driver):

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from shoal.node.errors import Failed, InvalidParameter
-from shoal.node.stack.neighbors import AnnouncementSchedule
+from ..errors import Failed, InvalidParameter
+from ..stack.neighbors import AnnouncementSchedule
 
 MTU_OPTION = "com.docker.network.driver.mtu"
 ENCRYPTED_OPTION = "encrypted"

@@ -19,16 +19,16 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import IPv4Interface, IPv4Network
 
-from shoal.node import errors
-from shoal.node.datapath.segment import Port, Segment
-from shoal.node.datapath.vtep import Vtep
-from shoal.node.drivers.base import Driver, JoinInfo, Peer
-from shoal.node.drivers.machine import Machine
-from shoal.node.drivers.options import mtu
-from shoal.node.model.address import address_mac, format_mac, parse_cidr, parse_ipv4, parse_mac
-from shoal.node.model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec, Scope
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.wire.vxlan import OVERHEAD_BYTES
+from .. import errors
+from ..datapath.segment import Port, Segment
+from ..datapath.vtep import Vtep
+from ..model.address import address_mac, format_mac, parse_cidr, parse_ipv4, parse_mac
+from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec, Scope
+from ..stack.sandbox import Sandbox
+from ..wire.vxlan import OVERHEAD_BYTES
+from .base import Driver, JoinInfo, Peer
+from .machine import Machine
+from .options import mtu
 
 UNDERLAY_MTU_DEFAULT = 1500
 DIRECT_RETURN_OPTION = "dsr"

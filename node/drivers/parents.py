@@ -11,12 +11,12 @@ import re
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from shoal.node.datapath.macvlan import Role
-from shoal.node.datapath.segment import Port, Segment
-from shoal.node.drivers.machine import LAN_INTERFACE, LAN_MTU, Machine
-from shoal.node.errors import Failed
-from shoal.node.model.address import format_mac
-from shoal.node.wire import vlan
+from ..datapath.macvlan import Role
+from ..datapath.segment import Port, Segment
+from ..errors import Failed
+from ..model.address import format_mac
+from ..wire import vlan
+from .machine import LAN_INTERFACE, LAN_MTU, Machine
 
 DUMMY_PREFIX = "dm-"
 

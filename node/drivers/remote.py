@@ -16,11 +16,8 @@ from ipaddress import IPv4Address, IPv4Interface
 
 import msgspec
 
-from shoal.node.drivers.base import Driver, JoinInfo, Peer
-from shoal.node.drivers.machine import Machine
-from shoal.node.drivers.remote_segments import RemoteSegments
-from shoal.node.errors import Failed, NodeError
-from shoal.node.model.network import (
+from ..errors import Failed, NodeError
+from ..model.network import (
     EndpointOptions,
     EndpointRecord,
     NetworkRecord,
@@ -28,11 +25,14 @@ from shoal.node.model.network import (
     PublishedPort,
     Scope,
 )
-from shoal.node.plugins.compensations import Compensations
-from shoal.node.plugins.network_messages import ROUTE_CONNECTED, StaticRoute
-from shoal.node.plugins.network_plugin import InvalidAnswer, NetworkPlugin
-from shoal.node.plugins.plugin import NETWORK_DRIVER, Plugin
-from shoal.node.stack.sandbox import Sandbox
+from ..plugins.compensations import Compensations
+from ..plugins.network_messages import ROUTE_CONNECTED, StaticRoute
+from ..plugins.network_plugin import InvalidAnswer, NetworkPlugin
+from ..plugins.plugin import NETWORK_DRIVER, Plugin
+from ..stack.sandbox import Sandbox
+from .base import Driver, JoinInfo, Peer
+from .machine import Machine
+from .remote_segments import RemoteSegments
 
 
 class RemoteDriver(Driver):

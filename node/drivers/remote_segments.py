@@ -18,16 +18,16 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 
-from shoal.node.datapath.segment import Port, Segment
-from shoal.node.datapath.vtep import Vtep
-from shoal.node.drivers.base import Peer
-from shoal.node.drivers.firewall import BridgeRules
-from shoal.node.drivers.machine import LAN_MTU, Machine
-from shoal.node.drivers.options import announcement_schedule
-from shoal.node.model.ids import short
-from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.wire.vxlan import OVERHEAD_BYTES
+from ..datapath.segment import Port, Segment
+from ..datapath.vtep import Vtep
+from ..model.ids import short
+from ..model.network import EndpointRecord, NetworkRecord
+from ..stack.sandbox import Sandbox
+from ..wire.vxlan import OVERHEAD_BYTES
+from .base import Peer
+from .firewall import BridgeRules
+from .machine import LAN_MTU, Machine
+from .options import announcement_schedule
 
 
 @dataclass(slots=True)

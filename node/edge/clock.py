@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Callable
 
-from shoal.node.interfaces import Timer
+from ..interfaces import Timer
 
 
 class SystemClock:

@@ -25,41 +25,42 @@ from shoal.kvstore.errors import StoreError
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Store
-from shoal.node.agent import Agent
-from shoal.node.config import NodeConfig
-from shoal.node.datapath.drops import EXPLANATIONS, Drop
-from shoal.node.dependencies import Seams
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
-from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.grpc.chaos import ChaosService
-from shoal.node.edge.grpc.control import GrpcControl, NodeService
-from shoal.node.edge.grpc.inspection import InspectionService, LogService
-from shoal.node.edge.grpc.server import RpcServer, Services
-from shoal.node.edge.http.engine_server import HttpServer
-from shoal.node.edge.http.join_client import joined
-from shoal.node.edge.http.plugin_client import HttpPlugins
-from shoal.node.edge.images.content import DiskContent
-from shoal.node.edge.oci.runtime import CrunRuntime
-from shoal.node.edge.sockets.address_discovery import moved
-from shoal.node.edge.sockets.host_ports import RealOutside
-from shoal.node.edge.sockets.internet import RealInternet
-from shoal.node.edge.sockets.underlay import UdpUnderlay
-from shoal.node.edge.swarm_stores import EtcdStores
-from shoal.node.edge.telemetry.event_log import LogTelemetry
-from shoal.node.edge.telemetry.exporters import Watchers
-from shoal.node.edge.telemetry.log_output import LogOutput
-from shoal.node.edge.telemetry.output_journal import OutputJournals
-from shoal.node.edge.tls.authorization import Admission
-from shoal.node.edge.tls.credentials import credentials_of
-from shoal.node.edge.tls.handshake_errors import check_store
-from shoal.node.errors import InvalidParameter, NodeError
-from shoal.node.interfaces import Channel, Telemetry
-from shoal.node.observe.swarm_events import SwarmEvents
-from shoal.node.rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
-from shoal.node.rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
-from shoal.node.rpc.v1.log_pb2_grpc import add_LogServiceServicer_to_server
-from shoal.node.rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
-from shoal.node.tasks import bug_fields
+
+from ..agent import Agent
+from ..config import NodeConfig
+from ..datapath.drops import EXPLANATIONS, Drop
+from ..dependencies import Seams
+from ..errors import InvalidParameter, NodeError
+from ..interfaces import Channel, Telemetry
+from ..observe.swarm_events import SwarmEvents
+from ..rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
+from ..rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
+from ..rpc.v1.log_pb2_grpc import add_LogServiceServicer_to_server
+from ..rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
+from ..tasks import bug_fields
+from .builtin_images.root_trees import IMAGES_CACHE
+from .clock import SystemClock
+from .grpc.chaos import ChaosService
+from .grpc.control import GrpcControl, NodeService
+from .grpc.inspection import InspectionService, LogService
+from .grpc.server import RpcServer, Services
+from .http.engine_server import HttpServer
+from .http.join_client import joined
+from .http.plugin_client import HttpPlugins
+from .images.content import DiskContent
+from .oci.runtime import CrunRuntime
+from .sockets.address_discovery import moved
+from .sockets.host_ports import RealOutside
+from .sockets.internet import RealInternet
+from .sockets.underlay import UdpUnderlay
+from .swarm_stores import EtcdStores
+from .telemetry.event_log import LogTelemetry
+from .telemetry.exporters import Watchers
+from .telemetry.log_output import LogOutput
+from .telemetry.output_journal import OutputJournals
+from .tls.authorization import Admission
+from .tls.credentials import credentials_of
+from .tls.handshake_errors import check_store
 
 GARBAGE_THRESHOLDS = (20_000, 20, 20)
 """Makes garbage collection rare (gc.set_threshold): nodes create many records, but few cycles."""
@@ -179,7 +180,7 @@ async def _start(
     await calls.start()
     parts.push_async_callback(calls.stop, CALLS_GRACE_S)
     if config.authority is not None:
-        from shoal.node.edge.http.join_server import JoinServer  # slow to import, and needed only to sign
+        from .http.join_server import JoinServer  # slow to import, and needed only to sign
 
         doorway = JoinServer(config, agent.swarm, clock, agent.telemetry)
         await doorway.start()

@@ -15,9 +15,10 @@ from typing import Any
 
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import Store
-from shoal.node.config import AUTHORITIES, NodeConfig
-from shoal.node.errors import Unavailable
-from shoal.node.interfaces import NoSwarmStores
+
+from ..config import AUTHORITIES, NodeConfig
+from ..errors import Unavailable
+from ..interfaces import NoSwarmStores
 
 ANSWER_S = 20.0
 
@@ -47,7 +48,7 @@ class EtcdStores(NoSwarmStores):
 
     def authority(self, name: str) -> str:
         """See SwarmStores."""
-        from shoal.node.edge.tls import x509  # slow to import, and needed only for this
+        from .tls import x509  # slow to import, and needed only for this
 
         return x509.new_authority(name, time.time()).certificate.decode()
 

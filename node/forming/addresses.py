@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Network
 
-from shoal.node.errors import Failed, InvalidParameter
+from ..errors import Failed, InvalidParameter
 
 LISTEN = "listen address must be an IP address or network interface (with optional port number)"
 ADVERTISE = "advertise address must be a non-zero IP address or network interface (with optional port number)"

@@ -19,26 +19,27 @@ from msgspec.structs import replace
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Put, Store, Transaction, absent
-from shoal.node.config import NodeConfig
-from shoal.node.errors import Conflict, Failed, Forbidden, InvalidParameter, Unavailable
-from shoal.node.forming import addresses
-from shoal.node.forming.join_listener import NobodyAnswers, ask_to_join
-from shoal.node.forming.participation import Participation
-from shoal.node.interfaces import Clock, SwarmStores
-from shoal.node.model.facts import SwarmFacts
-from shoal.node.model.ids import swarm_id
-from shoal.node.model.member import NodeRecord, Role
-from shoal.node.model.swarm import Enrolment, SwarmRecord, SwarmSpec
-from shoal.node.model.times import rfc3339
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.state import keys
-from shoal.node.state.codec import Undecodable, decode, encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change
-from shoal.node.swarm import node_changes
-from shoal.node.swarm.settings import UNLOCK_PREFIX, digest
-from shoal.node.swarm.swarm import Swarm
-from shoal.node.tasks import TaskScope
+
+from ..config import NodeConfig
+from ..errors import Conflict, Failed, Forbidden, InvalidParameter, Unavailable
+from ..interfaces import Clock, SwarmStores
+from ..model.facts import SwarmFacts
+from ..model.ids import swarm_id
+from ..model.member import NodeRecord, Role
+from ..model.swarm import Enrolment, SwarmRecord, SwarmSpec
+from ..model.times import rfc3339
+from ..stack.sandbox import Sandbox
+from ..state import keys
+from ..state.codec import Undecodable, decode, encode
+from ..state.store_cache import Ledger
+from ..state.view import Change
+from ..swarm import node_changes
+from ..swarm.settings import UNLOCK_PREFIX, digest
+from ..swarm.swarm import Swarm
+from ..tasks import TaskScope
+from . import addresses
+from .join_listener import NobodyAnswers, ask_to_join
+from .participation import Participation
 
 ALREADY_IN = (
     'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.'

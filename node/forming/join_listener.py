@@ -19,19 +19,19 @@ from typing import TypeVar
 
 import msgspec
 
-from shoal.node.errors import Failed, NodeError, Unavailable
-from shoal.node.forming.addresses import JOIN_PORT
-from shoal.node.interfaces import Clock
-from shoal.node.model.join_token import JoinTokens, fingerprint, parse
-from shoal.node.model.member import Role
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.stack.streams import TcpListener, TcpStream
-from shoal.node.state import refusals
-from shoal.node.state.store_cache import Ledger
-from shoal.node.swarm.joining import NO_TOKEN
-from shoal.node.swarm.membership import Membership
-from shoal.node.swarm.settings import SwarmSettings
-from shoal.node.tasks import TaskScope
+from ..errors import Failed, NodeError, Unavailable
+from ..interfaces import Clock
+from ..model.join_token import JoinTokens, fingerprint, parse
+from ..model.member import Role
+from ..stack.sandbox import Sandbox
+from ..stack.streams import TcpListener, TcpStream
+from ..state import refusals
+from ..state.store_cache import Ledger
+from ..swarm.joining import NO_TOKEN
+from ..swarm.membership import Membership
+from ..swarm.settings import SwarmSettings
+from ..tasks import TaskScope
+from .addresses import JOIN_PORT
 
 MESSAGE_BYTES_MAX = 16 * 1024
 MESSAGE_S = 5.0

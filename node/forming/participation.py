@@ -19,17 +19,18 @@ from functools import partial
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.optional import OptionalStore
 from shoal.kvstore.store import Store
-from shoal.node.forming.join_listener import Entrance
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.member import NodeRecord
-from shoal.node.model.times import rfc3339
-from shoal.node.networks import bootstrap
-from shoal.node.networks.balancers import Balancers
-from shoal.node.networks.lifecycle import NetworkLifecycle
-from shoal.node.services.swarm_services import SwarmServices
-from shoal.node.state.store_cache import Ledger
-from shoal.node.swarm.membership import Membership
-from shoal.node.tasks import TaskScope
+
+from ..interfaces import Clock, Telemetry
+from ..model.member import NodeRecord
+from ..model.times import rfc3339
+from ..networks import bootstrap
+from ..networks.balancers import Balancers
+from ..networks.lifecycle import NetworkLifecycle
+from ..services.swarm_services import SwarmServices
+from ..state.store_cache import Ledger
+from ..swarm.membership import Membership
+from ..tasks import TaskScope
+from .join_listener import Entrance
 
 PATIENCE_S = 1.5
 """How long a node that enters a swarm waits for the store before it continues without."""

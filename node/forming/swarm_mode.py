@@ -7,25 +7,26 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from shoal.kvstore.optional import OptionalStore
-from shoal.node.config import NodeConfig
-from shoal.node.containers.connect import ContainerNetworks
-from shoal.node.containers.containers import Containers
-from shoal.node.containers.instances import Instances
-from shoal.node.forming.formation import Formation
-from shoal.node.forming.join_listener import Entrance
-from shoal.node.forming.participation import Participation
-from shoal.node.images.transfers import Transfers
-from shoal.node.interfaces import Clock, Control, SwarmStores, Telemetry
-from shoal.node.networks.balancers import Balancers
-from shoal.node.networks.lifecycle import NetworkLifecycle
-from shoal.node.networks.routing_mesh import RoutingMesh
-from shoal.node.services.swarm_services import SwarmServices
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.state.store_cache import Ledger
-from shoal.node.swarm.membership import Membership
-from shoal.node.swarm.settings import SwarmSettings
-from shoal.node.swarm.swarm import Swarm
-from shoal.node.tasks import TaskScope
+
+from ..config import NodeConfig
+from ..containers.connect import ContainerNetworks
+from ..containers.containers import Containers
+from ..containers.instances import Instances
+from ..images.transfers import Transfers
+from ..interfaces import Clock, Control, SwarmStores, Telemetry
+from ..networks.balancers import Balancers
+from ..networks.lifecycle import NetworkLifecycle
+from ..networks.routing_mesh import RoutingMesh
+from ..services.swarm_services import SwarmServices
+from ..stack.sandbox import Sandbox
+from ..state.store_cache import Ledger
+from ..swarm.membership import Membership
+from ..swarm.settings import SwarmSettings
+from ..swarm.swarm import Swarm
+from ..tasks import TaskScope
+from .formation import Formation
+from .join_listener import Entrance
+from .participation import Participation
 
 
 @dataclass(slots=True)

@@ -19,10 +19,10 @@ from typing import Any, Protocol
 
 import msgspec
 
-from shoal.node.errors import Failed, Unavailable
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.image import ImageFiles, ImageRecord, Layer
-from shoal.node.model.reference import Reference
+from ..errors import Failed, Unavailable
+from ..model.container import ContainerRecord
+from ..model.image import ImageFiles, ImageRecord, Layer
+from ..model.reference import Reference
 
 Tell = Callable[[dict[str, Any]], Awaitable[None]]
 """Takes a message about progress, as the docker command reads it (moby: pkg/jsonmessage)."""

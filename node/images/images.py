@@ -16,17 +16,18 @@ from collections.abc import Collection, Iterable, Sequence
 from msgspec.structs import replace
 
 from shoal.kvstore.store import Delete, Put, Transaction
-from shoal.node.errors import Conflict, InvalidParameter, NotFound
-from shoal.node.images.content import Content, Unused
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import short
-from shoal.node.model.image import ImageRecord, short_digest
-from shoal.node.model.reference import Reference, parse_reference
-from shoal.node.runtime import catalogue
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.engine_events import Events
-from shoal.node.state.store_cache import Ledger
+
+from ..errors import Conflict, InvalidParameter, NotFound
+from ..model.container import ContainerRecord
+from ..model.ids import short
+from ..model.image import ImageRecord, short_digest
+from ..model.reference import Reference, parse_reference
+from ..runtime import catalogue
+from ..state import keys
+from ..state.codec import encode
+from ..state.engine_events import Events
+from ..state.store_cache import Ledger
+from .content import Content, Unused
 
 IMAGES_MAX = 1_000
 NAMES_MAX = 1_000

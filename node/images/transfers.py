@@ -7,12 +7,12 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.node.errors import InvalidParameter, NotFound, Unavailable
-from shoal.node.images.content import ANONYMOUS, Content, Credentials, RateLimited, Tell
-from shoal.node.images.images import Images
-from shoal.node.model.image import ImageRecord
-from shoal.node.model.reference import Reference, parse_reference
-from shoal.node.runtime import catalogue
+from ..errors import InvalidParameter, NotFound, Unavailable
+from ..model.image import ImageRecord
+from ..model.reference import Reference, parse_reference
+from ..runtime import catalogue
+from .content import ANONYMOUS, Content, Credentials, RateLimited, Tell
+from .images import Images
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 

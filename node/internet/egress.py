@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import random
 
-from shoal.node.chaos.lan_link import LanLink
-from shoal.node.config import NodeConfig
-from shoal.node.containers.host_names import HostNames
-from shoal.node.drivers.machine import Machine
-from shoal.node.interfaces import Internet
-from shoal.node.internet.gateway import Gateway
-from shoal.node.internet.notices import SIMULATED, SWITCHED_OFF, Notices
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.tasks import TaskScope
+from ..chaos.lan_link import LanLink
+from ..config import NodeConfig
+from ..containers.host_names import HostNames
+from ..drivers.machine import Machine
+from ..interfaces import Internet
+from ..stack.sandbox import Sandbox
+from ..tasks import TaskScope
+from .gateway import Gateway
+from .notices import SIMULATED, SWITCHED_OFF, Notices
 
 
 def way_out(

@@ -15,22 +15,22 @@ from collections.abc import Callable
 from functools import partial
 from ipaddress import IPv4Interface
 
-from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.lan_link import LanLink
-from shoal.node.config import NodeConfig
-from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.segment import Port
-from shoal.node.dns.outside import own_answer
-from shoal.node.drivers.machine import LAN_INTERFACE, LAN_MTU, Machine
-from shoal.node.interfaces import Internet, Stream
-from shoal.node.model.address import address_mac, format_ipv4, format_mac, parse_ipv4
-from shoal.node.networks.docker_proxy import join
-from shoal.node.stack.name_sockets import PORT as NAME_SERVER_PORT
-from shoal.node.stack.sandbox import Sandbox, answer_tcp, join_guest
-from shoal.node.tasks import TaskScope, start_task
-from shoal.node.wire import icmp, ipv4, tcp, udp
-from shoal.node.wire.ipv4 import Packet
-from shoal.node.wire.malformed import Malformed
+from ..chaos.faults import Direction
+from ..chaos.lan_link import LanLink
+from ..config import NodeConfig
+from ..datapath.drops import Drop
+from ..datapath.segment import Port
+from ..dns.outside import own_answer
+from ..drivers.machine import LAN_INTERFACE, LAN_MTU, Machine
+from ..interfaces import Internet, Stream
+from ..model.address import address_mac, format_ipv4, format_mac, parse_ipv4
+from ..networks.docker_proxy import join
+from ..stack.name_sockets import PORT as NAME_SERVER_PORT
+from ..stack.sandbox import Sandbox, answer_tcp, join_guest
+from ..tasks import TaskScope, start_task
+from ..wire import icmp, ipv4, tcp, udp
+from ..wire.ipv4 import Packet
+from ..wire.malformed import Malformed
 
 FLOWS_MAX = 4096
 WAITING_MAX = 64

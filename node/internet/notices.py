@@ -9,15 +9,15 @@ from __future__ import annotations
 import weakref
 from ipaddress import IPv4Address
 
-from shoal.node.containers.execs import Execs
-from shoal.node.containers.instances import Instances
-from shoal.node.dns.outside import is_public, question_in
-from shoal.node.model.address import format_ipv4
-from shoal.node.model.output import STDERR, STDOUT
-from shoal.node.runtime.console import Console
-from shoal.node.stack.name_sockets import PORT as NAME_SERVER_PORT
-from shoal.node.wire import ipv4
-from shoal.node.wire.ipv4 import Packet
+from ..containers.execs import Execs
+from ..containers.instances import Instances
+from ..dns.outside import is_public, question_in
+from ..model.address import format_ipv4
+from ..model.output import STDERR, STDOUT
+from ..runtime.console import Console
+from ..stack.name_sockets import PORT as NAME_SERVER_PORT
+from ..wire import ipv4
+from ..wire.ipv4 import Packet
 
 SWITCHED_OFF = "this cluster was started with --no-internet"
 SIMULATED = "a simulated or graded cluster has no internet"

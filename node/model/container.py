@@ -6,10 +6,10 @@ from typing import Any, Literal
 
 import msgspec
 
-from shoal.node.model.ids import short
-from shoal.node.model.image import ImageFiles
-from shoal.node.model.mount import MountPoint
-from shoal.node.model.network import EndpointSpec, PublishedPort
+from .ids import short
+from .image import ImageFiles
+from .mount import MountPoint
+from .network import EndpointSpec, PublishedPort
 
 Status = Literal["created", "running", "paused", "restarting", "removing", "exited", "dead"]
 WaitCondition = Literal["not-running", "next-exit", "removed"]

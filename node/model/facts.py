@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
-from shoal.node.model.join_token import JoinTokens
-from shoal.node.model.member import Member, NodeRecord
-from shoal.node.model.swarm import SwarmSpec
-from shoal.node.model.times import NEVER
+from .join_token import JoinTokens
+from .member import Member, NodeRecord
+from .swarm import SwarmSpec
+from .times import NEVER
 
 ENGINE_VERSION = "28.2.2"
 """The release whose behaviour is simulated."""

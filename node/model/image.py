@@ -18,8 +18,8 @@ import msgspec
 from msgspec import Meta
 from msgspec.structs import replace
 
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.reference import DIGEST
+from ..errors import InvalidParameter
+from .reference import DIGEST
 
 DOCUMENT_BYTES_MAX = 256 * 1024
 LAYERS_MAX = 127

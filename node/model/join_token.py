@@ -13,7 +13,7 @@ import re
 
 import msgspec
 
-from shoal.node.model.member import Role
+from .member import Role
 
 _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 _TOKEN = re.compile(r"SWMTKN-1-([0-9a-z]{50})-([0-9a-z]{25})")

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from shoal.node.model.container import ContainerRecord
+from .container import ContainerRecord
 
 
 def parse_link(text: str) -> tuple[str, str]:

@@ -9,7 +9,7 @@ from typing import Literal
 
 import msgspec
 
-from shoal.node.model.status import DropCount
+from .status import DropCount
 
 LATENCY_BOUNDS_S = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5)
 """Upper bounds of the classes that durations are counted in; one more class takes what is longer."""

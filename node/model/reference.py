@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 DOCKER_HUB = "docker.io"
 NAME_CHARACTERS_MAX = 255

@@ -13,8 +13,8 @@ from typing import Literal
 
 import msgspec
 
-from shoal.node.model.service_spec import ServiceEndpointSpec, ServicePort, ServiceSpec, TaskSpec
-from shoal.node.model.times import NEVER
+from .service_spec import ServiceEndpointSpec, ServicePort, ServiceSpec, TaskSpec
+from .times import NEVER
 
 TaskState = Literal[
     "new",

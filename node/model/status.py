@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from shoal.node.model.network import EndpointRecord
+from .network import EndpointRecord
 
 
 class MemberStatus(msgspec.Struct, frozen=True, kw_only=True):

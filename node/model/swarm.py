@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import msgspec
 
-from shoal.node.model.member import NodeRecord
-from shoal.node.model.service_spec import docker_name
-from shoal.node.model.times import NANOSECONDS
+from .member import NodeRecord
+from .service_spec import docker_name
+from .times import NANOSECONDS
 
 DAY_S = 86_400
 

@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from shoal.node.model.metrics import NodeMetrics, SwarmRole
+from .metrics import NodeMetrics, SwarmRole
 
 ROOT = "shoal"
 TEXT_LENGTH_MAX = 1_000

@@ -16,24 +16,24 @@ import asyncio
 import random
 from collections.abc import Callable
 
-from shoal.node.errors import NodeError
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.address import parse_cidr
-from shoal.node.model.member import NodeRecord
-from shoal.node.model.network import (
+from ..errors import NodeError
+from ..interfaces import Clock, Telemetry
+from ..model.address import parse_cidr
+from ..model.member import NodeRecord
+from ..model.network import (
     BALANCER_PREFIX,
     GATEWAY_BRIDGE,
     INGRESS_SANDBOX,
     EndpointRecord,
     NetworkRecord,
 )
-from shoal.node.model.service import ServiceRecord
-from shoal.node.networks.endpoints import EndpointLifecycle
-from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.node.networks.service_directory import ServiceDirectory
-from shoal.node.stack.balancing_sandbox import BalancingSandbox
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change
+from ..model.service import ServiceRecord
+from ..stack.balancing_sandbox import BalancingSandbox
+from ..state.store_cache import Ledger
+from ..state.view import Change
+from .endpoints import EndpointLifecycle
+from .running_sandbox import RunningSandbox
+from .service_directory import ServiceDirectory
 
 RETRY_S, RETRY_MAX_S = 1.0, 60.0
 """Until the next attempt, after the first failure and after many."""

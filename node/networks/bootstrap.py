@@ -7,17 +7,18 @@ import random
 import msgspec
 
 from shoal.kvstore.store import Compare, Put, Transaction
-from shoal.node.errors import Conflict, Failed, Unavailable
-from shoal.node.interfaces import Clock
-from shoal.node.model.ids import local_id, swarm_id
-from shoal.node.model.network import DEFAULT_BRIDGE, GATEWAY_BRIDGE, PREDEFINED_NAMES, NetworkSpec, Subnet
-from shoal.node.model.times import rfc3339
-from shoal.node.networks.lifecycle import NetworkLifecycle
-from shoal.node.state import keys
-from shoal.node.state.codec import Undecodable, decode, encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.transactions import NewNetwork
 from shoal.stored_formats import RECORD, UnknownFormat
+
+from ..errors import Conflict, Failed, Unavailable
+from ..interfaces import Clock
+from ..model.ids import local_id, swarm_id
+from ..model.network import DEFAULT_BRIDGE, GATEWAY_BRIDGE, PREDEFINED_NAMES, NetworkSpec, Subnet
+from ..model.times import rfc3339
+from ..state import keys
+from ..state.codec import Undecodable, decode, encode
+from ..state.store_cache import Ledger
+from ..state.transactions import NewNetwork
+from .lifecycle import NetworkLifecycle
 
 INGRESS = "ingress"
 RETRY_S = 1.0

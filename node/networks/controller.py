@@ -12,20 +12,20 @@ from typing import TypeAlias
 
 import msgspec
 
-from shoal.node import errors
-from shoal.node.drivers.base import Driver
-from shoal.node.errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
-from shoal.node.interfaces import Clock
-from shoal.node.model.ids import local_id, short, swarm_id
-from shoal.node.model.network import PREDEFINED_NAMES, EndpointRecord, NetworkRecord, NetworkSpec, Scope
-from shoal.node.model.times import rfc3339
-from shoal.node.networks.lifecycle import NetworkLifecycle
-from shoal.node.networks.network_services import ServiceInNetwork, services_in
-from shoal.node.networks.validate_network import validate_network, validate_swarm_name
-from shoal.node.state import transactions
-from shoal.node.state.engine_events import Events
-from shoal.node.swarm.membership import Membership
-from shoal.node.swarm.swarm import NO_SWARM, NOT_A_MANAGER
+from .. import errors
+from ..drivers.base import Driver
+from ..errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
+from ..interfaces import Clock
+from ..model.ids import local_id, short, swarm_id
+from ..model.network import PREDEFINED_NAMES, EndpointRecord, NetworkRecord, NetworkSpec, Scope
+from ..model.times import rfc3339
+from ..state import transactions
+from ..state.engine_events import Events
+from ..swarm.membership import Membership
+from ..swarm.swarm import NO_SWARM, NOT_A_MANAGER
+from .lifecycle import NetworkLifecycle
+from .network_services import ServiceInNetwork, services_in
+from .validate_network import validate_network, validate_swarm_name
 
 RESERVES_NOTHING = "A swarm forgets auxiliary addresses, as Docker's does: containers may get them"
 WORKER = (

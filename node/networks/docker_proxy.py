@@ -14,14 +14,14 @@ import asyncio
 import contextlib
 import errno
 
-from shoal.node.interfaces import Clock, Conversation, Stream
-from shoal.node.model.address import parse_ipv4
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.stack.sockets import TextAddress, UdpSocket
-from shoal.node.stack.streams import TcpStream
-from shoal.node.stack.translation.flow import End, Flow
-from shoal.node.tasks import TaskScope, start_task
-from shoal.node.wire.ipv4 import PROTOCOL_TCP, PROTOCOL_UDP
+from ..interfaces import Clock, Conversation, Stream
+from ..model.address import parse_ipv4
+from ..stack.sandbox import Sandbox
+from ..stack.sockets import TextAddress, UdpSocket
+from ..stack.streams import TcpStream
+from ..stack.translation.flow import End, Flow
+from ..tasks import TaskScope, start_task
+from ..wire.ipv4 import PROTOCOL_TCP, PROTOCOL_UDP
 
 CLIENTS_MAX = 4096
 BACKLOG = 4096

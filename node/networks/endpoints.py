@@ -23,13 +23,14 @@ from dataclasses import replace
 import msgspec
 
 from shoal.kvstore.store import Transaction
-from shoal.node.dns.zones import Zones
-from shoal.node.drivers.base import Driver, JoinInfo
-from shoal.node.drivers.bridge import BridgeDriver
-from shoal.node.errors import Forbidden, Unavailable
-from shoal.node.model.container import ContainerRecord, dns_names
-from shoal.node.model.ids import local_id, short
-from shoal.node.model.network import (
+
+from ..dns.zones import Zones
+from ..drivers.base import Driver, JoinInfo
+from ..drivers.bridge import BridgeDriver
+from ..errors import Forbidden, Unavailable
+from ..model.container import ContainerRecord, dns_names
+from ..model.ids import local_id, short
+from ..model.network import (
     BALANCER_PREFIX,
     DEFAULT_BRIDGE,
     GATEWAY_BRIDGE,
@@ -40,16 +41,16 @@ from shoal.node.model.network import (
     EndpointSpec,
     NetworkRecord,
 )
-from shoal.node.networks import interfaces
-from shoal.node.networks.ipam_drivers import IpamDrivers
-from shoal.node.networks.port_requests import exposed_ports, requested_ports
-from shoal.node.networks.running_sandbox import Attachment, RunningSandbox
-from shoal.node.plugins.compensations import Compensations
-from shoal.node.state import transactions
-from shoal.node.state.engine_events import Events
-from shoal.node.state.ipam import AddressReservations
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+from ..plugins.compensations import Compensations
+from ..state import transactions
+from ..state.engine_events import Events
+from ..state.ipam import AddressReservations
+from ..state.store_cache import Ledger
+from ..state.view import View
+from . import interfaces
+from .ipam_drivers import IpamDrivers
+from .port_requests import exposed_ports, requested_ports
+from .running_sandbox import Attachment, RunningSandbox
 
 NO_SPEC = EndpointSpec()
 

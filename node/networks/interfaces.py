@@ -8,12 +8,12 @@ from __future__ import annotations
 import random
 from ipaddress import IPv4Address
 
-from shoal.node.drivers.options import check_device_name
-from shoal.node.errors import Failed, InvalidParameter
-from shoal.node.model.network import EndpointSpec, NetworkRecord
-from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.node.networks.validate_endpoint import INTERFACE_OPTION
-from shoal.node.stack.interface import LOOPBACK
+from ..drivers.options import check_device_name
+from ..errors import Failed, InvalidParameter
+from ..model.network import EndpointSpec, NetworkRecord
+from ..stack.interface import LOOPBACK
+from .running_sandbox import RunningSandbox
+from .validate_endpoint import INTERFACE_OPTION
 
 PREFIX_OPTION = "com.docker.network.container_iface_prefix"
 """Bridge option: the prefix of interface names, else "eth" (moby: libnetwork/netlabel/labels.go)."""

@@ -13,10 +13,10 @@ from ipaddress import IPv4Address, IPv4Network
 
 import msgspec
 
-from shoal.node.errors import InvalidParameter, NodeError
-from shoal.node.interfaces import Telemetry
-from shoal.node.model.address import format_mac, random_mac
-from shoal.node.model.network import (
+from ..errors import InvalidParameter, NodeError
+from ..interfaces import Telemetry
+from ..model.address import format_mac, random_mac
+from ..model.network import (
     ANY_SUBNET,
     DEFAULT_IPAM,
     NULL_IPAM,
@@ -25,11 +25,11 @@ from shoal.node.model.network import (
     NetworkSpec,
     Subnet,
 )
-from shoal.node.plugins.compensations import Compensations
-from shoal.node.plugins.ipam_plugin import MAC_LABEL, IpamPlugin, Owner
-from shoal.node.plugins.plugin import PluginTable
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.transactions import NewNetwork
+from ..plugins.compensations import Compensations
+from ..plugins.ipam_plugin import MAC_LABEL, IpamPlugin, Owner
+from ..plugins.plugin import PluginTable
+from ..state.store_cache import Ledger
+from ..state.transactions import NewNetwork
 
 WITHOUT_ADDRESSES = ("host", "null")
 """Network drivers that have no subnets."""

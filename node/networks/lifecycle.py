@@ -17,16 +17,17 @@ from collections.abc import Mapping
 import msgspec
 
 from shoal.kvstore.store import Transaction
-from shoal.node.drivers.base import Driver, DriverTable
-from shoal.node.errors import NodeError, Unavailable
-from shoal.node.model.network import NetworkRecord, NetworkSpec
-from shoal.node.networks.ipam_drivers import IpamDrivers
-from shoal.node.plugins.compensations import Compensations
-from shoal.node.state import transactions
-from shoal.node.state.ipam import DefaultPools
-from shoal.node.state.store_cache import ATTEMPTS_MAX, Ledger
-from shoal.node.state.transactions import NewNetwork
-from shoal.node.state.view import View
+
+from ..drivers.base import Driver, DriverTable
+from ..errors import NodeError, Unavailable
+from ..model.network import NetworkRecord, NetworkSpec
+from ..plugins.compensations import Compensations
+from ..state import transactions
+from ..state.ipam import DefaultPools
+from ..state.store_cache import ATTEMPTS_MAX, Ledger
+from ..state.transactions import NewNetwork
+from ..state.view import View
+from .ipam_drivers import IpamDrivers
 
 
 class Overtaken(Exception):

@@ -12,12 +12,12 @@ from __future__ import annotations
 
 import asyncio
 
-from shoal.node.dns.resolver import Forward, Resolver, failure, is_final, refusal
-from shoal.node.model.failpoint import Disruption, Failpoint
-from shoal.node.stack.name_sockets import ByteStream, NameSockets
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.stack.sockets import TextAddress
-from shoal.node.tasks import TaskScope, report_bug
+from ..dns.resolver import Forward, Resolver, failure, is_final, refusal
+from ..model.failpoint import Disruption, Failpoint
+from ..stack.name_sockets import ByteStream, NameSockets
+from ..stack.sandbox import Sandbox
+from ..stack.sockets import TextAddress
+from ..tasks import TaskScope, report_bug
 
 FORWARD_S = 4.0
 """How long each server may take."""

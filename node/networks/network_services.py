@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.model.service import ServiceRecord
-from shoal.node.state.view import View
+from ..model.network import EndpointRecord, NetworkRecord
+from ..model.service import ServiceRecord
+from ..state.view import View
 
 
 class ServiceInNetwork(NamedTuple):

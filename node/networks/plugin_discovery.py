@@ -12,16 +12,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 
-from shoal.node.drivers.base import DriverTable
-from shoal.node.drivers.remote import RemoteDriver
-from shoal.node.errors import NodeError
-from shoal.node.interfaces import Telemetry
-from shoal.node.model.member import Member
-from shoal.node.model.network import NetworkRecord
-from shoal.node.networks.ipam_drivers import IpamDrivers
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change
-from shoal.node.tasks import TaskScope
+from ..drivers.base import DriverTable
+from ..drivers.remote import RemoteDriver
+from ..errors import NodeError
+from ..interfaces import Telemetry
+from ..model.member import Member
+from ..model.network import NetworkRecord
+from ..state.store_cache import Ledger
+from ..state.view import Change
+from ..tasks import TaskScope
+from .ipam_drivers import IpamDrivers
 
 
 class PluginDiscovery:

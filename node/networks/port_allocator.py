@@ -7,8 +7,8 @@ addresses is taken on all IPv6 addresses too, but not the other way round.
 
 from __future__ import annotations
 
-from shoal.node.errors import Failed
-from shoal.node.model.network import ANY_IPV4, ANY_IPV6, PortRequest
+from ..errors import Failed
+from ..model.network import ANY_IPV4, ANY_IPV6, PortRequest
 
 _EVERYWHERE = (ANY_IPV4, ANY_IPV6)
 

@@ -19,23 +19,23 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from shoal.node.drivers.base import Driver
-from shoal.node.drivers.bridge import BINDING_OPTION, MODE_OPTION
-from shoal.node.drivers.firewall import PROTOCOLS, ROUTED
-from shoal.node.drivers.machine import Machine
-from shoal.node.drivers.remote import RemoteDriver
-from shoal.node.errors import Failed
-from shoal.node.interfaces import Clock, Closable, Conversation, HostPort, Outside
-from shoal.node.model.address import parse_ipv4
-from shoal.node.model.container import ContainerRecord, ContainerSpec
-from shoal.node.model.network import ANY_IPV4, ANY_IPV6, NetworkRecord, PortRequest, PublishedPort
-from shoal.node.networks.docker_proxy import Datagrams, Proxy, RealWorldProxy, TcpProxy, UdpProxy
-from shoal.node.networks.port_allocator import PortAllocator
-from shoal.node.networks.port_requests import exposed_ports, is_exact, requested_ports
-from shoal.node.networks.running_sandbox import Attachment, RunningSandbox
-from shoal.node.stack.errors import os_error
-from shoal.node.stack.sockets import Connect, Expose, TextAddress
-from shoal.node.tasks import TaskScope
+from ..drivers.base import Driver
+from ..drivers.bridge import BINDING_OPTION, MODE_OPTION
+from ..drivers.firewall import PROTOCOLS, ROUTED
+from ..drivers.machine import Machine
+from ..drivers.remote import RemoteDriver
+from ..errors import Failed
+from ..interfaces import Clock, Closable, Conversation, HostPort, Outside
+from ..model.address import parse_ipv4
+from ..model.container import ContainerRecord, ContainerSpec
+from ..model.network import ANY_IPV4, ANY_IPV6, NetworkRecord, PortRequest, PublishedPort
+from ..stack.errors import os_error
+from ..stack.sockets import Connect, Expose, TextAddress
+from ..tasks import TaskScope
+from .docker_proxy import Datagrams, Proxy, RealWorldProxy, TcpProxy, UdpProxy
+from .port_allocator import PortAllocator
+from .port_requests import exposed_ports, is_exact, requested_ports
+from .running_sandbox import Attachment, RunningSandbox
 
 TRIES_MAX = 100
 """How many free ports are tried if any will do. The engine tries ten, but has its machine for itself."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shoal.node.errors import Failed
-from shoal.node.model.container import ContainerSpec
-from shoal.node.model.network import PortRequest
+from ..errors import Failed
+from ..model.container import ContainerSpec
+from ..model.network import PortRequest
 
 PORTS_MAX = 4096
 """At most so many ports of one container are published."""

@@ -14,20 +14,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from shoal.node.dns.zones import Zones
-from shoal.node.drivers.base import Driver, Peer
-from shoal.node.drivers.machine import Machine
-from shoal.node.errors import Failed, NodeError, Unavailable
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.member import Member
-from shoal.node.model.network import INGRESS_SANDBOX, EndpointRecord, NetworkRecord
-from shoal.node.model.service import ServiceRecord, TaskRecord, TaskStatusRecord
-from shoal.node.networks.endpoints import EndpointLifecycle
-from shoal.node.networks.service_directory import ServiceDirectory
-from shoal.node.state import keys, transactions
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change
-from shoal.node.swarm import node_changes
+from ..dns.zones import Zones
+from ..drivers.base import Driver, Peer
+from ..drivers.machine import Machine
+from ..errors import Failed, NodeError, Unavailable
+from ..interfaces import Clock, Telemetry
+from ..model.member import Member
+from ..model.network import INGRESS_SANDBOX, EndpointRecord, NetworkRecord
+from ..model.service import ServiceRecord, TaskRecord, TaskStatusRecord
+from ..state import keys, transactions
+from ..state.store_cache import Ledger
+from ..state.view import Change
+from ..swarm import node_changes
+from .endpoints import EndpointLifecycle
+from .service_directory import ServiceDirectory
 
 SWEEP_INTERVAL_S = 1.0
 

@@ -12,11 +12,11 @@ import asyncio
 import os
 from collections.abc import Callable
 
-from shoal.node.interfaces import Clock, HostPort, Telemetry
-from shoal.node.model.network import ANY_IPV4
-from shoal.node.networks.balancers import Balancers
-from shoal.node.networks.port_mapper import PortMapper
-from shoal.node.networks.service_directory import OpenPort, ServiceDirectory
+from ..interfaces import Clock, HostPort, Telemetry
+from ..model.network import ANY_IPV4
+from .balancers import Balancers
+from .port_mapper import PortMapper
+from .service_directory import OpenPort, ServiceDirectory
 
 RETRY_S = 5.0
 """Until the next attempt to open a port that a container has."""

@@ -5,12 +5,12 @@ from __future__ import annotations
 import random
 from dataclasses import dataclass
 
-from shoal.node.dns.resolver import Resolver, ZoneLink
-from shoal.node.dns.zone import Zone
-from shoal.node.model.failpoint import Failpoint, no_fault
-from shoal.node.model.network import EndpointRecord, EndpointSpec, NetworkRecord
-from shoal.node.networks.name_server import NameServer
-from shoal.node.stack.sandbox import Sandbox
+from ..dns.resolver import Resolver, ZoneLink
+from ..dns.zone import Zone
+from ..model.failpoint import Failpoint, no_fault
+from ..model.network import EndpointRecord, EndpointSpec, NetworkRecord
+from ..stack.sandbox import Sandbox
+from .name_server import NameServer
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,16 +14,16 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from shoal.node.dns.zones import Zones
-from shoal.node.drivers.firewall import PROTOCOLS
-from shoal.node.model.address import parse_ipv4
-from shoal.node.model.failpoint import Failpoint, no_fault
-from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.model.service import ServiceRecord, TaskRecord
-from shoal.node.stack.balancing_sandbox import BalancingSandbox
-from shoal.node.stack.translation.back_ends import BackEnds
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+from ..dns.zones import Zones
+from ..drivers.firewall import PROTOCOLS
+from ..model.address import parse_ipv4
+from ..model.failpoint import Failpoint, no_fault
+from ..model.network import EndpointRecord, NetworkRecord
+from ..model.service import ServiceRecord, TaskRecord
+from ..stack.balancing_sandbox import BalancingSandbox
+from ..stack.translation.back_ends import BackEnds
+from ..state.store_cache import Ledger
+from ..state.view import View
 
 
 class OpenPort(NamedTuple):

@@ -9,9 +9,9 @@ import re
 from collections.abc import Iterable
 from ipaddress import AddressValueError, IPv4Address, IPv4Network
 
-from shoal.node.errors import InvalidParameter, combined
-from shoal.node.model.address import parse_mac
-from shoal.node.model.network import PREDEFINED_NAMES, EndpointSpec, NetworkRecord, Subnet
+from ..errors import InvalidParameter, combined
+from ..model.address import parse_mac
+from ..model.network import PREDEFINED_NAMES, EndpointSpec, NetworkRecord, Subnet
 
 INTERFACE_OPTION = "com.docker.network.endpoint.ifname"
 SYSCTLS_OPTION = "com.docker.network.endpoint.sysctls"

@@ -11,11 +11,11 @@ import re
 from collections.abc import Iterator
 from ipaddress import AddressValueError, IPv4Address, IPv4Network, ip_address
 
-from shoal.node import errors
-from shoal.node.drivers.options import ENCRYPTED_OPTION, announcement_schedule
-from shoal.node.errors import Forbidden, InvalidParameter, combined
-from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.node.state import refusals
+from .. import errors
+from ..drivers.options import ENCRYPTED_OPTION, announcement_schedule
+from ..errors import Forbidden, InvalidParameter, combined
+from ..model.network import NetworkSpec, Subnet
+from ..state import refusals
 
 OPERATOR_FIELDS = (
     "configuration network can only contain network specific fields. Network operator fields like "

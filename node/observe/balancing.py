@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 
-from shoal.node.model.address import format_ipv4
-from shoal.node.model.status import BackEndRow
-from shoal.node.stack.balancing_sandbox import BalancingSandbox
-from shoal.node.stack.translation.balancer import Balancer
-from shoal.node.wire import ipv4
+from ..model.address import format_ipv4
+from ..model.status import BackEndRow
+from ..stack.balancing_sandbox import BalancingSandbox
+from ..stack.translation.balancer import Balancer
+from ..wire import ipv4
 
 PROTOCOLS = {ipv4.PROTOCOL_TCP: "tcp", ipv4.PROTOCOL_UDP: "udp"}
 

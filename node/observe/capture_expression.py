@@ -13,9 +13,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeVar
 
-from shoal.node.model.address import parse_cidr, parse_ipv4
-from shoal.node.wire import arp, ethernet, ipv4
-from shoal.node.wire.malformed import Malformed
+from ..model.address import parse_cidr, parse_ipv4
+from ..wire import arp, ethernet, ipv4
+from ..wire.malformed import Malformed
 
 WORDS_MAX = 100
 SERVICES = {"ssh": 22, "domain": 53, "http": 80, "https": 443, "iperf3": 5201}

@@ -15,19 +15,19 @@ from collections.abc import Callable, Iterable
 from itertools import compress
 from operator import is_, not_
 
-from shoal.node.config import NodeConfig
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.datapath import hop
-from shoal.node.datapath.segment import Segment
-from shoal.node.datapath.switchboard import Switchboard
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.interfaces import Channel, Clock
-from shoal.node.model.address import parse_ipv4, parse_mac
-from shoal.node.model.capture import CaptureFilter, CaptureInterface, CapturePoint, Caught, Outer
-from shoal.node.model.ids import short
-from shoal.node.observe.capture_expression import ExpressionError, Test, parse, subject
-from shoal.node.state.store_cache import Ledger
-from shoal.node.swarm.address_book import LAN
+from ..config import NodeConfig
+from ..containers.container_records import ContainerRecords
+from ..datapath import hop
+from ..datapath.segment import Segment
+from ..datapath.switchboard import Switchboard
+from ..errors import InvalidParameter, NotFound
+from ..interfaces import Channel, Clock
+from ..model.address import parse_ipv4, parse_mac
+from ..model.capture import CaptureFilter, CaptureInterface, CapturePoint, Caught, Outer
+from ..model.ids import short
+from ..state.store_cache import Ledger
+from ..swarm.address_book import LAN
+from .capture_expression import ExpressionError, Test, parse, subject
 
 FRAMES_WAITING_MAX = 16_384
 """Frames kept for a reader that does not keep up."""

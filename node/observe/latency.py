@@ -11,8 +11,9 @@ from contextlib import contextmanager
 
 from shoal.kvstore.store import Store
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
-from shoal.node.interfaces import Clock, Control, ControlHandler
-from shoal.node.model.metrics import LATENCY_BOUNDS_S, Latency
+
+from ..interfaces import Clock, Control, ControlHandler
+from ..model.metrics import LATENCY_BOUNDS_S, Latency
 
 
 class Stopwatch:

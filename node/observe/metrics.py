@@ -6,14 +6,14 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.metrics import Frames, NodeMetrics
-from shoal.node.model.times import stamp
-from shoal.node.observe.latency import Stopwatch
-from shoal.node.state.service_index import ServiceIndex
-from shoal.node.state.store_cache import Ledger
-from shoal.node.swarm.membership import Membership
+from ..datapath.counters import Counters
+from ..interfaces import Clock, Telemetry
+from ..model.metrics import Frames, NodeMetrics
+from ..model.times import stamp
+from ..state.service_index import ServiceIndex
+from ..state.store_cache import Ledger
+from ..swarm.membership import Membership
+from .latency import Stopwatch
 
 LOOK_S = 1.0
 QUIET_LOOKS = 10

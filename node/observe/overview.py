@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass
 
-from shoal.node.containers.instances import Instances
-from shoal.node.drivers.machine import LAN_INTERFACE
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.network import NetworkRecord
-from shoal.node.model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
-from shoal.node.observe.status import StatusReader
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.state.store_cache import Ledger
-from shoal.node.swarm.address_book import LAN
+from ..containers.instances import Instances
+from ..drivers.machine import LAN_INTERFACE
+from ..model.container import ContainerRecord
+from ..model.network import NetworkRecord
+from ..model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
+from ..stack.sandbox import Sandbox
+from ..state.store_cache import Ledger
+from ..swarm.address_book import LAN
+from .status import StatusReader
 
 SERVICE_LABEL = "com.docker.swarm.service.name"
 

@@ -7,17 +7,17 @@ from dataclasses import dataclass
 
 import msgspec
 
-from shoal.node.config import NodeConfig
-from shoal.node.containers.container_records import ContainerRecords
-from shoal.node.containers.instances import Instances
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.segment import Segment
-from shoal.node.datapath.switchboard import Switchboard
-from shoal.node.dns.zones import Zones
-from shoal.node.errors import NotFound
-from shoal.node.interfaces import Clock, HostPort, Outside
-from shoal.node.model.address import format_ipv4, format_mac
-from shoal.node.model.status import (
+from ..config import NodeConfig
+from ..containers.container_records import ContainerRecords
+from ..containers.instances import Instances
+from ..datapath.counters import Counters
+from ..datapath.segment import Segment
+from ..datapath.switchboard import Switchboard
+from ..dns.zones import Zones
+from ..errors import NotFound
+from ..interfaces import Clock, HostPort, Outside
+from ..model.address import format_ipv4, format_mac
+from ..model.status import (
     CheckerState,
     DropCount,
     ForwardingRow,
@@ -29,14 +29,14 @@ from shoal.node.model.status import (
     SegmentTables,
     StoredItem,
 )
-from shoal.node.networks.balancers import Balancers
-from shoal.node.networks.port_mapper import PortMapper
-from shoal.node.observe.balancing import back_ends
-from shoal.node.observe.balancing import rows as balancing_rows
-from shoal.node.stack.balancing_sandbox import BalancingSandbox
-from shoal.node.state import keys
-from shoal.node.state.store_cache import Ledger
-from shoal.node.swarm.membership import MemberHealth, Membership
+from ..networks.balancers import Balancers
+from ..networks.port_mapper import PortMapper
+from ..stack.balancing_sandbox import BalancingSandbox
+from ..state import keys
+from ..state.store_cache import Ledger
+from ..swarm.membership import MemberHealth, Membership
+from .balancing import back_ends
+from .balancing import rows as balancing_rows
 
 TUNNEL = "tunnel"
 """The port of a forwarding row that leads to other nodes."""

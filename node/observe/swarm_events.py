@@ -8,11 +8,11 @@ can be laid side by side; what was there when the node came is told as numbers.
 
 from __future__ import annotations
 
-from shoal.node.interfaces import Telemetry
-from shoal.node.model.member import Member
-from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change
+from ..interfaces import Telemetry
+from ..model.member import Member
+from ..model.network import EndpointRecord, NetworkRecord
+from ..state.store_cache import Ledger
+from ..state.view import Change
 
 
 class SwarmEvents:

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 
 import msgspec
 
-from shoal.node.config import NodeConfig
-from shoal.node.containers.runtimes import Runtimes
-from shoal.node.drivers.base import Driver
-from shoal.node.model.facts import ARCHITECTURE, CPUS, MEMORY_BYTES, NodeFacts
-from shoal.node.state.unreadable import UnreadableRecords
+from ..config import NodeConfig
+from ..containers.runtimes import Runtimes
+from ..drivers.base import Driver
+from ..model.facts import ARCHITECTURE, CPUS, MEMORY_BYTES, NodeFacts
+from ..state.unreadable import UnreadableRecords
 
 OPERATING_SYSTEM = "Shoal (a simulated Docker host)"
 KERNEL = "0.0.0-shoal"

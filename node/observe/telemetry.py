@@ -13,9 +13,9 @@ from collections.abc import Mapping
 
 import msgspec
 
-from shoal.node.config import NodeConfig
-from shoal.node.model.metrics import NodeMetrics
-from shoal.node.model.telemetry import Message, NodeState, Recent, TelemetryEvent, Value, cut, topic
+from ..config import NodeConfig
+from ..model.metrics import NodeMetrics
+from ..model.telemetry import Message, NodeState, Recent, TelemetryEvent, Value, cut, topic
 
 METRICS_S = 5.0
 RECENT_MAX = 50

@@ -24,14 +24,15 @@ from collections.abc import KeysView, Mapping
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Delete, Put, Transaction, absent
-from shoal.node.errors import Failed, Unavailable
-from shoal.node.interfaces import Clock, PluginUnavailable, Telemetry
-from shoal.node.model.compensation import Call, CompensationRecord
-from shoal.node.plugins.plugin import PluginMethodMissing, PluginRefused, PluginTable
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+
+from ..errors import Failed, Unavailable
+from ..interfaces import Clock, PluginUnavailable, Telemetry
+from ..model.compensation import Call, CompensationRecord
+from ..state import keys
+from ..state.codec import encode
+from ..state.store_cache import Ledger
+from ..state.view import View
+from .plugin import PluginMethodMissing, PluginRefused, PluginTable
 
 COMPENSATIONS_MAX = 4096
 """With more than that, something is badly wrong with a plugin, and no plugin is asked for more."""

@@ -11,8 +11,8 @@ import base64
 from collections.abc import Iterable
 from typing import Any
 
-from shoal.node.model.address import parse_mac
-from shoal.node.model.network import EndpointOptions, NetworkRecord, PublishedPort
+from ..model.address import parse_mac
+from ..model.network import EndpointOptions, NetworkRecord, PublishedPort
 
 LABEL = "com.docker.network."
 PORT_MAP = LABEL + "portmap"

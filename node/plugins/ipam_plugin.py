@@ -17,12 +17,12 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.errors import Failed, InvalidParameter, NodeError, Unavailable
-from shoal.node.model.compensation import Call
-from shoal.node.model.network import NetworkRecord, NetworkSpec, Scope, Subnet
-from shoal.node.plugins.compensations import Compensations
-from shoal.node.plugins.network_messages import check_cidr
-from shoal.node.plugins.plugin import IPAM_DRIVER, Plugin
+from ..errors import Failed, InvalidParameter, NodeError, Unavailable
+from ..model.compensation import Call
+from ..model.network import NetworkRecord, NetworkSpec, Scope, Subnet
+from .compensations import Compensations
+from .network_messages import check_cidr
+from .plugin import IPAM_DRIVER, Plugin
 
 GATEWAY_LABEL = "com.docker.network.gateway"
 MAC_LABEL = "com.docker.network.endpoint.macaddress"

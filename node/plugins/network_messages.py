@@ -10,7 +10,7 @@ from ipaddress import IPv4Address, IPv4Interface
 
 import msgspec
 
-from shoal.node.model.address import is_group, parse_mac
+from ..model.address import is_group, parse_mac
 
 ROUTE_NEXT_HOP, ROUTE_CONNECTED = 0, 1
 ROUTES_MAX = 256

@@ -12,10 +12,10 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from shoal.node.errors import Failed
-from shoal.node.model.compensation import Call
-from shoal.node.model.ids import short
-from shoal.node.model.network import (
+from ..errors import Failed
+from ..model.compensation import Call
+from ..model.ids import short
+from ..model.network import (
     EndpointOptions,
     EndpointRecord,
     NetworkRecord,
@@ -23,17 +23,17 @@ from shoal.node.model.network import (
     PublishedPort,
     Subnet,
 )
-from shoal.node.plugins import endpoint_options
-from shoal.node.plugins.compensations import Compensations
-from shoal.node.plugins.endpoint_options import LABEL
-from shoal.node.plugins.network_messages import (
+from . import endpoint_options
+from .compensations import Compensations
+from .endpoint_options import LABEL
+from .network_messages import (
     Allocated,
     Capabilities,
     EndpointCreated,
     EndpointJoined,
     GatewayCheck,
 )
-from shoal.node.plugins.plugin import NETWORK_DRIVER, Plugin, PluginMethodMissing, PluginRefused, Response
+from .plugin import NETWORK_DRIVER, Plugin, PluginMethodMissing, PluginRefused, Response
 
 LOCAL_SPACE, GLOBAL_SPACE = "LocalDefault", "GlobalDefault"
 """Names of the engine's own address spaces."""

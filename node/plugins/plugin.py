@@ -21,10 +21,10 @@ from weakref import WeakValueDictionary
 
 import msgspec
 
-from shoal.node import errors
-from shoal.node.errors import Failed, NotFound
-from shoal.node.interfaces import ANSWER_BYTES_MAX, Clock, PluginResponse, Plugins, PluginUnavailable
-from shoal.node.model.compensation import Call
+from .. import errors
+from ..errors import Failed, NotFound
+from ..interfaces import ANSWER_BYTES_MAX, Clock, PluginResponse, Plugins, PluginUnavailable
+from ..model.compensation import Call
 
 NETWORK_DRIVER = "NetworkDriver"
 IPAM_DRIVER = "IpamDriver"

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from shoal.node.programs import system, text, web
-from shoal.node.programs.ip import conntrack, ip
-from shoal.node.programs.netcat import netcat
-from shoal.node.programs.ping import ping, traceroute
-from shoal.node.programs.resolve import getent, nslookup
-from shoal.node.programs.shell.shell import shell
-from shoal.node.programs.table import PROGRAMS, find, perform
-from shoal.node.programs.web import wget
+from . import system, text, web
+from .ip import conntrack, ip
+from .netcat import netcat
+from .ping import ping, traceroute
+from .resolve import getent, nslookup
+from .shell.shell import shell
+from .table import PROGRAMS, find, perform
+from .web import wget
 
 __all__ = ["find", "perform"]
 

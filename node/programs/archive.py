@@ -11,11 +11,11 @@ import stat
 import tarfile
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.mount import VolumeRecord
-from shoal.node.programs.files import FILES_BYTES_MAX, Files, NoSpace, Special
-from shoal.node.runtime.runtime import Change, PathStat
+from ..errors import InvalidParameter, NotFound
+from ..interfaces import Clock
+from ..model.mount import VolumeRecord
+from ..runtime.runtime import Change, PathStat
+from .files import FILES_BYTES_MAX, Files, NoSpace, Special
 
 MEMBERS_MAX = 10_000
 DIRECTORY_MODE = 0o755

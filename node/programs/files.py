@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 
-from shoal.node.model.mount import MountPoint
+from ..model.mount import MountPoint
 
 FILES_BYTES_MAX = 1_048_576
 """The most that the programs of one container may write altogether."""

@@ -5,12 +5,12 @@ conntrack: shows and ends the connections that a host translates.
 
 from __future__ import annotations
 
-from shoal.node.model.address import format_ipv4, parse_ipv4
-from shoal.node.programs.options import Refusal
-from shoal.node.programs.process import Process
-from shoal.node.stack.inspect import InterfaceView, NeighborView, RouteView
-from shoal.node.stack.translation.flow import Flow
-from shoal.node.wire import ipv4
+from ..model.address import format_ipv4, parse_ipv4
+from ..stack.inspect import InterfaceView, NeighborView, RouteView
+from ..stack.translation.flow import Flow
+from ..wire import ipv4
+from .options import Refusal
+from .process import Process
 
 PROTOCOLS = {"icmp": ipv4.PROTOCOL_ICMP, "tcp": ipv4.PROTOCOL_TCP, "udp": ipv4.PROTOCOL_UDP}
 _OBJECTS = ("address", "link", "route", "neighbour")

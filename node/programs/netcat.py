@@ -9,11 +9,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
-from shoal.node.programs.options import MissingWord, Options, Refusal, read, whole
-from shoal.node.programs.process import Process
-from shoal.node.programs.resolve import address_of
-from shoal.node.stack.sockets import UdpSocket
-from shoal.node.stack.streams import TcpStream
+from ..stack.sockets import UdpSocket
+from ..stack.streams import TcpStream
+from .options import MissingWord, Options, Refusal, read, whole
+from .process import Process
+from .resolve import address_of
 
 ANY_ADDRESS = "0.0.0.0"  # noqa: S104 - in a simulated sandbox
 PORT_MAX = 65_535

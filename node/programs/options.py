@@ -6,7 +6,7 @@ import getopt
 import re
 from dataclasses import dataclass
 
-from shoal.node.programs.process import Process
+from .process import Process
 
 REFUSED_CODE = 2
 REAL_ONES = "real programs run under `shoal up`, on machines that allow it"

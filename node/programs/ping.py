@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import asyncio
 
-from shoal.node.programs.options import read
-from shoal.node.programs.process import Process
-from shoal.node.programs.resolve import address_of
-from shoal.node.runtime.signals import SIGINT
-from shoal.node.stack.echo import EchoError, EchoReply
-from shoal.node.stack.sockets import EchoSocket
-from shoal.node.wire import icmp
+from ..runtime.signals import SIGINT
+from ..stack.echo import EchoError, EchoReply
+from ..stack.sockets import EchoSocket
+from ..wire import icmp
+from .options import read
+from .process import Process
+from .resolve import address_of
 
 SIZE_MAX_BYTES = 65_507
 INTERVAL_MIN_S = 0.002

@@ -8,13 +8,13 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping, MutableMapp
 from dataclasses import dataclass, field, replace
 from typing import Any, ParamSpec, TypeVar
 
-from shoal.node.interfaces import Clock
-from shoal.node.programs.files import Files
-from shoal.node.programs.pausing import Pausable, PauseSwitch
-from shoal.node.programs.streams import BrokenPipe, Pipe, Writer
-from shoal.node.runtime.users import ROOT, User, name_of
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.tasks import start_task
+from ..interfaces import Clock
+from ..runtime.users import ROOT, User, name_of
+from ..stack.sandbox import Sandbox
+from ..tasks import start_task
+from .files import Files
+from .pausing import Pausable, PauseSwitch
+from .streams import BrokenPipe, Pipe, Writer
 
 IGNORED_BY_DEFAULT = (17, 18, 23, 28)
 """CHLD, CONT, URG, WINCH."""

@@ -18,10 +18,10 @@ import dns.rcode
 import dns.rdatatype
 import dns.reversename
 
-from shoal.node.model.address import parse_ipv4
-from shoal.node.programs.options import Refusal, read
-from shoal.node.programs.process import Process
-from shoal.node.stack.sockets import UdpSocket
+from ..model.address import parse_ipv4
+from ..stack.sockets import UdpSocket
+from .options import Refusal, read
+from .process import Process
 
 TIMEOUT_S = 5.0
 """For all tries together, as in musl."""

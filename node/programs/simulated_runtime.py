@@ -14,29 +14,29 @@ import posixpath
 import random
 from collections.abc import Callable, Mapping, Sequence
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.errors import Failed, InvalidParameter
-from shoal.node.interfaces import Clock
-from shoal.node.model import times
-from shoal.node.model.container import ContainerRecord, ContainerSpec, ExecSpec, ProcessRow
-from shoal.node.model.mount import MountPoint
-from shoal.node.model.output import STDERR, STDOUT
-from shoal.node.programs import applets
-from shoal.node.programs.archive import SimulatedFiles, SimulatedVolumes
-from shoal.node.programs.files import Files
-from shoal.node.programs.pausing import Pausable
-from shoal.node.programs.process import IGNORED_BY_DEFAULT, Handlers, Process, Program, Userland
-from shoal.node.programs.removed import advice
-from shoal.node.programs.streams import BrokenPipe, Pipe, Writer
-from shoal.node.programs.terminal import LineDiscipline, printed
-from shoal.node.runtime import users
-from shoal.node.runtime.catalogue import Image
-from shoal.node.runtime.console import Console
-from shoal.node.runtime.runtime import Limit, NotExecutable, ProgramSpec, cannot_enter
-from shoal.node.runtime.signals import SIGKILL
-from shoal.node.runtime.users import User
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.tasks import start_task
+from ..datapath.counters import Counters
+from ..errors import Failed, InvalidParameter
+from ..interfaces import Clock
+from ..model import times
+from ..model.container import ContainerRecord, ContainerSpec, ExecSpec, ProcessRow
+from ..model.mount import MountPoint
+from ..model.output import STDERR, STDOUT
+from ..runtime import users
+from ..runtime.catalogue import Image
+from ..runtime.console import Console
+from ..runtime.runtime import Limit, NotExecutable, ProgramSpec, cannot_enter
+from ..runtime.signals import SIGKILL
+from ..runtime.users import User
+from ..stack.sandbox import Sandbox
+from ..tasks import start_task
+from . import applets
+from .archive import SimulatedFiles, SimulatedVolumes
+from .files import Files
+from .pausing import Pausable
+from .process import IGNORED_BY_DEFAULT, Handlers, Process, Program, Userland
+from .removed import advice
+from .streams import BrokenPipe, Pipe, Writer
+from .terminal import LineDiscipline, printed
 
 BROKEN_PIPE_CODE = 141
 """128 + SIGPIPE."""

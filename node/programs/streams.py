@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from shoal.node.programs.pausing import let_others_run
+from .pausing import let_others_run
 
 PIPE_BYTES_MAX = 65_536
 """The size of a pipe, as on Linux (pipe(7)); writers wait when it is full."""

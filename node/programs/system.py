@@ -6,13 +6,13 @@ import asyncio
 import re
 from datetime import UTC, datetime
 
-from shoal.node.model.ids import short
-from shoal.node.programs.options import Refusal, read, whole
-from shoal.node.programs.process import Process
-from shoal.node.programs.removed import advice
-from shoal.node.programs.table import find, perform
-from shoal.node.runtime import users
-from shoal.node.runtime.signals import SIGTERM
+from ..model.ids import short
+from ..runtime import users
+from ..runtime.signals import SIGTERM
+from .options import Refusal, read, whole
+from .process import Process
+from .removed import advice
+from .table import find, perform
 
 SLEEP_MAX_S = 10 * 365 * 86_400
 _DURATION = re.compile(r"(\d{1,12}(?:\.\d{1,9})?)([smhd]?)")

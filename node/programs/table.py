@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from shoal.node.programs.files import NoSpace
-from shoal.node.programs.options import REFUSED_CODE, Refusal
-from shoal.node.programs.process import Process, Program
-from shoal.node.programs.resolve import NoAddress
+from .files import NoSpace
+from .options import REFUSED_CODE, Refusal
+from .process import Process, Program
+from .resolve import NoAddress
 
 PROGRAMS: dict[str, Program] = {}
 

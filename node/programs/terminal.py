@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from shoal.node.runtime.signals import SIGINT, SIGQUIT
+from ..runtime.signals import SIGINT, SIGQUIT
 
 LINE_BYTES_MAX = 4096
 

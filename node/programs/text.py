@@ -6,10 +6,10 @@ import posixpath
 import re
 from collections.abc import AsyncIterator
 
-from shoal.node.model.pattern import BadPattern, compiled
-from shoal.node.programs.files import NoSpace
-from shoal.node.programs.options import Refusal, read
-from shoal.node.programs.process import Process
+from ..model.pattern import BadPattern, compiled
+from .files import NoSpace
+from .options import Refusal, read
+from .process import Process
 
 ZEROS = bytes(65_536)
 ZEROS_S = 0.000_1

@@ -11,13 +11,13 @@ import re
 from datetime import UTC, datetime
 from email.utils import formatdate
 
-from shoal.node.programs.files import FILES_BYTES_MAX, NoSpace
-from shoal.node.programs.options import Refusal, read
-from shoal.node.programs.process import Process
-from shoal.node.programs.resolve import address_of
-from shoal.node.runtime.signals import SIGINT, SIGQUIT, SIGTERM
-from shoal.node.stack.streams import TcpStream
-from shoal.node.tasks import TaskScope
+from ..runtime.signals import SIGINT, SIGQUIT, SIGTERM
+from ..stack.streams import TcpStream
+from ..tasks import TaskScope
+from .files import FILES_BYTES_MAX, NoSpace
+from .options import Refusal, read
+from .process import Process
+from .resolve import address_of
 
 ADDRESS = "0.0.0.0"  # noqa: S104 - in a simulated sandbox
 TCP_PORT = 80

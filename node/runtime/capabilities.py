@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 EVERY = "ALL"
 """`--cap-add ALL` and `--cap-drop ALL`."""

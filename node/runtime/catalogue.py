@@ -13,8 +13,8 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.image import (
+from ..model.container import ContainerRecord
+from ..model.image import (
     Description,
     HistoryEntry,
     ImageConfig,
@@ -24,7 +24,7 @@ from shoal.node.model.image import (
     RootFileSystem,
     new_image,
 )
-from shoal.node.model.reference import Reference
+from ..model.reference import Reference
 
 TAG = "built-in"
 """`docker images` shows it, so that nobody takes an image for the original."""

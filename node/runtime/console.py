@@ -13,9 +13,9 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, S
 from itertools import islice
 from typing import Literal
 
-from shoal.node.interfaces import Clock
-from shoal.node.model.output import STDERR, STDOUT, AttachSpec, LogSpec, Output
-from shoal.node.model.times import rfc3339, seconds
+from ..interfaces import Clock
+from ..model.output import STDERR, STDOUT, AttachSpec, LogSpec, Output
+from ..model.times import rfc3339, seconds
 
 LOG_BYTES_MAX = 16_777_216
 """The log of one container; when it is full, the oldest lines are dropped."""

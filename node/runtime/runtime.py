@@ -13,13 +13,13 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Se
 from dataclasses import dataclass, field
 from typing import Literal, Protocol
 
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.container import ContainerRecord, ContainerSpec, ExecSpec, ProcessRow
-from shoal.node.model.mount import MountPoint, VolumeRecord
-from shoal.node.runtime.catalogue import Image
-from shoal.node.runtime.console import Console
-from shoal.node.runtime.users import User
-from shoal.node.stack.sandbox import Sandbox
+from ..errors import InvalidParameter
+from ..model.container import ContainerRecord, ContainerSpec, ExecSpec, ProcessRow
+from ..model.mount import MountPoint, VolumeRecord
+from ..stack.sandbox import Sandbox
+from .catalogue import Image
+from .console import Console
+from .users import User
 
 NOT_EXECUTABLE_CODE = 126
 NOT_FOUND_CODE = 127

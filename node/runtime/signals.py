@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 SIGHUP, SIGINT, SIGQUIT, SIGKILL, SIGTERM = 1, 2, 3, 9, 15
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 ID_MAX = 2**31 - 1
 FIELDS = 7

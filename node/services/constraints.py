@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network
 
-from shoal.node.model.facts import ARCHITECTURE, SYSTEM
-from shoal.node.model.member import NodeRecord
+from ..model.facts import ARCHITECTURE, SYSTEM
+from ..model.member import NodeRecord
 
 OPERATORS = ("==", "!=")
 NODE_LABEL, ENGINE_LABEL = "node.labels.", "engine.labels."

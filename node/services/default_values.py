@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from shoal.node.model.service_spec import (
+from ..model.service_spec import (
     DnsConfig,
     Placement,
     Resources,
@@ -12,7 +12,7 @@ from shoal.node.model.service_spec import (
     TaskRestartPolicy,
     UpdateConfig,
 )
-from shoal.node.model.times import NANOSECONDS
+from ..model.times import NANOSECONDS
 
 STOP_GRACE_PERIOD = 10 * NANOSECONDS
 RESTART = TaskRestartPolicy(condition="any", delay=5 * NANOSECONDS, max_attempts=0)

@@ -18,20 +18,21 @@ from functools import partial
 
 from shoal.kvstore.errors import LeaseExpired
 from shoal.kvstore.store import Compare, Delete, Put, Transaction
-from shoal.node.errors import Unavailable
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.member import Member, NodeRecord
-from shoal.node.model.service import LeaderRecord, ServiceRecord, TaskStatusRecord
-from shoal.node.model.swarm import SwarmRecord
-from shoal.node.services.orchestrator.decide import Decision, decide
-from shoal.node.services.orchestrator.moment import Moment
-from shoal.node.services.orchestrator.observations import ORPHANED_AFTER_S, Sightings
-from shoal.node.services.orchestrator.task_facts import runs_or_has_ended
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change, View
-from shoal.node.swarm.membership import Membership
+
+from ..errors import Unavailable
+from ..interfaces import Clock, Telemetry
+from ..model.member import Member, NodeRecord
+from ..model.service import LeaderRecord, ServiceRecord, TaskStatusRecord
+from ..model.swarm import SwarmRecord
+from ..state import keys
+from ..state.codec import encode
+from ..state.store_cache import Ledger
+from ..state.view import Change, View
+from ..swarm.membership import Membership
+from .orchestrator.decide import Decision, decide
+from .orchestrator.moment import Moment
+from .orchestrator.observations import ORPHANED_AFTER_S, Sightings
+from .orchestrator.task_facts import runs_or_has_ended
 
 QUIET_S = 0.05
 """Changes that come together are decided together. The engine waits as long."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol, TypeVar
 
-from shoal.node.errors import InvalidParameter, NotFound
+from ..errors import InvalidParameter, NotFound
 
 
 class _Identified(Protocol):

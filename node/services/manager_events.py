@@ -10,14 +10,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from shoal.node.model.member import Member, NodeRecord
-from shoal.node.model.network import NetworkRecord
-from shoal.node.model.service import ConfigRecord, LeaderRecord, SecretRecord, ServiceRecord
-from shoal.node.state.engine_events import Events
-from shoal.node.state.records import Record
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change
-from shoal.node.swarm.membership import Membership
+from ..model.member import Member, NodeRecord
+from ..model.network import NetworkRecord
+from ..model.service import ConfigRecord, LeaderRecord, SecretRecord, ServiceRecord
+from ..state.engine_events import Events
+from ..state.records import Record
+from ..state.store_cache import Ledger
+from ..state.view import Change
+from ..swarm.membership import Membership
 
 Attributes = dict[str, str]
 

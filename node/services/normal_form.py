@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.service_spec import (
+from ..errors import InvalidParameter
+from ..model.service_spec import (
     Replicated,
     ReplicatedJob,
     ServiceEndpointSpec,

@@ -11,10 +11,10 @@ from itertools import chain
 
 from msgspec.structs import replace
 
-from shoal.node.errors import Failed
-from shoal.node.model.service import ServiceRecord
-from shoal.node.model.service_spec import ServicePort, ServiceSpec
-from shoal.node.state.refusals import invalid
+from ..errors import Failed
+from ..model.service import ServiceRecord
+from ..model.service_spec import ServicePort, ServiceSpec
+from ..state.refusals import invalid
 
 FIRST, LAST = 30_000, 32_767
 """The ports that the swarm gives by itself (swarmkit: manager/allocator/portallocator.go)."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from shoal.node.model.service import ServiceRecord
-from shoal.node.model.service_spec import ServiceSpec
-from shoal.node.state.refusals import invalid, untimely
-from shoal.node.state.service_index import ServiceIndex
-from shoal.node.state.view import View
+from ..model.service import ServiceRecord
+from ..model.service_spec import ServiceSpec
+from ..state.refusals import invalid, untimely
+from ..state.service_index import ServiceIndex
+from ..state.view import View
 
 
 def check_networks(view: View, spec: ServiceSpec) -> None:

@@ -13,12 +13,18 @@ from collections.abc import Iterable, Mapping
 from msgspec.structs import replace
 
 from shoal.kvstore.store import Compare, Delete, Put, Transaction
-from shoal.node.errors import Failed, Unavailable
-from shoal.node.interfaces import Clock
-from shoal.node.model.member import Member, NodeRecord
-from shoal.node.model.service import SecretKeyRecord, SecretRecord, TaskRecord, TaskStatusRecord
-from shoal.node.services.orchestrator.task_facts import has_ended
-from shoal.node.services.sealing import (
+
+from ..errors import Failed, Unavailable
+from ..interfaces import Clock
+from ..model.member import Member, NodeRecord
+from ..model.service import SecretKeyRecord, SecretRecord, TaskRecord, TaskStatusRecord
+from ..state import keys
+from ..state.codec import encode
+from ..state.store_cache import Ledger
+from ..state.view import Change, View
+from ..swarm.membership import Membership
+from .orchestrator.task_facts import has_ended
+from .sealing import (
     Unreadable,
     public_key_of,
     seal,
@@ -26,11 +32,6 @@ from shoal.node.services.sealing import (
     unseal,
     unseal_key,
 )
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change, View
-from shoal.node.swarm.membership import Membership
 
 QUIET_S = 0.05
 """Changes that come together are answered together."""

@@ -10,15 +10,16 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from shoal.kvstore.store import Compare, Delete, Put, Transaction, absent
-from shoal.node.model.service import ServiceRecord, UpdateStatus
-from shoal.node.model.service_spec import ServiceSpec
-from shoal.node.services.published_ports import check_ports, choose_ports
-from shoal.node.services.references import check_files, check_ingress, check_networks
-from shoal.node.services.virtual_addresses import release, reserve
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.refusals import OUT_OF_SEQUENCE, exists, failed, gone, unsupported, untimely
-from shoal.node.state.view import View
+
+from ..model.service import ServiceRecord, UpdateStatus
+from ..model.service_spec import ServiceSpec
+from ..state import keys
+from ..state.codec import encode
+from ..state.refusals import OUT_OF_SEQUENCE, exists, failed, gone, unsupported, untimely
+from ..state.view import View
+from .published_ports import check_ports, choose_ports
+from .references import check_files, check_ingress, check_networks
+from .virtual_addresses import release, reserve
 
 
 def create_service(view: View, service: ServiceRecord) -> Transaction:

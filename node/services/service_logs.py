@@ -11,13 +11,13 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable
 from contextlib import aclosing
 from typing import Any, NamedTuple
 
-from shoal.node.errors import NodeError
-from shoal.node.model.output import LogSpec, Output
-from shoal.node.model.service import TaskRecord
-from shoal.node.state import refusals
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
-from shoal.node.tasks import TaskScope
+from ..errors import NodeError
+from ..model.output import LogSpec, Output
+from ..model.service import TaskRecord
+from ..state import refusals
+from ..state.store_cache import Ledger
+from ..state.view import View
+from ..tasks import TaskScope
 
 LINES_WAITING_MAX = 256
 """A slow reader makes the nodes wait."""

@@ -11,21 +11,21 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from shoal.node.errors import Forbidden, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.ids import container_name, swarm_id
-from shoal.node.model.network import NetworkRecord
-from shoal.node.model.service import ServiceRecord
-from shoal.node.model.service_spec import NetworkAttachment, ServiceSpec
-from shoal.node.model.times import rfc3339
-from shoal.node.services import service_changes
-from shoal.node.services.lookup import find, in_order
-from shoal.node.services.normal_form import normal_form
-from shoal.node.services.task_list import TaskCounts, count_tasks
-from shoal.node.services.validate_service import validate_service
-from shoal.node.services.virtual_addresses import NODE_NETWORKS
-from shoal.node.state import keys
-from shoal.node.state.store_cache import Ledger
+from ..errors import Forbidden, NotFound
+from ..interfaces import Clock
+from ..model.ids import container_name, swarm_id
+from ..model.network import NetworkRecord
+from ..model.service import ServiceRecord
+from ..model.service_spec import NetworkAttachment, ServiceSpec
+from ..model.times import rfc3339
+from ..state import keys
+from ..state.store_cache import Ledger
+from . import service_changes
+from .lookup import find, in_order
+from .normal_form import normal_form
+from .task_list import TaskCounts, count_tasks
+from .validate_service import validate_service
+from .virtual_addresses import NODE_NETWORKS
 
 
 class Services:

@@ -13,19 +13,20 @@ from functools import partial
 from msgspec.structs import replace
 
 from shoal.kvstore.store import VALUE_BYTES_MAX, Compare, Delete, Put, Transaction, absent
-from shoal.node.errors import Unavailable
-from shoal.node.interfaces import Clock
-from shoal.node.model.ids import swarm_id
-from shoal.node.model.service import ConfigRecord, SecretRecord
-from shoal.node.model.times import rfc3339
-from shoal.node.services.lookup import find, in_order
-from shoal.node.services.references import users_of
-from shoal.node.services.secret_access import SecretAccess
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.refusals import OUT_OF_SEQUENCE, exists, failed, gone, invalid
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+
+from ..errors import Unavailable
+from ..interfaces import Clock
+from ..model.ids import swarm_id
+from ..model.service import ConfigRecord, SecretRecord
+from ..model.times import rfc3339
+from ..state import keys
+from ..state.codec import encode
+from ..state.refusals import OUT_OF_SEQUENCE, exists, failed, gone, invalid
+from ..state.store_cache import Ledger
+from ..state.view import View
+from .lookup import find, in_order
+from .references import users_of
+from .secret_access import SecretAccess
 
 SharedFile = SecretRecord | ConfigRecord
 

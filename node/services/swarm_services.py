@@ -7,22 +7,22 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
-from shoal.node.config import NodeConfig
-from shoal.node.containers.containers import Containers
-from shoal.node.containers.instances import Instances
-from shoal.node.images.transfers import Transfers
-from shoal.node.interfaces import Clock, Control, Telemetry
-from shoal.node.networks.routing_mesh import RoutingMesh
-from shoal.node.services.leader import Leader
-from shoal.node.services.secret_access import SecretAccess
-from shoal.node.services.shared_files import SharedFiles
-from shoal.node.services.task_controller import TaskContext
-from shoal.node.services.task_logs import NodeAnswers, TaskLogs
-from shoal.node.services.task_reports import TaskReports
-from shoal.node.services.task_runner import TaskRunner
-from shoal.node.state.store_cache import Ledger
-from shoal.node.swarm.membership import Membership
-from shoal.node.tasks import TaskScope
+from ..config import NodeConfig
+from ..containers.containers import Containers
+from ..containers.instances import Instances
+from ..images.transfers import Transfers
+from ..interfaces import Clock, Control, Telemetry
+from ..networks.routing_mesh import RoutingMesh
+from ..state.store_cache import Ledger
+from ..swarm.membership import Membership
+from ..tasks import TaskScope
+from .leader import Leader
+from .secret_access import SecretAccess
+from .shared_files import SharedFiles
+from .task_controller import TaskContext
+from .task_logs import NodeAnswers, TaskLogs
+from .task_reports import TaskReports
+from .task_runner import TaskRunner
 
 
 @dataclass(slots=True)

@@ -9,16 +9,16 @@ from base64 import b64decode
 from collections.abc import Mapping
 from typing import Any
 
-from shoal.node.errors import Failed
-from shoal.node.model.container import ContainerSpec
-from shoal.node.model.facts import ARCHITECTURE, SYSTEM
-from shoal.node.model.network import EndpointSpec, NetworkRecord
-from shoal.node.model.service import TaskRecord
-from shoal.node.model.service_spec import DnsConfig, ServicePort, TaskContainerSpec, TaskSpec
-from shoal.node.model.times import NANOSECONDS
-from shoal.node.services.templates import Values, expand_container
-from shoal.node.services.virtual_addresses import NODE_NETWORKS
-from shoal.node.state.view import View
+from ..errors import Failed
+from ..model.container import ContainerSpec
+from ..model.facts import ARCHITECTURE, SYSTEM
+from ..model.network import EndpointSpec, NetworkRecord
+from ..model.service import TaskRecord
+from ..model.service_spec import DnsConfig, ServicePort, TaskContainerSpec, TaskSpec
+from ..model.times import NANOSECONDS
+from ..state.view import View
+from .templates import Values, expand_container
+from .virtual_addresses import NODE_NETWORKS
 
 LABEL = "com.docker.swarm."
 

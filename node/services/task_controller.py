@@ -15,24 +15,24 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from shoal.node.containers.containers import Containers
-from shoal.node.containers.instances import ContainerInstance, Instances
-from shoal.node.errors import Failed, NodeError, NotFound, NotModified, Unavailable
-from shoal.node.images.transfers import NoRegistry, Transfers
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord, Ended
-from shoal.node.model.network import PublishedPort
-from shoal.node.model.reference import parse_reference
-from shoal.node.model.service import RANK, TaskRecord, TaskState, TaskStatus
-from shoal.node.model.service_spec import ServicePort
-from shoal.node.model.times import rfc3339
-from shoal.node.runtime.runtime import PrivateFile
-from shoal.node.services.secret_access import SecretAccess
-from shoal.node.services.task_container import container_spec, is_balanced, template_values
-from shoal.node.services.task_files import files_of
-from shoal.node.services.task_reports import TaskReports
-from shoal.node.state.store_cache import Ledger
-from shoal.node.tasks import start_task
+from ..containers.containers import Containers
+from ..containers.instances import ContainerInstance, Instances
+from ..errors import Failed, NodeError, NotFound, NotModified, Unavailable
+from ..images.transfers import NoRegistry, Transfers
+from ..interfaces import Clock
+from ..model.container import ContainerRecord, Ended
+from ..model.network import PublishedPort
+from ..model.reference import parse_reference
+from ..model.service import RANK, TaskRecord, TaskState, TaskStatus
+from ..model.service_spec import ServicePort
+from ..model.times import rfc3339
+from ..runtime.runtime import PrivateFile
+from ..state.store_cache import Ledger
+from ..tasks import start_task
+from .secret_access import SecretAccess
+from .task_container import container_spec, is_balanced, template_values
+from .task_files import files_of
+from .task_reports import TaskReports
 
 LEAVING_S = 2.0
 """So long before its stop signal, a task has left the names and addresses of its service."""

@@ -12,13 +12,13 @@ import posixpath
 import re
 from collections.abc import Sequence
 
-from shoal.node.errors import Failed
-from shoal.node.model.service import TaskRecord
-from shoal.node.model.service_spec import FileTarget
-from shoal.node.runtime.runtime import PrivateFile
-from shoal.node.services.secret_access import SecretAccess
-from shoal.node.services.templates import Values, expand
-from shoal.node.state.service_index import ServiceIndex
+from ..errors import Failed
+from ..model.service import TaskRecord
+from ..model.service_spec import FileTarget
+from ..runtime.runtime import PrivateFile
+from ..state.service_index import ServiceIndex
+from .secret_access import SecretAccess
+from .templates import Values, expand
 
 SECRETS = "/run/secrets"
 

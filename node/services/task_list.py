@@ -6,14 +6,14 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.model.service import ServiceRecord, TaskRecord, TaskStatus
-from shoal.node.services.lookup import find, in_order
-from shoal.node.services.orchestrator.up_to_date import is_up_to_date
-from shoal.node.state import keys
-from shoal.node.state.service_index import ServiceIndex
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+from ..model.network import EndpointRecord, NetworkRecord
+from ..model.service import ServiceRecord, TaskRecord, TaskStatus
+from ..state import keys
+from ..state.service_index import ServiceIndex
+from ..state.store_cache import Ledger
+from ..state.view import View
+from .lookup import find, in_order
+from .orchestrator.up_to_date import is_up_to_date
 
 
 class Attached(NamedTuple):

@@ -14,16 +14,16 @@ from dataclasses import dataclass
 
 import msgspec
 
-from shoal.node.containers.instances import Instances
-from shoal.node.containers.log_drivers import check_readable
-from shoal.node.errors import NodeError, Unavailable
-from shoal.node.interfaces import Control, Unreachable
-from shoal.node.model.output import LogSpec, Output
-from shoal.node.model.service import RANK, TaskRecord
-from shoal.node.state.codec import Undecodable, decode, encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
-from shoal.node.swarm.membership import Membership
+from ..containers.instances import Instances
+from ..containers.log_drivers import check_readable
+from ..errors import NodeError, Unavailable
+from ..interfaces import Control, Unreachable
+from ..model.output import LogSpec, Output
+from ..model.service import RANK, TaskRecord
+from ..state.codec import Undecodable, decode, encode
+from ..state.store_cache import Ledger
+from ..state.view import View
+from ..swarm.membership import Membership
 
 ANSWER_S = 5.0
 """How long another node may take until it answers."""

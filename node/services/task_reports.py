@@ -10,13 +10,14 @@ from functools import partial
 from itertools import islice
 
 from shoal.kvstore.store import Compare, Put, Transaction
-from shoal.node.errors import Unavailable
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.service import TaskStatus, TaskStatusRecord
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+
+from ..errors import Unavailable
+from ..interfaces import Clock, Telemetry
+from ..model.service import TaskStatus, TaskStatusRecord
+from ..state import keys
+from ..state.codec import encode
+from ..state.store_cache import Ledger
+from ..state.view import View
 
 TASKS_MAX = 40
 """So many in one transaction."""

@@ -6,12 +6,12 @@ goes on as it was.
 
 from __future__ import annotations
 
-from shoal.node.model.service import SecretKeyRecord, TaskRecord
-from shoal.node.services.orchestrator.task_facts import is_waiting
-from shoal.node.services.task_controller import TaskContext, TaskController, remove_container
-from shoal.node.state.view import Change
-from shoal.node.swarm.membership import Membership
-from shoal.node.tasks import TaskScope
+from ..model.service import SecretKeyRecord, TaskRecord
+from ..state.view import Change
+from ..swarm.membership import Membership
+from ..tasks import TaskScope
+from .orchestrator.task_facts import is_waiting
+from .task_controller import TaskContext, TaskController, remove_container
 
 
 class TaskRunner:

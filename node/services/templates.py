@@ -12,7 +12,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.node.model.service_spec import TaskContainerSpec
+from ..model.service_spec import TaskContainerSpec
 
 Values = Mapping[str, Any]
 """What the names in a template mean: "Service", "Node" and "Task", each with its fields."""

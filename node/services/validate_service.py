@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from shoal.node.model.service_spec import (
+from ..model.service_spec import (
     FileTarget,
     Limits,
     Reservations,
@@ -21,9 +21,9 @@ from shoal.node.model.service_spec import (
     TaskSpec,
     UpdateConfig,
 )
-from shoal.node.services.constraints import parse as parse_constraint
-from shoal.node.services.templates import EXAMPLE, expand_container
-from shoal.node.state.refusals import failed, invalid
+from ..state.refusals import failed, invalid
+from .constraints import parse as parse_constraint
+from .templates import EXAMPLE, expand_container
 
 NAME_MAX = 63
 """Letters of a name: it is a label in DNS."""

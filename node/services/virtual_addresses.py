@@ -10,14 +10,15 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from shoal.kvstore.store import Compare, Delete, Put, absent
-from shoal.node.errors import NotFound
-from shoal.node.model.network import NetworkRecord
-from shoal.node.model.service import ServiceRecord
-from shoal.node.model.service_spec import ServiceSpec
-from shoal.node.state import ipam, keys
-from shoal.node.state.refusals import invalid
-from shoal.node.state.transactions import taken_in
-from shoal.node.state.view import View
+
+from ..errors import NotFound
+from ..model.network import NetworkRecord
+from ..model.service import ServiceRecord
+from ..model.service_spec import ServiceSpec
+from ..state import ipam, keys
+from ..state.refusals import invalid
+from ..state.transactions import taken_in
+from ..state.view import View
 
 NODE_NETWORKS = ("bridge", "host")
 """Networks that every node has for itself. A service names them by their names."""

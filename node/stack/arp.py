@@ -8,13 +8,13 @@ send: packet --> known? --> frame out
 
 from __future__ import annotations
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.model.address import BROADCAST_MAC, ZERO_IPV4, is_group
-from shoal.node.stack.interface import Interface, OwnAddresses, is_loopback, is_multicast
-from shoal.node.stack.neighbors import ArpAnnouncement, ArpRequest, NeighborTable, ResolutionFailed
-from shoal.node.wire import arp, ethernet
-from shoal.node.wire.malformed import Malformed
+from ..datapath.counters import Counters
+from ..datapath.drops import Drop
+from ..model.address import BROADCAST_MAC, ZERO_IPV4, is_group
+from ..wire import arp, ethernet
+from ..wire.malformed import Malformed
+from .interface import Interface, OwnAddresses, is_loopback, is_multicast
+from .neighbors import ArpAnnouncement, ArpRequest, NeighborTable, ResolutionFailed
 
 
 class AddressResolution:

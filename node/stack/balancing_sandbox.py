@@ -11,18 +11,18 @@ import random
 from collections.abc import Callable
 from dataclasses import replace
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.interfaces import Clock
-from shoal.node.model.address import ZERO_IPV4, parse_ipv4
-from shoal.node.stack.fragments import split
-from shoal.node.stack.neighbors import ONCE
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.stack.translation.back_ends import BackEnds
-from shoal.node.stack.translation.balancer import Balancer, NoBackEnd, is_whole_and_plain
-from shoal.node.stack.translation.translator import TranslationTableFull
-from shoal.node.wire import ethernet, icmp, ipv4
-from shoal.node.wire.malformed import Malformed
+from ..datapath.counters import Counters
+from ..datapath.drops import Drop
+from ..interfaces import Clock
+from ..model.address import ZERO_IPV4, parse_ipv4
+from ..wire import ethernet, icmp, ipv4
+from ..wire.malformed import Malformed
+from .fragments import split
+from .neighbors import ONCE
+from .sandbox import Sandbox
+from .translation.back_ends import BackEnds
+from .translation.balancer import Balancer, NoBackEnd, is_whole_and_plain
+from .translation.translator import TranslationTableFull
 
 INTERFACE = "eth0"
 """The one in the balancer's own network."""

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from shoal.node.stack.errors import os_error
+from .errors import os_error
 
 IDENTIFIERS_MAX = 1024
 INBOX_MAX = 256

@@ -12,17 +12,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.stack.arp import AddressResolution
-from shoal.node.stack.fragments import split
-from shoal.node.stack.icmp import Icmp
-from shoal.node.stack.interface import Interface
-from shoal.node.stack.routes import RouteTable
-from shoal.node.stack.translation.relays import Relays
-from shoal.node.stack.translation.translator import ArrivedPacket, TranslationTableFull, Translator
-from shoal.node.wire import icmp
-from shoal.node.wire.ipv4 import Packet
+from ..datapath.counters import Counters
+from ..datapath.drops import Drop
+from ..wire import icmp
+from ..wire.ipv4 import Packet
+from .arp import AddressResolution
+from .fragments import split
+from .icmp import Icmp
+from .interface import Interface
+from .routes import RouteTable
+from .translation.relays import Relays
+from .translation.translator import ArrivedPacket, TranslationTableFull, Translator
 
 
 @dataclass(frozen=True, slots=True)

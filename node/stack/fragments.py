@@ -12,8 +12,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
-from shoal.node.wire import ipv4
-from shoal.node.wire.ipv4 import Packet
+from ..wire import ipv4
+from ..wire.ipv4 import Packet
 
 REASSEMBLY_S = 30.0
 """Linux's ipfrag_time. RFC 1122 section 3.3.2 asks for 60 to 120 s, but systems use less."""

@@ -11,15 +11,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from shoal.node.datapath.drops import Drop
-from shoal.node.stack.errors import MessageTooLong
-from shoal.node.stack.interface import LOOPBACK
-from shoal.node.stack.namespace import Namespace
-from shoal.node.stack.stack import Stack
-from shoal.node.stack.translation.flow import flow_of, quoted_flow
-from shoal.node.stack.translation.translator import TranslationTableFull
-from shoal.node.wire import icmp, ipv4
-from shoal.node.wire.ipv4 import Packet
+from ..datapath.drops import Drop
+from ..wire import icmp, ipv4
+from ..wire.ipv4 import Packet
+from .errors import MessageTooLong
+from .interface import LOOPBACK
+from .namespace import Namespace
+from .stack import Stack
+from .translation.flow import flow_of, quoted_flow
+from .translation.translator import TranslationTableFull
 
 
 class GuestLink:

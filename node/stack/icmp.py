@@ -12,17 +12,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.model.address import format_ipv4
-from shoal.node.stack.echo import EchoBinding, EchoError, EchoReply, EchoRequest, EchoTable
-from shoal.node.stack.errorlimit import ErrorLimit
-from shoal.node.stack.errors import os_error
-from shoal.node.stack.interface import OwnAddresses
-from shoal.node.stack.output import IpOutput
-from shoal.node.wire import icmp, ipv4
-from shoal.node.wire.ipv4 import Packet
-from shoal.node.wire.malformed import Malformed
+from ..datapath.counters import Counters
+from ..datapath.drops import Drop
+from ..model.address import format_ipv4
+from ..wire import icmp, ipv4
+from ..wire.ipv4 import Packet
+from ..wire.malformed import Malformed
+from .echo import EchoBinding, EchoError, EchoReply, EchoRequest, EchoTable
+from .errorlimit import ErrorLimit
+from .errors import os_error
+from .interface import OwnAddresses
+from .output import IpOutput
 
 _QUERIES = frozenset(bytes((kind,)) for kind in (0, 8, 13, 14, 15, 16, 17, 18))
 """ICMP types that are no errors. Errors may be sent about these only."""

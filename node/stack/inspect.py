@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from shoal.node.model.address import BROADCAST_MAC, format_ipv4, format_mac
-from shoal.node.stack.interface import Interface, InterfaceAddress, TrafficCounter
-from shoal.node.stack.routes import Route
-from shoal.node.stack.stack import Stack
+from ..model.address import BROADCAST_MAC, format_ipv4, format_mac
+from .interface import Interface, InterfaceAddress, TrafficCounter
+from .routes import Route
+from .stack import Stack
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,10 +7,10 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.model.address import BROADCAST_IPV4, parse_cidr
-from shoal.node.stack.errors import os_error
+from ..datapath.counters import Counters
+from ..datapath.drops import Drop
+from ..model.address import BROADCAST_IPV4, parse_cidr
+from .errors import os_error
 
 LOOPBACK = "lo"
 ADDRESSES_MAX = 4096

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from shoal.node.stack.namespace import Namespace
-from shoal.node.stack.sockets import Answer, Socket, TextAddress, UdpServer, UdpSocket
-from shoal.node.stack.streams import TcpListener, connect
+from .namespace import Namespace
+from .sockets import Answer, Socket, TextAddress, UdpServer, UdpSocket
+from .streams import TcpListener, connect
 
 ADDRESS = "127.0.0.11"
 PORT = 53

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import random
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.interfaces import Clock, Timer
-from shoal.node.stack.stack import Stack
+from ..datapath.counters import Counters
+from ..interfaces import Clock, Timer
+from .stack import Stack
 
 
 class Namespace:

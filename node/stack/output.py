@@ -15,14 +15,14 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from shoal.node.model.address import ZERO_IPV4
-from shoal.node.stack.arp import AddressResolution
-from shoal.node.stack.errors import MessageTooLong, os_error
-from shoal.node.stack.fragments import split
-from shoal.node.stack.interface import LOOPBACK, Interface, Loopback, OwnAddresses, is_loopback
-from shoal.node.stack.routes import RouteTable
-from shoal.node.wire import ipv4
-from shoal.node.wire.ipv4 import Packet
+from ..model.address import ZERO_IPV4
+from ..wire import ipv4
+from ..wire.ipv4 import Packet
+from .arp import AddressResolution
+from .errors import MessageTooLong, os_error
+from .fragments import split
+from .interface import LOOPBACK, Interface, Loopback, OwnAddresses, is_loopback
+from .routes import RouteTable
 
 PATH_MTU_S = 600.0
 """How long a path MTU is remembered (RFC 1191 section 6.3): the path may allow more by then."""

@@ -6,8 +6,8 @@ import errno
 from collections.abc import Container, Sequence
 from dataclasses import dataclass
 
-from shoal.node.model.address import parse_cidr, parse_ipv4
-from shoal.node.stack.errors import os_error
+from ..model.address import parse_cidr, parse_ipv4
+from .errors import os_error
 
 ROUTES_MAX = 32_768
 

@@ -15,17 +15,18 @@ import copy
 import random
 from collections.abc import Callable, Mapping
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.interfaces import Clock
-from shoal.node.model.address import format_ipv4, parse_ipv4, parse_mac
-from shoal.node.stack import streams
-from shoal.node.stack.guest import GuestLink
-from shoal.node.stack.inspect import NamespaceView, inspect
-from shoal.node.stack.interface import Interface, Transmit
-from shoal.node.stack.name_sockets import NameSockets, SimulatedNameSockets
-from shoal.node.stack.namespace import Namespace
-from shoal.node.stack.neighbors import ONCE, AnnouncementSchedule
-from shoal.node.stack.sockets import (
+from ..datapath.counters import Counters
+from ..interfaces import Clock
+from ..model.address import format_ipv4, parse_ipv4, parse_mac
+from ..wire.ipv4 import Packet
+from . import streams
+from .guest import GuestLink
+from .inspect import NamespaceView, inspect
+from .interface import Interface, Transmit
+from .name_sockets import NameSockets, SimulatedNameSockets
+from .namespace import Namespace
+from .neighbors import ONCE, AnnouncementSchedule
+from .sockets import (
     UNBOUND,
     Answer,
     EchoSocket,
@@ -35,9 +36,8 @@ from shoal.node.stack.sockets import (
     UdpServer,
     UdpSocket,
 )
-from shoal.node.stack.stack import Stack
-from shoal.node.stack.streams import TcpListener, TcpStream
-from shoal.node.wire.ipv4 import Packet
+from .stack import Stack
+from .streams import TcpListener, TcpStream
 
 BACKLOG = 128
 """How many connections wait to be accepted by default, as in Python and many programs."""

@@ -10,14 +10,14 @@ import asyncio
 import errno
 from collections.abc import Awaitable, Callable
 
-from shoal.node.datapath.drops import Drop
-from shoal.node.interfaces import Closable, Conversation
-from shoal.node.model.address import format_ipv4, parse_ipv4
-from shoal.node.stack.echo import EchoError, EchoReply, EchoRequest
-from shoal.node.stack.errors import os_error
-from shoal.node.stack.namespace import Namespace
-from shoal.node.stack.udptable import Address, UdpBinding
-from shoal.node.wire import ipv4
+from ..datapath.drops import Drop
+from ..interfaces import Closable, Conversation
+from ..model.address import format_ipv4, parse_ipv4
+from ..wire import ipv4
+from .echo import EchoError, EchoReply, EchoRequest
+from .errors import os_error
+from .namespace import Namespace
+from .udptable import Address, UdpBinding
 
 TextAddress = tuple[str, int]
 """IPv4 address and port."""

@@ -19,25 +19,25 @@ import errno
 import random
 from collections.abc import Callable
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.model.address import BROADCAST_IPV4, ZERO_IPV4, ZERO_MAC
-from shoal.node.stack.arp import AddressResolution
-from shoal.node.stack.echo import EchoTable
-from shoal.node.stack.errors import os_error
-from shoal.node.stack.forward import Forwarder, Rules
-from shoal.node.stack.fragments import DiscardedFragments, Reassembly
-from shoal.node.stack.icmp import Icmp, UpperProtocol
-from shoal.node.stack.interface import LOOPBACK, Interface, Loopback, OwnAddresses, Transmit, is_loopback
-from shoal.node.stack.output import IpOutput
-from shoal.node.stack.routes import Route, RouteTable
-from shoal.node.stack.tcp.protocol import Tcp
-from shoal.node.stack.translation.translator import ArrivedPacket, TranslationTableFull
-from shoal.node.stack.udp import Udp
-from shoal.node.stack.udptable import UdpTable
-from shoal.node.wire import ethernet, icmp, ipv4
-from shoal.node.wire.ipv4 import Packet
-from shoal.node.wire.malformed import Malformed
+from ..datapath.counters import Counters
+from ..datapath.drops import Drop
+from ..model.address import BROADCAST_IPV4, ZERO_IPV4, ZERO_MAC
+from ..wire import ethernet, icmp, ipv4
+from ..wire.ipv4 import Packet
+from ..wire.malformed import Malformed
+from .arp import AddressResolution
+from .echo import EchoTable
+from .errors import os_error
+from .forward import Forwarder, Rules
+from .fragments import DiscardedFragments, Reassembly
+from .icmp import Icmp, UpperProtocol
+from .interface import LOOPBACK, Interface, Loopback, OwnAddresses, Transmit, is_loopback
+from .output import IpOutput
+from .routes import Route, RouteTable
+from .tcp.protocol import Tcp
+from .translation.translator import ArrivedPacket, TranslationTableFull
+from .udp import Udp
+from .udptable import UdpTable
 
 INTERFACES_MAX = 16_384
 """The host's stack has an interface on every bridge."""

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import asyncio
 
-from shoal.node.model.address import format_ipv4, parse_ipv4
-from shoal.node.stack.errors import os_error
-from shoal.node.stack.namespace import Namespace
-from shoal.node.stack.sockets import UNBOUND, Socket, TextAddress
-from shoal.node.stack.tcp.connection import Connection
-from shoal.node.stack.tcp.state import HANDSHAKING, OPEN_TO_WRITE, State
+from ..model.address import format_ipv4, parse_ipv4
+from .errors import os_error
+from .namespace import Namespace
+from .sockets import UNBOUND, Socket, TextAddress
+from .tcp.connection import Connection
+from .tcp.state import HANDSHAKING, OPEN_TO_WRITE, State
 
 READ_BYTES_MAX = 65_536
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 import errno
 from collections.abc import Iterator
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.stack.errors import os_error
-from shoal.node.stack.icmp import Icmp, QuotedPacket
-from shoal.node.stack.interface import OwnAddresses
-from shoal.node.stack.output import IpOutput
-from shoal.node.stack.udptable import ANY, Address, UdpBinding, UdpTable
-from shoal.node.wire import icmp, ipv4, udp
-from shoal.node.wire.ipv4 import Packet
-from shoal.node.wire.malformed import Malformed
+from ..datapath.counters import Counters
+from ..datapath.drops import Drop
+from ..wire import icmp, ipv4, udp
+from ..wire.ipv4 import Packet
+from ..wire.malformed import Malformed
+from .errors import os_error
+from .icmp import Icmp, QuotedPacket
+from .interface import OwnAddresses
+from .output import IpOutput
+from .udptable import ANY, Address, UdpBinding, UdpTable
 
 _ERRORS = {
     icmp.NET_UNREACHABLE: errno.ENETUNREACH,

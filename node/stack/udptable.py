@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from shoal.node.stack.errors import os_error
+from .errors import os_error
 
 EPHEMERAL_PORTS = range(32_768, 61_000)
 """Linux's net.ipv4.ip_local_port_range."""

@@ -10,10 +10,10 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable
 
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.event import EngineEvent
-from shoal.node.model.ids import short
-from shoal.node.model.times import NANOSECONDS
+from ..interfaces import Clock, Telemetry
+from ..model.event import EngineEvent
+from ..model.ids import short
+from ..model.times import NANOSECONDS
 
 REMEMBERED_MAX = 256
 LISTENER_BACKLOG_MAX = 1024

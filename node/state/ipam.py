@@ -15,12 +15,12 @@ from itertools import chain
 
 import msgspec
 
-from shoal.node.config import NodeConfig
-from shoal.node.errors import Failed, Forbidden, InvalidParameter
-from shoal.node.model.network import NetworkRecord, Scope, Subnet
-from shoal.node.model.swarm import SwarmRecord
-from shoal.node.state.network_index import NetworkIndex
-from shoal.node.state.pools import Pools, TakenPools
+from ..config import NodeConfig
+from ..errors import Failed, Forbidden, InvalidParameter
+from ..model.network import NetworkRecord, Scope, Subnet
+from ..model.swarm import SwarmRecord
+from .network_index import NetworkIndex
+from .pools import Pools, TakenPools
 
 LOCAL_POOLS: Pools = (
     ("172.17.0.0/16", 16),

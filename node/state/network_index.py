@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ipaddress import IPv4Network
 
-from shoal.node.model.network import DEFAULT_IPAM, NetworkRecord, Subnet
-from shoal.node.state.pools import TakenPools
+from ..model.network import DEFAULT_IPAM, NetworkRecord, Subnet
+from .pools import TakenPools
 
 
 class NetworkIndex:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from shoal.node.errors import Forbidden, InvalidParameter
-from shoal.node.model.ids import short
-from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.state import refusals
-from shoal.node.state.view import View
+from ..errors import Forbidden, InvalidParameter
+from ..model.ids import short
+from ..model.network import EndpointRecord, NetworkRecord
+from . import refusals
+from .view import View
 
 
 def check_unused(view: View, network: NetworkRecord) -> None:

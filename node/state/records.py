@@ -11,15 +11,15 @@ from __future__ import annotations
 from functools import lru_cache
 from ipaddress import IPv4Network
 
-from shoal.node.model.address import parse_cidr, parse_ipv4, parse_mac
-from shoal.node.model.compensation import CompensationRecord
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.image import ImageRecord
-from shoal.node.model.join_token import JoinTokens
-from shoal.node.model.member import FormerNode, Member, NodeRecord
-from shoal.node.model.mount import VolumeRecord
-from shoal.node.model.network import EndpointRecord, NetworkRecord, Subnet
-from shoal.node.model.service import (
+from ..model.address import parse_cidr, parse_ipv4, parse_mac
+from ..model.compensation import CompensationRecord
+from ..model.container import ContainerRecord
+from ..model.image import ImageRecord
+from ..model.join_token import JoinTokens
+from ..model.member import FormerNode, Member, NodeRecord
+from ..model.mount import VolumeRecord
+from ..model.network import EndpointRecord, NetworkRecord, Subnet
+from ..model.service import (
     ConfigRecord,
     LeaderRecord,
     SecretKeyRecord,
@@ -28,12 +28,12 @@ from shoal.node.model.service import (
     TaskRecord,
     TaskStatusRecord,
 )
-from shoal.node.model.swarm import SwarmRecord
-from shoal.node.model.times import seconds
-from shoal.node.state import keys
-from shoal.node.state.codec import REMEMBERED_MAX, Undecodable, decode
-from shoal.node.state.service_index import ServicePart
-from shoal.node.state.vni import VNI_LAST
+from ..model.swarm import SwarmRecord
+from ..model.times import seconds
+from . import keys
+from .codec import REMEMBERED_MAX, Undecodable, decode
+from .service_index import ServicePart
+from .vni import VNI_LAST
 
 Record = (
     NetworkRecord

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from shoal.node import errors
-from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound
+from .. import errors
+from ..errors import Conflict, Failed, InvalidParameter, NotFound
 
 
 def invalid(reason: str) -> InvalidParameter:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import TypeVar
 
-from shoal.node.model.network import EndpointRecord
-from shoal.node.model.service import (
+from ..model.network import EndpointRecord
+from ..model.service import (
     ConfigRecord,
     LeaderRecord,
     SecretKeyRecord,

@@ -17,10 +17,11 @@ from collections.abc import Callable
 from shoal.kvstore.errors import OutcomeUnknown, StoreUnavailable
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Store, Transaction
-from shoal.node.errors import Unavailable
-from shoal.node.interfaces import Clock
-from shoal.node.state import keys
-from shoal.node.state.view import Change, View
+
+from ..errors import Unavailable
+from ..interfaces import Clock
+from . import keys
+from .view import Change, View
 
 CHANGE_TIMEOUT_S = 4.0
 """The time for a whole change, so that a caller gets an answer within five seconds."""

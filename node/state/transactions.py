@@ -18,8 +18,9 @@ from ipaddress import IPv4Network
 import msgspec
 
 from shoal.kvstore.store import OPERATIONS_MAX, Compare, Delete, Put, Transaction, absent
-from shoal.node.errors import Conflict, Forbidden, NotFound, Unavailable
-from shoal.node.model.network import (
+
+from ..errors import Conflict, Forbidden, NotFound, Unavailable
+from ..model.network import (
     ANY_SUBNET,
     EndpointRecord,
     NetworkRecord,
@@ -27,10 +28,10 @@ from shoal.node.model.network import (
     Scope,
     Subnet,
 )
-from shoal.node.state import ipam, keys, vni
-from shoal.node.state.codec import encode
-from shoal.node.state.network_users import check_unused
-from shoal.node.state.view import View
+from . import ipam, keys, vni
+from .codec import encode
+from .network_users import check_unused
+from .view import View
 
 GATEWAY_HOLDER = "gateway"
 AUXILIARY_HOLDER = "auxiliary"

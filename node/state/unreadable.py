@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from functools import partial
 
-from shoal.node.interfaces import Telemetry
-from shoal.node.model.visible import visible
-from shoal.node.state.store_cache import Ledger
+from ..interfaces import Telemetry
+from ..model.visible import visible
+from .store_cache import Ledger
 
 SHOWN_MAX = 5
 

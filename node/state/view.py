@@ -13,21 +13,22 @@ from dataclasses import dataclass
 
 from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import Batch, KeyValue
-from shoal.node.errors import Unavailable
-from shoal.node.model.compensation import CompensationRecord
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.image import ImageRecord
-from shoal.node.model.join_token import JoinTokens
-from shoal.node.model.member import FormerNode, Member, NodeRecord
-from shoal.node.model.mount import VolumeRecord
-from shoal.node.model.network import EndpointRecord, NetworkRecord
-from shoal.node.model.swarm import SwarmRecord
-from shoal.node.model.visible import visible
-from shoal.node.state import keys
-from shoal.node.state.codec import Undecodable
-from shoal.node.state.network_index import NetworkIndex
-from shoal.node.state.records import Record, read
-from shoal.node.state.service_index import ServiceIndex
+
+from ..errors import Unavailable
+from ..model.compensation import CompensationRecord
+from ..model.container import ContainerRecord
+from ..model.image import ImageRecord
+from ..model.join_token import JoinTokens
+from ..model.member import FormerNode, Member, NodeRecord
+from ..model.mount import VolumeRecord
+from ..model.network import EndpointRecord, NetworkRecord
+from ..model.swarm import SwarmRecord
+from ..model.visible import visible
+from . import keys
+from .codec import Undecodable
+from .network_index import NetworkIndex
+from .records import Record, read
+from .service_index import ServiceIndex
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container
 from itertools import chain
 
-from shoal.node.errors import InvalidParameter
+from ..errors import InvalidParameter
 
 VNI_FIRST = 4096
 """The ingress network gets this one; the first network of a user gets 4097."""

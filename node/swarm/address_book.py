@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shoal.node.config import NodeConfig
-from shoal.node.interfaces import Channel
-from shoal.node.state.store_cache import Ledger
+from ..config import NodeConfig
+from ..interfaces import Channel
+from ..state.store_cache import Ledger
 
 LAN = "lan"
 """The name of the network between the hosts."""

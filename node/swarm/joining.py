@@ -8,13 +8,14 @@ import random
 import msgspec
 
 from shoal.kvstore.store import Compare, Put, Transaction, absent
-from shoal.node.errors import Conflict, InvalidParameter
-from shoal.node.model.join_token import JoinTokens, new_secret
-from shoal.node.model.member import Role
-from shoal.node.settings import NODE_NAME
-from shoal.node.state import keys, refusals
-from shoal.node.state.codec import encode
-from shoal.node.state.view import View
+
+from ..errors import Conflict, InvalidParameter
+from ..model.join_token import JoinTokens, new_secret
+from ..model.member import Role
+from ..settings import NODE_NAME
+from ..state import keys, refusals
+from ..state.codec import encode
+from ..state.view import View
 
 NO_TOKEN = "A valid join token is necessary to join this cluster"  # noqa: S105 - not a token
 

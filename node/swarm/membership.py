@@ -18,16 +18,17 @@ import msgspec
 
 from shoal.kvstore.errors import LeaseExpired, OutcomeUnknown, StoreError, StoreUnavailable
 from shoal.kvstore.store import Compare, Put, Transaction
-from shoal.node.config import NodeConfig
-from shoal.node.errors import Failed
-from shoal.node.interfaces import Clock, Control, Telemetry, Unreachable
-from shoal.node.model.member import FormerNode, Member, NodeRecord
-from shoal.node.model.swarm import Dispatcher, SwarmRecord
-from shoal.node.model.times import NANOSECONDS, NEVER
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import Change
+
+from ..config import NodeConfig
+from ..errors import Failed
+from ..interfaces import Clock, Control, Telemetry, Unreachable
+from ..model.member import FormerNode, Member, NodeRecord
+from ..model.swarm import Dispatcher, SwarmRecord
+from ..model.times import NANOSECONDS, NEVER
+from ..state import keys
+from ..state.codec import encode
+from ..state.store_cache import Ledger
+from ..state.view import Change
 
 PROBE_INTERVAL_S = 1.0
 PROBE_TIMEOUT_S = 0.5

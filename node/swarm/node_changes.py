@@ -11,13 +11,14 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from shoal.kvstore.store import Compare, Delete, Put, Transaction
-from shoal.node.errors import NotFound, Unavailable
-from shoal.node.model.facts import NodeSeen
-from shoal.node.model.member import FormerNode, NodeRecord, NodeSpec
-from shoal.node.model.network import EndpointRecord
-from shoal.node.state import keys, refusals
-from shoal.node.state.codec import encode
-from shoal.node.state.view import View
+
+from ..errors import NotFound, Unavailable
+from ..model.facts import NodeSeen
+from ..model.member import FormerNode, NodeRecord, NodeSpec
+from ..model.network import EndpointRecord
+from ..state import keys, refusals
+from ..state.codec import encode
+from ..state.view import View
 
 
 def check_removal(seen: NodeSeen, *, force: bool) -> None:

@@ -16,18 +16,19 @@ import msgspec
 from msgspec.structs import replace
 
 from shoal.kvstore.store import Compare, Put, Transaction
-from shoal.node import errors
-from shoal.node.config import NodeConfig
-from shoal.node.errors import InvalidParameter
-from shoal.node.interfaces import Clock, SwarmStores
-from shoal.node.model.join_token import JoinTokens, digits, fingerprint, new_secret
-from shoal.node.model.member import Role
-from shoal.node.model.swarm import SwarmRecord, SwarmSpec
-from shoal.node.model.times import NANOSECONDS, NEVER, rfc3339
-from shoal.node.state import keys, refusals
-from shoal.node.state.codec import encode
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
+
+from .. import errors
+from ..config import NodeConfig
+from ..errors import InvalidParameter
+from ..interfaces import Clock, SwarmStores
+from ..model.join_token import JoinTokens, digits, fingerprint, new_secret
+from ..model.member import Role
+from ..model.swarm import SwarmRecord, SwarmSpec
+from ..model.times import NANOSECONDS, NEVER, rfc3339
+from ..state import keys, refusals
+from ..state.codec import encode
+from ..state.store_cache import Ledger
+from ..state.view import View
 
 EXPIRY_MIN_NS = 3600 * NANOSECONDS
 KEYS = keys.SWARM, keys.JOIN_TOKENS

@@ -7,16 +7,17 @@ from functools import partial
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Transaction
-from shoal.node.errors import NotFound, Unavailable
-from shoal.node.model.facts import NodeSeen, SwarmFacts
-from shoal.node.model.member import Member, NodeRecord, NodeSpec, Role
-from shoal.node.state import transactions
-from shoal.node.state.store_cache import Ledger
-from shoal.node.state.view import View
-from shoal.node.swarm import joining, node_changes
-from shoal.node.swarm.joining import JoinRequest
-from shoal.node.swarm.membership import Membership
-from shoal.node.swarm.settings import SwarmSettings
+
+from ..errors import NotFound, Unavailable
+from ..model.facts import NodeSeen, SwarmFacts
+from ..model.member import Member, NodeRecord, NodeSpec, Role
+from ..state import transactions
+from ..state.store_cache import Ledger
+from ..state.view import View
+from . import joining, node_changes
+from .joining import JoinRequest
+from .membership import Membership
+from .settings import SwarmSettings
 
 NO_SWARM = (
     'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" '

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from shoal.node.model.address import ZERO_MAC
-from shoal.node.wire.malformed import Malformed
+from ..model.address import ZERO_MAC
+from .malformed import Malformed
 
 PACKET_BYTES = 28
 REQUEST = 1

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from shoal.node.wire.malformed import Malformed
+from .malformed import Malformed
 
 HEADER_BYTES = 14
 TYPE_IPV4 = 0x0800

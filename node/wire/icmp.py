@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from shoal.node.wire.checksum import checksum
-from shoal.node.wire.malformed import Malformed
+from .checksum import checksum
+from .malformed import Malformed
 
 HEADER_BYTES = 8
 

@@ -15,8 +15,8 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass
 
-from shoal.node.wire.checksum import checksum
-from shoal.node.wire.malformed import Malformed
+from .checksum import checksum
+from .malformed import Malformed
 
 HEADER_BYTES = 20
 PACKET_BYTES_MAX = 65535

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from shoal.node.model.address import format_ipv4, format_mac
-from shoal.node.wire import arp, ethernet, icmp, ipv4, tcp, udp, vlan
-from shoal.node.wire.malformed import Malformed
+from ..model.address import format_ipv4, format_mac
+from . import arp, ethernet, icmp, ipv4, tcp, udp, vlan
+from .malformed import Malformed
 
 _UNREACHABLE = {
     icmp.NET_UNREACHABLE: "net",

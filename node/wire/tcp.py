@@ -16,9 +16,9 @@ import struct
 
 import msgspec
 
-from shoal.node.wire.checksum import checksum
-from shoal.node.wire.ipv4 import PROTOCOL_TCP
-from shoal.node.wire.malformed import Malformed
+from .checksum import checksum
+from .ipv4 import PROTOCOL_TCP
+from .malformed import Malformed
 
 HEADER_BYTES = 20
 FIN, SYN, RST, PSH, ACK, URG = 1, 2, 4, 8, 16, 32

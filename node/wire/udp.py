@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from shoal.node.wire.checksum import checksum
-from shoal.node.wire.ipv4 import PROTOCOL_UDP
-from shoal.node.wire.malformed import Malformed
+from .checksum import checksum
+from .ipv4 import PROTOCOL_UDP
+from .malformed import Malformed
 
 HEADER_BYTES = 8
 PAYLOAD_BYTES_MAX = 65507

@@ -11,8 +11,8 @@ with VID 0 carries a priority only: the frame belongs to no VLAN. VID 4095 is re
 
 from __future__ import annotations
 
-from shoal.node.wire.ethernet import HEADER_BYTES
-from shoal.node.wire.malformed import Malformed
+from .ethernet import HEADER_BYTES
+from .malformed import Malformed
 
 TAG_BYTES = 4
 TYPE = b"\x81\x00"

@@ -10,7 +10,7 @@ Reserved bits are zero when sent and ignored when received (section 5).
 
 from __future__ import annotations
 
-from shoal.node.wire.malformed import Malformed
+from .malformed import Malformed
 
 HEADER_BYTES = 8
 FLAG_VNI = 0x08

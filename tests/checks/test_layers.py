@@ -6,6 +6,7 @@ each of them, the bans on a sample that uses everything that is banned.
 
 from __future__ import annotations
 
+import ast
 import json
 import re
 import subprocess
@@ -73,6 +74,19 @@ def test_every_part_has_its_floor() -> None:
     }
     beside = {"shoal.node", "shoal.node.rpc"}
     assert parts - floors == beside, "generated code has a contract of its own, all else a layer"
+
+
+@pytest.mark.parametrize("package", ["node", "kvstore"])
+def test_imports_within_a_linked_package_are_relative(package):
+    absolute = [
+        f"{path.relative_to(ROOT)}:{statement.lineno}"
+        for path in (ROOT / package).rglob("*.py")
+        if not path.is_relative_to(ROOT / "node" / "rpc")
+        for statement in ast.walk(ast.parse(path.read_text()))
+        if isinstance(statement, ast.Import | ast.ImportFrom)
+        and re.search(rf"\bshoal(\.| import ){package}\b", ast.unparse(statement))
+    ]
+    assert absolute == []
 
 
 def test_every_driver_is_kept_apart() -> None:

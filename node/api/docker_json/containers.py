@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from shoal.node.api.docker_json import endpoints as endpoint_json
-from shoal.node.api.docker_json import volumes as volume_json
-from shoal.node.api.docker_json.endpoints import Endpoints, NetworkId
-from shoal.node.api.docker_json.host_config import config, exposed_ports, host_config, main_network
-from shoal.node.api.timestamps import human
-from shoal.node.model import times
-from shoal.node.model.container import ContainerRecord, Health
+from ...model import times
+from ...model.container import ContainerRecord, Health
+from ..timestamps import human
+from . import endpoints as endpoint_json
+from . import volumes as volume_json
+from .endpoints import Endpoints, NetworkId
+from .host_config import config, exposed_ports, host_config, main_network
 
 STORAGE_DRIVER = "simulated"
 UNNETWORKED = ("host", "none")

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from shoal.node.model import times
-from shoal.node.model.container import ContainerRecord, dns_names
-from shoal.node.model.network import DEFAULT_BRIDGE, PREDEFINED_NAMES, EndpointRecord, EndpointSpec
-from shoal.node.model.times import NEVER
+from ...model import times
+from ...model.container import ContainerRecord, dns_names
+from ...model.network import DEFAULT_BRIDGE, PREDEFINED_NAMES, EndpointRecord, EndpointSpec
+from ...model.times import NEVER
 
 Endpoints = Mapping[str, EndpointRecord]
 """A container's endpoints by network name; empty while it does not run."""

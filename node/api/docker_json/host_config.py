@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import short
+from ...model.container import ContainerRecord
+from ...model.ids import short
 
 SHARED_MEMORY_BYTES = 64 * 1024 * 1024
 

@@ -6,11 +6,11 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from shoal.node.api.docker_json.containers import STORAGE_DRIVER
-from shoal.node.images.content import Unused
-from shoal.node.model import times
-from shoal.node.model.image import ImageRecord, seconds_of, short_digest
-from shoal.node.runtime.catalogue import all_layers, size_of
+from ...images.content import Unused
+from ...model import times
+from ...model.image import ImageRecord, seconds_of, short_digest
+from ...runtime.catalogue import all_layers, size_of
+from .containers import STORAGE_DRIVER
 
 
 def listed(image: ImageRecord) -> dict[str, Any]:

@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from shoal.node.model.network import EndpointRecord, NetworkRecord, Subnet
-from shoal.node.networks.network_services import ServiceInNetwork
-from shoal.node.state.ipam import SERIAL_OPTION
+from ...model.network import EndpointRecord, NetworkRecord, Subnet
+from ...networks.network_services import ServiceInNetwork
+from ...state.ipam import SERIAL_OPTION
 
 VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list"
 

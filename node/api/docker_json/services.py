@@ -9,10 +9,10 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.node.model.service import ConfigRecord, ServiceRecord, TaskStatus, UpdateStatus
-from shoal.node.services.shared_files import SharedFile
-from shoal.node.services.task_list import Attached, TaskCounts, TaskSeen
-from shoal.node.state.vni import VNI_OPTION
+from ...model.service import ConfigRecord, ServiceRecord, TaskStatus, UpdateStatus
+from ...services.shared_files import SharedFile
+from ...services.task_list import Attached, TaskCounts, TaskSeen
+from ...state.vni import VNI_OPTION
 
 
 def service(record: ServiceRecord, version: int, counts: TaskCounts | None = None) -> dict[str, Any]:

@@ -8,9 +8,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from shoal.node.model import times
-from shoal.node.model.container import ContainerRecord, Traffic, Usage
-from shoal.node.model.facts import NodeFacts
+from ...model import times
+from ...model.container import ContainerRecord, Traffic, Usage
+from ...model.facts import NodeFacts
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,9 +6,9 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.containers.log_drivers import DRIVERS
-from shoal.node.model.facts import ENGINE_VERSION, NodeFacts, NodeSeen, SwarmFacts
-from shoal.node.model.times import NANOSECONDS
+from ...containers.log_drivers import DRIVERS
+from ...model.facts import ENGINE_VERSION, NodeFacts, NodeSeen, SwarmFacts
+from ...model.times import NANOSECONDS
 
 
 def swarm_of_info(swarm: SwarmFacts) -> dict[str, Any]:

@@ -9,13 +9,13 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-from shoal.node.api.docker_json.containers import STORAGE_DRIVER
-from shoal.node.containers.log_drivers import DRIVERS
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.event import EngineEvent
-from shoal.node.model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION, NodeFacts
-from shoal.node.model.mount import VOLUME_DRIVER
-from shoal.node.model.times import NANOSECONDS
+from ...containers.log_drivers import DRIVERS
+from ...model.container import ContainerRecord
+from ...model.event import EngineEvent
+from ...model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION, NodeFacts
+from ...model.mount import VOLUME_DRIVER
+from ...model.times import NANOSECONDS
+from .containers import STORAGE_DRIVER
 
 LIMITS = {
     "MemoryLimit": "memory",

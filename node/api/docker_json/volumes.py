@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord
+from ...model.container import ContainerRecord
+from ...model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord
 
 
 def inspected(volume: VolumeRecord) -> dict[str, Any]:

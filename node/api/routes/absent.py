@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from shoal.node import errors
-from shoal.node.api.http import Answer, Request, json_response
-from shoal.node.api.router import route
-from shoal.node.errors import NotFound
+from ... import errors
+from ...errors import NotFound
+from ..http import Answer, Request, json_response
+from ..router import route
 
 PLUGINS = (
     "plugins cannot be installed on a simulated host: start the plugin's program beside it, "

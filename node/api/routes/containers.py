@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from shoal.node import errors
-from shoal.node.api import filters as by
-from shoal.node.api import select, select_containers
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import containers as container_json
-from shoal.node.api.http import Answer, Request, Response, json_response
-from shoal.node.api.parse_container import container_spec, create_warnings, restart_policy
-from shoal.node.api.parse_image import NO_BUILDKIT
-from shoal.node.api.router import route
-from shoal.node.api.routes.networks import prune_until
-from shoal.node.api.select_containers import CONTAINER_FILTERS, Listing
-from shoal.node.api.shapes import RESOURCES, kept
-from shoal.node.api.showing import Showing
-from shoal.node.errors import Conflict, InvalidParameter, NotFound, NotModified
-from shoal.node.interfaces import Clock
-from shoal.node.model import times
-from shoal.node.runtime.signals import number_of
+from ... import errors
+from ...errors import Conflict, InvalidParameter, NotFound, NotModified
+from ...interfaces import Clock
+from ...model import times
+from ...runtime.signals import number_of
+from .. import filters as by
+from .. import select, select_containers
+from ..backend import Backend
+from ..docker_json import containers as container_json
+from ..http import Answer, Request, Response, json_response
+from ..parse_container import container_spec, create_warnings, restart_policy
+from ..parse_image import NO_BUILDKIT
+from ..router import route
+from ..select_containers import CONTAINER_FILTERS, Listing
+from ..shapes import RESOURCES, kept
+from ..showing import Showing
+from .networks import prune_until
 
 
 class ContainerRoutes:

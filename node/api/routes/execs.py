@@ -5,17 +5,17 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
-from shoal.node.api.backend import Backend
-from shoal.node.api.frames import framed
-from shoal.node.api.http import Answer, Connection, Hijack, Request, Response, json_response
-from shoal.node.api.log_options import stream_type
-from shoal.node.api.parse_container import console_size, exec_spec
-from shoal.node.api.router import route
-from shoal.node.api.routes.programs import dimensions
-from shoal.node.api.session import Manner, converse, parse_keys
-from shoal.node.errors import NodeError
-from shoal.node.model.container import ExecRecord
-from shoal.node.model.output import STDERR, STDOUT, Output
+from ...errors import NodeError
+from ...model.container import ExecRecord
+from ...model.output import STDERR, STDOUT, Output
+from ..backend import Backend
+from ..frames import framed
+from ..http import Answer, Connection, Hijack, Request, Response, json_response
+from ..log_options import stream_type
+from ..parse_container import console_size, exec_spec
+from ..router import route
+from ..session import Manner, converse, parse_keys
+from .programs import dimensions
 
 
 class ExecRoutes:

@@ -6,12 +6,12 @@ import json
 import stat
 from base64 import b64encode
 
-from shoal.node.api.backend import Backend
-from shoal.node.api.http import Answer, Request, Response, Stream, json_response
-from shoal.node.api.router import route
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.model import times
-from shoal.node.runtime.runtime import PathStat
+from ...errors import InvalidParameter, NotFound
+from ...model import times
+from ...runtime.runtime import PathStat
+from ..backend import Backend
+from ..http import Answer, Request, Response, Stream, json_response
+from ..router import route
 
 TAR_TYPE = "application/x-tar"
 STAT_HEADER = "X-Docker-Container-Path-Stat"

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import swarm as swarm_json
-from shoal.node.api.fields import Fields
-from shoal.node.api.http import Answer, Request, Response, json_response
-from shoal.node.api.router import route
-from shoal.node.errors import InvalidParameter
-from shoal.node.forming.formation import NewSwarm, Place
-from shoal.node.model.member import Role
-from shoal.node.model.swarm import EncryptionConfig, SwarmSpec
-from shoal.node.swarm.settings import merged
+from ...errors import InvalidParameter
+from ...forming.formation import NewSwarm, Place
+from ...model.member import Role
+from ...model.swarm import EncryptionConfig, SwarmSpec
+from ...swarm.settings import merged
+from ..backend import Backend
+from ..docker_json import swarm as swarm_json
+from ..fields import Fields
+from ..http import Answer, Request, Response, json_response
+from ..router import route
 
 SUBNET_SIZE = 24
 NO_VERSION = "invalid swarm version '': strconv.ParseUint: parsing \"\": invalid syntax"

@@ -7,19 +7,19 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from shoal.node.api import filters as by
-from shoal.node.api import select
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import images as image_json
-from shoal.node.api.http import Answer, Request, Response, json_response
-from shoal.node.api.router import route
-from shoal.node.api.routes.networks import prune_until
-from shoal.node.errors import Conflict, InvalidParameter, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.image import ImageRecord, short_digest
-from shoal.node.model.pattern import wildcard
-from shoal.node.model.reference import parse_reference
-from shoal.node.runtime import catalogue
+from ...errors import Conflict, InvalidParameter, NotFound
+from ...interfaces import Clock
+from ...model.image import ImageRecord, short_digest
+from ...model.pattern import wildcard
+from ...model.reference import parse_reference
+from ...runtime import catalogue
+from .. import filters as by
+from .. import select
+from ..backend import Backend
+from ..docker_json import images as image_json
+from ..http import Answer, Request, Response, json_response
+from ..router import route
+from .networks import prune_until
 
 IMAGE_FILTERS = ("before", "dangling", "label", "reference", "since", "until")
 

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from shoal.node.api import filters as by
-from shoal.node.api import select
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import networks as network_json
-from shoal.node.api.http import Answer, Request, Response, json_response
-from shoal.node.api.parse_network import endpoint_spec, network_spec
-from shoal.node.api.router import route
-from shoal.node.api.timestamps import moment
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model import times
-from shoal.node.model.network import NetworkRecord
-from shoal.node.services.virtual_addresses import NODE_NETWORKS
+from ...errors import InvalidParameter, NotFound
+from ...interfaces import Clock
+from ...model import times
+from ...model.network import NetworkRecord
+from ...services.virtual_addresses import NODE_NETWORKS
+from .. import filters as by
+from .. import select
+from ..backend import Backend
+from ..docker_json import networks as network_json
+from ..http import Answer, Request, Response, json_response
+from ..parse_network import endpoint_spec, network_spec
+from ..router import route
+from ..timestamps import moment
 
 
 class NetworkRoutes:

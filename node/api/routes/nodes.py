@@ -5,16 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from shoal.node.api import filters as by
-from shoal.node.api import select
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import swarm as swarm_json
-from shoal.node.api.http import Answer, Request, Response, json_response
-from shoal.node.api.router import route
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.facts import NodeSeen
-from shoal.node.model.member import NodeSpec, Role
-from shoal.node.services.lookup import find
+from ...errors import InvalidParameter
+from ...model.facts import NodeSeen
+from ...model.member import NodeSpec, Role
+from ...services.lookup import find
+from .. import filters as by
+from .. import select
+from ..backend import Backend
+from ..docker_json import swarm as swarm_json
+from ..http import Answer, Request, Response, json_response
+from ..router import route
 
 _VERSION = re.compile(r"[0-9]{1,19}")
 ROLES: dict[str, Role] = {"manager": "manager", "worker": "worker"}

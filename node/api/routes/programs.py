@@ -8,10 +8,14 @@ from collections.abc import AsyncGenerator
 from functools import partial
 from typing import get_args
 
-from shoal.node.api.backend import Backend, Flow
-from shoal.node.api.docker_json.stats import Sample, stats
-from shoal.node.api.frames import LogLines
-from shoal.node.api.http import (
+from ...errors import InvalidParameter, NotFound
+from ...interfaces import Clock
+from ...model.container import Ended, WaitCondition
+from ...model.output import STDERR, STDOUT, AttachSpec, Output
+from ..backend import Backend, Flow
+from ..docker_json.stats import Sample, stats
+from ..frames import LogLines
+from ..http import (
     JSON_TYPE,
     Answer,
     Hijack,
@@ -21,14 +25,10 @@ from shoal.node.api.http import (
     json_bytes,
     json_response,
 )
-from shoal.node.api.log_options import log_spec, stream_type
-from shoal.node.api.ps import listing
-from shoal.node.api.router import route
-from shoal.node.api.session import Manner, converse, parse_keys
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import Ended, WaitCondition
-from shoal.node.model.output import STDERR, STDOUT, AttachSpec, Output
+from ..log_options import log_spec, stream_type
+from ..ps import listing
+from ..router import route
+from ..session import Manner, converse, parse_keys
 
 CONDITIONS: dict[str, WaitCondition] = {name: name for name in get_args(WaitCondition)}
 SAMPLES_S = 1.0

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 
-from shoal.node.api.backend import Backend
-from shoal.node.api.frames import LogLines, system_error
-from shoal.node.api.http import Answer, Request, Stream
-from shoal.node.api.log_options import log_spec, stream_type
-from shoal.node.api.router import route
-from shoal.node.errors import NodeError
-from shoal.node.interfaces import Clock
-from shoal.node.model.service import TaskRecord
-from shoal.node.services.service_logs import TaskLine
+from ...errors import NodeError
+from ...interfaces import Clock
+from ...model.service import TaskRecord
+from ...services.service_logs import TaskLine
+from ..backend import Backend
+from ..frames import LogLines, system_error
+from ..http import Answer, Request, Stream
+from ..log_options import log_spec, stream_type
+from ..router import route
 
 LABEL = "com.docker.swarm."
 

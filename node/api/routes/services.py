@@ -6,19 +6,19 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from shoal.node.api import filters as by
-from shoal.node.api import select_services as select
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import services as service_json
-from shoal.node.api.http import Answer, Request, Response, json_response
-from shoal.node.api.parse_image import credentials_of
-from shoal.node.api.parse_service import service_spec, version_of
-from shoal.node.api.router import route
-from shoal.node.images.content import ANONYMOUS
-from shoal.node.interfaces import HostPort
-from shoal.node.model.network import ANY_IPV4
-from shoal.node.model.service_spec import ServiceSpec
-from shoal.node.services.default_values import with_defaults
+from ...images.content import ANONYMOUS
+from ...interfaces import HostPort
+from ...model.network import ANY_IPV4
+from ...model.service_spec import ServiceSpec
+from ...services.default_values import with_defaults
+from .. import filters as by
+from .. import select_services as select
+from ..backend import Backend
+from ..docker_json import services as service_json
+from ..http import Answer, Request, Response, json_response
+from ..parse_image import credentials_of
+from ..parse_service import service_spec, version_of
+from ..router import route
 
 NO_CREDENTIALS = "hosts keep no credentials: if the image is private, run docker pull on each host"
 

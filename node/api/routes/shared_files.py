@@ -6,16 +6,16 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.api import filters as by
-from shoal.node.api import select_services as select
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import services as service_json
-from shoal.node.api.http import Answer, Request, Response, json_response
-from shoal.node.api.parse_service import driver, version_of
-from shoal.node.api.read_struct import read_struct
-from shoal.node.api.router import route
-from shoal.node.model.service import ConfigRecord, SecretRecord
-from shoal.node.services.shared_files import SharedFile, SharedFiles
+from ...model.service import ConfigRecord, SecretRecord
+from ...services.shared_files import SharedFile, SharedFiles
+from .. import filters as by
+from .. import select_services as select
+from ..backend import Backend
+from ..docker_json import services as service_json
+from ..http import Answer, Request, Response, json_response
+from ..parse_service import driver, version_of
+from ..read_struct import read_struct
+from ..router import route
 
 BODY_BYTES_MAX = 2 * 1024 * 1024
 """The largest config is a third longer in the request, in base64; and it has labels."""

@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator, Sequence
 from typing import Any
 
-from shoal.node.api import filters as by
-from shoal.node.api import select
-from shoal.node.api.backend import Backend, Flow
-from shoal.node.api.docker_json import images as image_json
-from shoal.node.api.docker_json import swarm as swarm_json
-from shoal.node.api.docker_json import system as system_json
-from shoal.node.api.docker_json import volumes as volume_json
-from shoal.node.api.filters import Filters
-from shoal.node.api.http import JSON_TYPE, Answer, Request, Response, Stream, json_bytes, json_response
-from shoal.node.api.router import route
-from shoal.node.api.showing import Showing
-from shoal.node.api.timestamps import moment
-from shoal.node.errors import InvalidParameter
-from shoal.node.interfaces import Clock
-from shoal.node.model.event import EngineEvent
-from shoal.node.model.times import NANOSECONDS, rfc3339
+from ...errors import InvalidParameter
+from ...interfaces import Clock
+from ...model.event import EngineEvent
+from ...model.times import NANOSECONDS, rfc3339
+from .. import filters as by
+from .. import select
+from ..backend import Backend, Flow
+from ..docker_json import images as image_json
+from ..docker_json import swarm as swarm_json
+from ..docker_json import system as system_json
+from ..docker_json import volumes as volume_json
+from ..filters import Filters
+from ..http import JSON_TYPE, Answer, Request, Response, Stream, json_bytes, json_response
+from ..router import route
+from ..showing import Showing
+from ..timestamps import moment
 
 
 class SystemRoutes:

@@ -6,17 +6,17 @@ import contextlib
 from collections.abc import AsyncGenerator
 from functools import partial
 
-from shoal.node import errors
-from shoal.node.api import parse_image
-from shoal.node.api.backend import Backend
-from shoal.node.api.http import Answer, Request, Stream, json_response
-from shoal.node.api.parse_container import container_spec
-from shoal.node.api.parse_image import credentials_of
-from shoal.node.api.progress import error_line, progress, quietly
-from shoal.node.api.router import route
-from shoal.node.api.routes.files import TAR_TYPE
-from shoal.node.images.content import Tell
-from shoal.node.model.reference import parse_reference
+from ... import errors
+from ...images.content import Tell
+from ...model.reference import parse_reference
+from .. import parse_image
+from ..backend import Backend
+from ..http import Answer, Request, Stream, json_response
+from ..parse_container import container_spec
+from ..parse_image import credentials_of
+from ..progress import error_line, progress, quietly
+from ..router import route
+from .files import TAR_TYPE
 
 ON_BUILT_IN = "[Warning] This image lies on the built-in image {}, so it can read files of your machine\n"
 

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from shoal.node.api import filters as by
-from shoal.node.api import select
-from shoal.node.api.backend import Backend
-from shoal.node.api.docker_json import volumes as volume_json
-from shoal.node.api.fields import Fields
-from shoal.node.api.http import Answer, Request, Response, json_response
-from shoal.node.api.router import route
-from shoal.node.errors import Unavailable
-from shoal.node.model.mount import ANONYMOUS_LABEL, VolumeRecord, VolumeSpec
+from ...errors import Unavailable
+from ...model.mount import ANONYMOUS_LABEL, VolumeRecord, VolumeSpec
+from .. import filters as by
+from .. import select
+from ..backend import Backend
+from ..docker_json import volumes as volume_json
+from ..fields import Fields
+from ..http import Answer, Request, Response, json_response
+from ..router import route
 
 PRUNES_ANONYMOUS = (1, 42)
 """Before this version of the API, `prune` removed the volumes with names, too."""

@@ -13,9 +13,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.node.edge.builtin_images.commands import output_of
-from shoal.node.edge.builtin_images.machine import READ_ONLY
-from shoal.node.errors import Unavailable
+from ...errors import Unavailable
+from .commands import output_of
+from .machine import READ_ONLY
 
 PROBE = """
 import json, os, site, sys

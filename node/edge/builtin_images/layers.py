@@ -19,9 +19,9 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from shoal.node.errors import Failed
-from shoal.node.runtime.catalogue import Image
-from shoal.node.runtime.users import GROUPS, USERS
+from ...errors import Failed
+from ...runtime.catalogue import Image
+from ...runtime.users import GROUPS, USERS
 
 FOLDERS = (
     "dev", "etc", "home", "media", "mnt", "opt", "proc", "root", "run", "srv", "sys", "tmp", "usr",

@@ -15,10 +15,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.node.edge.builtin_images.commands import SYSTEM_PATH, output_of
-from shoal.node.edge.builtin_images.layers import made_once
-from shoal.node.errors import Unavailable
 from shoal.packages import install_command
+
+from ...errors import Unavailable
+from .commands import SYSTEM_PATH, output_of
+from .layers import made_once
 
 DOWNLOAD_SECONDS_MAX = 120
 PATIENCE = ("-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=10", "-o", "Acquire::https::Timeout=10")

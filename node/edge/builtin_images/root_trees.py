@@ -18,22 +18,22 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from shoal.node.edge.builtin_images import machine, small_images
-from shoal.node.edge.builtin_images.commands import SYSTEM_PATH
-from shoal.node.edge.builtin_images.interpreter import Interpreter, interpreter
-from shoal.node.edge.builtin_images.layers import digest, made_once, write_skeleton
-from shoal.node.edge.builtin_images.programs import Packages, find_init
-from shoal.node.edge.builtin_images.tools import (
+from ...errors import Failed, NodeError
+from ...model.image import ImageFiles
+from ...runtime import catalogue
+from ...runtime.catalogue import Image
+from . import machine, small_images
+from .commands import SYSTEM_PATH
+from .interpreter import Interpreter, interpreter
+from .layers import digest, made_once, write_skeleton
+from .programs import Packages, find_init
+from .tools import (
     network_packages,
     network_packages_in_reach,
     write_network_tools,
     write_python_names,
     write_whoami,
 )
-from shoal.node.errors import Failed, NodeError
-from shoal.node.model.image import ImageFiles
-from shoal.node.runtime import catalogue
-from shoal.node.runtime.catalogue import Image
 
 IMAGES_CACHE = Path.home() / ".cache" / "shoal" / "images"
 """Shared by all nodes of a user."""

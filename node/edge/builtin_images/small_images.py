@@ -6,11 +6,12 @@ import shutil
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from shoal.node.edge.builtin_images.layers import write_program, write_skeleton
-from shoal.node.edge.builtin_images.programs import Packages, applets, copy_program, find, installed
-from shoal.node.errors import Unavailable
-from shoal.node.runtime.catalogue import Image
 from shoal.packages import install_command
+
+from ...errors import Unavailable
+from ...runtime.catalogue import Image
+from .layers import write_program, write_skeleton
+from .programs import Packages, applets, copy_program, find, installed
 
 Writer = Callable[[Image, Packages, Path], None]
 """Takes the image, the packages, and the folder to write."""

@@ -7,11 +7,12 @@ import shlex
 import shutil
 from pathlib import Path
 
-from shoal.node.edge.builtin_images.interpreter import Interpreter
-from shoal.node.edge.builtin_images.layers import write_program
-from shoal.node.edge.builtin_images.programs import Packages, applets, copy_program, find, installed
-from shoal.node.errors import Unavailable
 from shoal.packages import install_command
+
+from ...errors import Unavailable
+from .interpreter import Interpreter
+from .layers import write_program
+from .programs import Packages, applets, copy_program, find, installed
 
 NETWORK_TOOLS = {
     "ip": "iproute2",

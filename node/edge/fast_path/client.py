@@ -22,13 +22,13 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.chaos.fast_path_policy import NONE, Undisturbed
-from shoal.node.datapath.counters import Counters
-from shoal.node.edge.fast_path.pairs import Port, Statement, Wanted
-from shoal.node.edge.fast_path.process import SOCKET
-from shoal.node.edge.keeper import messages
-from shoal.node.edge.veth.wire import End, Wires
-from shoal.node.stack.interface import TrafficCounter
+from ...chaos.fast_path_policy import NONE, Undisturbed
+from ...datapath.counters import Counters
+from ...stack.interface import TrafficCounter
+from ..keeper import messages
+from ..veth.wire import End, Wires
+from .pairs import Port, Statement, Wanted
+from .process import SOCKET
 
 ANSWER_S = 15.0
 """The fabric answers within a millisecond or two, but on an overloaded machine it may wait for a processor.

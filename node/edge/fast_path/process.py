@@ -25,9 +25,10 @@ from typing import Any
 import msgspec
 
 from shoal.linux import crun, namespaces, syscalls
-from shoal.node.edge.fast_path.pairs import Pairs, Statement, agreed, ends
-from shoal.node.edge.keeper import messages, user_ids
-from shoal.node.edge.keeper.nftables import Nftables
+
+from ..keeper import messages, user_ids
+from ..keeper.nftables import Nftables
+from .pairs import Pairs, Statement, agreed, ends
 
 SOCKET = "fabric.sock"
 """Its name in the directory of a cluster."""

@@ -9,8 +9,8 @@ from typing import Any
 
 import grpc
 
-from shoal.node.edge.tls.credentials import Credentials
-from shoal.node.interfaces import Clock
+from ...interfaces import Clock
+from ..tls.credentials import Credentials
 
 CHANNELS_MAX = 128
 """Connections kept open; only connections in use may exceed this number."""

@@ -6,15 +6,15 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any, Protocol
 
-from shoal.node.chaos.container_ports import unreached
-from shoal.node.chaos.faults import Fault, Injection, is_hidden
-from shoal.node.chaos.kinds import Plane
-from shoal.node.chaos.table import ActiveFault, FaultCount
-from shoal.node.edge.grpc.errors import errors_told
-from shoal.node.edge.grpc.messages import active_fault_message, fault_count_message, injection
-from shoal.node.interfaces import Clock, Telemetry, Timer
-from shoal.node.model.container import ContainerRecord
-from shoal.node.rpc.v1 import chaos_pb2
+from ...chaos.container_ports import unreached
+from ...chaos.faults import Fault, Injection, is_hidden
+from ...chaos.kinds import Plane
+from ...chaos.table import ActiveFault, FaultCount
+from ...interfaces import Clock, Telemetry, Timer
+from ...model.container import ContainerRecord
+from ...rpc.v1 import chaos_pb2
+from .errors import errors_told
+from .messages import active_fault_message, fault_count_message, injection
 
 IN_FORCE_S = 2.0
 """How long Inject waits for the kernel. Its callers wait 3 s (client.py)."""

@@ -10,12 +10,25 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from shoal.node.chaos.changes import FaultChange
-from shoal.node.chaos.faults import Injection
-from shoal.node.chaos.table import ActiveFault, FaultCount
-from shoal.node.edge.grpc.channels import connect
-from shoal.node.edge.grpc.errors import errors_raised
-from shoal.node.edge.grpc.messages import (
+from ...chaos.changes import FaultChange
+from ...chaos.faults import Injection
+from ...chaos.table import ActiveFault, FaultCount
+from ...interfaces import Unreachable
+from ...model.capture import CaptureFilter, Caught
+from ...model.overview import Overview
+from ...model.status import CheckerState, DropCount, NodeStatus, SegmentTables
+from ...rpc.v1 import (
+    chaos_pb2,
+    chaos_pb2_grpc,
+    inspection_pb2,
+    inspection_pb2_grpc,
+    log_pb2,
+    log_pb2_grpc,
+)
+from ..tls.credentials import Credentials
+from .channels import connect
+from .errors import errors_raised
+from .messages import (
     active_fault,
     checker_state,
     fault_changes,
@@ -23,19 +36,6 @@ from shoal.node.edge.grpc.messages import (
     injection_message,
     message_of,
     record_of,
-)
-from shoal.node.edge.tls.credentials import Credentials
-from shoal.node.interfaces import Unreachable
-from shoal.node.model.capture import CaptureFilter, Caught
-from shoal.node.model.overview import Overview
-from shoal.node.model.status import CheckerState, DropCount, NodeStatus, SegmentTables
-from shoal.node.rpc.v1 import (
-    chaos_pb2,
-    chaos_pb2_grpc,
-    inspection_pb2,
-    inspection_pb2_grpc,
-    log_pb2,
-    log_pb2_grpc,
 )
 
 TIMEOUT_S = 3.0

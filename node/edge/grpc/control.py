@@ -9,12 +9,12 @@ from typing import Any
 
 import grpc
 
-from shoal.node.chaos.control import Unanswered
-from shoal.node.edge.grpc.channels import Channels
-from shoal.node.edge.tls.credentials import Credentials
-from shoal.node.edge.tls.handshake_errors import refusal
-from shoal.node.interfaces import Clock, ControlHandler, Telemetry, Unreachable
-from shoal.node.rpc.v1 import node_pb2, node_pb2_grpc
+from ...chaos.control import Unanswered
+from ...interfaces import Clock, ControlHandler, Telemetry, Unreachable
+from ...rpc.v1 import node_pb2, node_pb2_grpc
+from ..tls.credentials import Credentials
+from ..tls.handshake_errors import refusal
+from .channels import Channels
 
 NAME_LENGTH_MAX = 63
 UNANSWERED_S_MAX = 5.0

@@ -8,8 +8,8 @@ from typing import Any
 
 import grpc
 
-from shoal.node.errors import Conflict, Failed, InvalidParameter, NodeError, NotFound, Unavailable
-from shoal.node.interfaces import Unreachable
+from ...errors import Conflict, Failed, InvalidParameter, NodeError, NotFound, Unavailable
+from ...interfaces import Unreachable
 
 # UNAVAILABLE is not here: gRPC itself uses it for a node that it cannot reach.
 CODES: dict[type[NodeError], grpc.StatusCode] = {

@@ -11,26 +11,27 @@ import grpc
 import msgspec
 
 from shoal.kvstore.errors import StoreError
-from shoal.node.chaos.changes import FaultChanges
-from shoal.node.chaos.table import FaultTable
-from shoal.node.edge.grpc.errors import errors_told
-from shoal.node.edge.grpc.messages import (
+
+from ...chaos.changes import FaultChanges
+from ...chaos.table import FaultTable
+from ...errors import Unavailable
+from ...interfaces import Clock, Telemetry
+from ...model.capture import CaptureFilter
+from ...model.overview import Overview
+from ...model.status import CheckerState, DropCount
+from ...observe.captures import Captures
+from ...observe.status import StatusReader
+from ...rpc.v1 import inspection_pb2 as rpc
+from ...rpc.v1 import log_pb2
+from ..telemetry.event_log import LogTelemetry
+from .errors import errors_told
+from .messages import (
     active_fault_message,
     caught_message,
     checker_state_message,
     message_of,
     record_of,
 )
-from shoal.node.edge.telemetry.event_log import LogTelemetry
-from shoal.node.errors import Unavailable
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.capture import CaptureFilter
-from shoal.node.model.overview import Overview
-from shoal.node.model.status import CheckerState, DropCount
-from shoal.node.observe.captures import Captures
-from shoal.node.observe.status import StatusReader
-from shoal.node.rpc.v1 import inspection_pb2 as rpc
-from shoal.node.rpc.v1 import log_pb2
 
 OBSERVERS_MAX = 16
 CAPTURE_PAUSE_S = 0.05

@@ -13,18 +13,18 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from shoal.node.chaos import kinds
-from shoal.node.chaos.changes import FaultChange
-from shoal.node.chaos.faults import Direction, Fault, Injection, IpProtocol, Scope
-from shoal.node.chaos.kinds import Flows, Kind, Mode, Plane, default_planes
-from shoal.node.chaos.table import ActiveFault, FaultCount
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.capture import Caught
-from shoal.node.model.network import EndpointRecord
-from shoal.node.model.status import CheckerState
-from shoal.node.rpc.v1 import chaos_pb2
-from shoal.node.rpc.v1 import inspection_pb2 as rpc
-from shoal.node.state.codec import decode, encode
+from ...chaos import kinds
+from ...chaos.changes import FaultChange
+from ...chaos.faults import Direction, Fault, Injection, IpProtocol, Scope
+from ...chaos.kinds import Flows, Kind, Mode, Plane, default_planes
+from ...chaos.table import ActiveFault, FaultCount
+from ...errors import InvalidParameter
+from ...model.capture import Caught
+from ...model.network import EndpointRecord
+from ...model.status import CheckerState
+from ...rpc.v1 import chaos_pb2
+from ...rpc.v1 import inspection_pb2 as rpc
+from ...state.codec import decode, encode
 
 Record = TypeVar("Record", bound=msgspec.Struct)
 Word = TypeVar("Word", bound=StrEnum)

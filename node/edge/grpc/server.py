@@ -9,8 +9,8 @@ from typing import Any
 
 import grpc
 
-from shoal.node.edge.tls.authorization import Admission
-from shoal.node.errors import Unavailable
+from ...errors import Unavailable
+from ..tls.authorization import Admission
 
 REQUEST_BYTES_MAX = 64 * 1024
 CALLS_MAX = 256

@@ -23,7 +23,7 @@ from typing import Any
 
 from aiohttp import web
 
-from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
+from ...config import AUTHORITIES, CERTIFICATE, KEY
 
 CONNECTIONS_MAX = 32
 CONNECTION_S = 15.0

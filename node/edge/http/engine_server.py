@@ -18,13 +18,13 @@ from typing import Any, Protocol
 
 from aiohttp import WSMsgType, web
 
-from shoal.node.api.http import Answer, Hijack, Request, Response, Stream, json_bytes, json_response
-from shoal.node.edge.http import access_control
-from shoal.node.edge.http.access_control import server_context
-from shoal.node.edge.http.hijack import Finished, hijack
-from shoal.node.edge.sockets import unix_socket
-from shoal.node.edge.tls.authorization import engine_refusal
-from shoal.node.errors import InvalidParameter
+from ...api.http import Answer, Hijack, Request, Response, Stream, json_bytes, json_response
+from ...errors import InvalidParameter
+from ..sockets import unix_socket
+from ..tls.authorization import engine_refusal
+from . import access_control
+from .access_control import server_context
+from .hijack import Finished, hijack
 
 BODY_BYTES_MAX = 4 * 1024 * 1024
 HEADER_LINE_BYTES_MAX = 32 * 1024

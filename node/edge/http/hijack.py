@@ -17,8 +17,8 @@ import select
 
 from aiohttp import web
 
-from shoal.node.api.http import Hijack
-from shoal.node.edge.http import send_queue
+from ...api.http import Hijack
+from . import send_queue
 
 UNREAD_MAX = 64 * 1024
 """Unread bytes of the client; above this its socket is not read until the program catches up."""

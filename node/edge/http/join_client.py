@@ -15,12 +15,13 @@ from pathlib import Path
 import aiohttp
 import msgspec
 
-from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
-from shoal.node.errors import InvalidParameter, Unavailable
-from shoal.node.model.join_token import fingerprint, parse
-from shoal.node.model.member import Role
-from shoal.node.swarm.joining import JoinRequest, JoinResponse
 from shoal.stored_formats import JOINED_SWARM, UnknownFormat
+
+from ...config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
+from ...errors import InvalidParameter, Unavailable
+from ...model.join_token import fingerprint, parse
+from ...model.member import Role
+from ...swarm.joining import JoinRequest, JoinResponse
 
 ANSWER_BYTES_MAX = 64 * 1024
 TIMEOUT_S = 10.0
@@ -54,7 +55,7 @@ async def joined(config: NodeConfig) -> NodeConfig:
 
 
 async def _join(config: NodeConfig, certificates: Path) -> JoinResponse:
-    from shoal.node.edge.tls import x509  # slow to import, and needed only to join
+    from ..tls import x509  # slow to import, and needed only to join
 
     token = parse(config.join_token)
     if token is None:

@@ -16,16 +16,16 @@ from pathlib import Path
 import msgspec
 from aiohttp import web
 
-from shoal.node.config import AUTHORITIES, AUTHORITY_KEY, NodeConfig
-from shoal.node.edge.http import access_control
-from shoal.node.edge.http.access_control import server_context
-from shoal.node.edge.tls import x509
-from shoal.node.errors import Conflict, InvalidParameter, NodeError, Unavailable
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.join_token import fingerprint
-from shoal.node.swarm.joining import JoinRequest, JoinResponse
-from shoal.node.swarm.swarm import Swarm
-from shoal.node.tasks import start_task
+from ...config import AUTHORITIES, AUTHORITY_KEY, NodeConfig
+from ...errors import Conflict, InvalidParameter, NodeError, Unavailable
+from ...interfaces import Clock, Telemetry
+from ...model.join_token import fingerprint
+from ...swarm.joining import JoinRequest, JoinResponse
+from ...swarm.swarm import Swarm
+from ...tasks import start_task
+from ..tls import x509
+from . import access_control
+from .access_control import server_context
 
 BODY_BYTES_MAX = 16 * 1024
 BODY_S = 5.0

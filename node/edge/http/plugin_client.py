@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 
 import aiohttp
 
-from shoal.node.interfaces import ANSWER_BYTES_MAX, PluginResponse, PluginUnavailable
+from ...interfaces import ANSWER_BYTES_MAX, PluginResponse, PluginUnavailable
 
 MEDIA_TYPE = "application/vnd.docker.plugins.v1.2+json"
 SPEC_BYTES_MAX = 64 * 1024

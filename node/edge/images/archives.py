@@ -11,13 +11,13 @@ from pathlib import Path
 
 import msgspec
 
-from shoal.node.edge.images.compression import pieces_of
-from shoal.node.edge.images.manifests import INDEX_TYPE, Descriptor, Manifest, manifest_of
-from shoal.node.edge.images.store import LayerStore
-from shoal.node.edge.images.workspace import Workspace, file_in
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.image import ImageRecord, digest_of, read_description, short_digest
-from shoal.node.model.reference import parse_reference
+from ...errors import InvalidParameter
+from ...model.image import ImageRecord, digest_of, read_description, short_digest
+from ...model.reference import parse_reference
+from .compression import pieces_of
+from .manifests import INDEX_TYPE, Descriptor, Manifest, manifest_of
+from .store import LayerStore
+from .workspace import Workspace, file_in
 
 LIST_BYTES_MAX = 4 << 20
 

@@ -9,14 +9,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from shoal.node.builder.dockerfile import Mistake
-from shoal.node.edge.builtin_images.root_trees import RootTree
-from shoal.node.edge.images.manifests import file_digest
-from shoal.node.edge.images.workspace import DISK_FULL, Workspace, file_in
-from shoal.node.edge.keeper_client.connection import KeeperError
-from shoal.node.errors import InvalidParameter, NotFound
-from shoal.node.images.content import BuiltStep, Folder, Permissions, Selection
-from shoal.node.model.image import ImageFiles, Layer, digest_of
+from ...builder.dockerfile import Mistake
+from ...errors import InvalidParameter, NotFound
+from ...images.content import BuiltStep, Folder, Permissions, Selection
+from ...model.image import ImageFiles, Layer, digest_of
+from ..builtin_images.root_trees import RootTree
+from ..keeper_client.connection import KeeperError
+from .manifests import file_digest
+from .workspace import DISK_FULL, Workspace, file_in
 
 SMALL_FILE_BYTES_MAX = 1 << 20
 LOCK_POLL_S = 0.1

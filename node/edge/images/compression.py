@@ -8,7 +8,7 @@ import sys
 from collections.abc import AsyncGenerator, Callable
 from pathlib import Path
 
-from shoal.node.errors import InvalidParameter
+from ...errors import InvalidParameter
 
 PIECE_BYTES = 1 << 20
 BYTES_MAX = 40 << 30

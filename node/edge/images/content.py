@@ -9,25 +9,25 @@ import stat
 from collections.abc import AsyncIterator, Collection, Iterator, Sequence
 from pathlib import Path
 
-from shoal.node.config import NodeConfig
-from shoal.node.containers.defaults import BUILD_LABEL
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
-from shoal.node.edge.images import archives, web
-from shoal.node.edge.images.build_files import DiskBuildFiles
-from shoal.node.edge.images.pull import pull
-from shoal.node.edge.images.push import push
-from shoal.node.edge.images.registry import RegistryClient
-from shoal.node.edge.images.store import LayerStore, NewerFile
-from shoal.node.edge.images.workspace import DISK_FULL, Workspace
-from shoal.node.edge.keeper import user_ids
-from shoal.node.edge.oci.runtime import CrunRuntime
-from shoal.node.edge.oci.seccomp import GO_ARCHITECTURES
-from shoal.node.errors import Failed, NodeError, Unavailable
-from shoal.node.images.content import ANONYMOUS, Credentials, Tell, Unused
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.ids import short
-from shoal.node.model.image import ImageRecord, Layer
-from shoal.node.model.reference import DOCKER_HUB, Reference
+from ...config import NodeConfig
+from ...containers.defaults import BUILD_LABEL
+from ...errors import Failed, NodeError, Unavailable
+from ...images.content import ANONYMOUS, Credentials, Tell, Unused
+from ...model.container import ContainerRecord
+from ...model.ids import short
+from ...model.image import ImageRecord, Layer
+from ...model.reference import DOCKER_HUB, Reference
+from ..builtin_images.root_trees import IMAGES_CACHE
+from ..keeper import user_ids
+from ..oci.runtime import CrunRuntime
+from ..oci.seccomp import GO_ARCHITECTURES
+from . import archives, web
+from .build_files import DiskBuildFiles
+from .pull import pull
+from .push import push
+from .registry import RegistryClient
+from .store import LayerStore, NewerFile
+from .workspace import DISK_FULL, Workspace
 
 DOCKER_HUB_ADDRESS = "https://registry-1.docker.io"
 NO_INTERNET = "this cluster was started with --no-internet"

@@ -10,11 +10,11 @@ from typing import Annotated
 import msgspec
 from msgspec import Meta
 
-from shoal.node.edge.images.compression import BYTES_MAX
-from shoal.node.edge.images.store import LayerStore
-from shoal.node.errors import Failed
-from shoal.node.images.transfers import MANIFEST_TYPE
-from shoal.node.model.image import LAYERS_MAX, Digest, ImageRecord, Platform
+from ...errors import Failed
+from ...images.transfers import MANIFEST_TYPE
+from ...model.image import LAYERS_MAX, Digest, ImageRecord, Platform
+from .compression import BYTES_MAX
+from .store import LayerStore
 
 INDEX_TYPE = "application/vnd.oci.image.index.v1+json"
 CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"

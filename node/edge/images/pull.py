@@ -12,14 +12,14 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.node.edge.images import web
-from shoal.node.edge.images.manifests import Descriptor, Manifest, file_digest
-from shoal.node.edge.images.registry import RegistryClient
-from shoal.node.edge.images.workspace import Workspace
-from shoal.node.errors import Failed, InvalidParameter, NotFound
-from shoal.node.images.content import Tell
-from shoal.node.model.image import ImageRecord, Layer, digest_of, read_description, short_digest
-from shoal.node.model.visible import visible
+from ...errors import Failed, InvalidParameter, NotFound
+from ...images.content import Tell
+from ...model.image import ImageRecord, Layer, digest_of, read_description, short_digest
+from ...model.visible import visible
+from . import web
+from .manifests import Descriptor, Manifest, file_digest
+from .registry import RegistryClient
+from .workspace import Workspace
 
 LAYERS_AT_ONCE = 3
 ATTEMPTS_MAX = 3

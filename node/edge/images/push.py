@@ -7,13 +7,13 @@ from functools import partial
 
 import msgspec
 
-from shoal.node.edge.images.compression import pieces_of
-from shoal.node.edge.images.manifests import manifest_of
-from shoal.node.edge.images.registry import RegistryClient
-from shoal.node.edge.images.store import LayerStore
-from shoal.node.edge.images.web import exact_url
-from shoal.node.images.content import Tell
-from shoal.node.model.image import ImageRecord, digest_of, short_digest
+from ...images.content import Tell
+from ...model.image import ImageRecord, digest_of, short_digest
+from .compression import pieces_of
+from .manifests import manifest_of
+from .registry import RegistryClient
+from .store import LayerStore
+from .web import exact_url
 
 
 async def push(registry: RegistryClient, store: LayerStore, image: ImageRecord, tell: Tell) -> str:

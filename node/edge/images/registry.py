@@ -18,13 +18,13 @@ import aiohttp
 import msgspec
 from yarl import URL
 
-from shoal.node.edge.images.manifests import ACCEPTED, Descriptor, Manifest, read_manifest
-from shoal.node.edge.images.web import BROKEN, proxy_for, reason_of
-from shoal.node.errors import Failed, NodeError, NotFound, Unauthorized, Unavailable
-from shoal.node.images.content import Credentials, RateLimited
-from shoal.node.model.image import digest_of, read_description
-from shoal.node.model.reference import Reference
-from shoal.node.model.visible import visible
+from ...errors import Failed, NodeError, NotFound, Unauthorized, Unavailable
+from ...images.content import Credentials, RateLimited
+from ...model.image import digest_of, read_description
+from ...model.reference import Reference
+from ...model.visible import visible
+from .manifests import ACCEPTED, Descriptor, Manifest, read_manifest
+from .web import BROKEN, proxy_for, reason_of
 
 ANSWER_BYTES_MAX = 4 << 20
 ANSWER_S = 120.0

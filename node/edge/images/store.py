@@ -24,10 +24,11 @@ from pathlib import Path
 
 import msgspec
 
-from shoal.node.errors import Failed
-from shoal.node.images.content import BuiltStep
-from shoal.node.model.image import ImageRecord, Layer, digest_of
 from shoal.stored_formats import LAYERS, MARK, UnknownFormat
+
+from ...errors import Failed
+from ...images.content import BuiltStep
+from ...model.image import ImageRecord, Layer, digest_of
 
 STEPS_MAX = 20_000
 NAMES_MAX = 2_000

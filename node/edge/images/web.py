@@ -14,9 +14,9 @@ from contextvars import ContextVar
 import aiohttp
 from yarl import URL
 
-from shoal.node.edge.sockets.internet import OWN_ADDRESS, check_foreign
-from shoal.node.errors import Failed
-from shoal.node.model.reference import is_loopback
+from ...errors import Failed
+from ...model.reference import is_loopback
+from ..sockets.internet import OWN_ADDRESS, check_foreign
 
 CONNECT_S = 10.0
 STALL_S = 20.0

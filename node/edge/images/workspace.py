@@ -16,12 +16,13 @@ from pathlib import Path
 from typing import Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.images.compression import BYTES_MAX, PIECE_BYTES, compression_of, pieces_of
-from shoal.node.edge.images.store import LayerStore, StoredLayer, encoded, lock
-from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
-from shoal.node.edge.oci.streams import write_input
-from shoal.node.errors import Failed, InvalidParameter
-from shoal.node.model.image import Layer
+
+from ...errors import Failed, InvalidParameter
+from ...model.image import Layer
+from ..keeper_client.connection import KeeperClient, KeeperError
+from ..oci.streams import write_input
+from .compression import BYTES_MAX, PIECE_BYTES, compression_of, pieces_of
+from .store import LayerStore, StoredLayer, encoded, lock
 
 DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
 

@@ -14,7 +14,8 @@ import sys
 from typing import IO, Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper import files
+
+from . import files
 
 
 def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str, str, bool]]) -> None:

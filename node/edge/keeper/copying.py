@@ -16,7 +16,7 @@ import tarfile
 from collections.abc import Sequence
 from typing import IO, Any
 
-from shoal.node.edge.keeper import files, layers
+from . import files, layers
 
 _WHOSE = {"u": 0o4700, "g": 0o2070, "o": 0o1007}
 _RIGHTS = {"r": 0o444, "w": 0o222, "x": 0o111, "s": 0o6000, "t": 0o1000}

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from typing import Any
 
-from shoal.node.edge.keeper import archives
-from shoal.node.edge.keeper.programs import Answer, Programs
+from . import archives
+from .programs import Answer, Programs
 
 # The methods import what they need: a keeper that runs only built-in images stays small.
 
@@ -19,7 +19,7 @@ class LayerRequests:
 
     def unpack_layer(self, answer: Answer, opened: list[int], directory: str, is_layer: bool) -> None:
         """Extract what comes from a pipe into a new directory. Answers with the size of its files."""
-        from shoal.node.edge.keeper import layers
+        from . import layers
 
         def work() -> dict[str, Any]:
             os.mkdir(directory)
@@ -33,7 +33,7 @@ class LayerRequests:
         self, answer: Answer, _: list[int], directory: str, archive: str, left_out: list[str]
     ) -> None:
         """Write what a container has changed into a file. Answers with the number of files."""
-        from shoal.node.edge.keeper import layers
+        from . import layers
 
         def work() -> dict[str, Any]:
             with open(archive, "wb") as file:
@@ -46,7 +46,7 @@ class LayerRequests:
         self, answer: Answer, _: list[int], place: dict[str, Any], archive: str, **wanted: Any
     ) -> None:
         """Pack files of an image or folder. Answers with what it has found."""
-        from shoal.node.edge.keeper import copying
+        from . import copying
 
         def work() -> dict[str, Any]:
             with open(archive, "w+b") as file:
@@ -59,7 +59,7 @@ class LayerRequests:
         self, answer: Answer, _: list[int], place: dict[str, Any], sources: list[str], **wanted: Any
     ) -> None:
         """Extract what select_files has packed onto an image."""
-        from shoal.node.edge.keeper import copying
+        from . import copying
 
         def work() -> dict[str, Any]:
             opened = [open(source, "rb") for source in sources]  # noqa: SIM115 - this process ends

@@ -20,7 +20,7 @@ import tarfile
 from collections.abc import Collection, Iterator
 from typing import IO, Any, cast
 
-from shoal.node.edge.keeper import files
+from . import files
 
 FILES_MAX = 500_000
 BYTES_MAX = 32 << 30

@@ -15,11 +15,12 @@ import socket
 from typing import Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper import files, messages, namespaces
-from shoal.node.edge.keeper.layer_requests import LayerRequests
-from shoal.node.edge.keeper.networks import Networks
-from shoal.node.edge.keeper.programs import Programs
-from shoal.node.edge.keeper.requests import FileRequests, NetworkRequests, ProgramRequests
+
+from . import files, messages, namespaces
+from .layer_requests import LayerRequests
+from .networks import Networks
+from .programs import Programs
+from .requests import FileRequests, NetworkRequests, ProgramRequests
 
 
 class Keeper:

@@ -9,7 +9,8 @@ from __future__ import annotations
 import os
 
 from shoal.linux import namespaces, syscalls
-from shoal.node.edge.keeper import control_groups, files
+
+from . import control_groups, files
 
 
 def make(maps: namespaces.IdMaps) -> None:

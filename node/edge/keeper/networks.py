@@ -19,8 +19,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper import interfaces as devices
-from shoal.node.edge.keeper.nftables import Nftables
+
+from . import interfaces as devices
+from .nftables import Nftables
 
 NAME_SERVER = "127.0.0.11"
 SETTINGS = {

@@ -20,8 +20,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper import control_groups, messages
-from shoal.node.edge.keeper.files import PLACE
+
+from . import control_groups, messages
+from .files import PLACE
 
 STATE = f"{PLACE}/state"
 STRANGERS_MAX = 100

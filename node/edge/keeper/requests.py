@@ -8,11 +8,12 @@ import time
 from typing import Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper import archives, control_groups, files
-from shoal.node.edge.keeper.files import PLACE
-from shoal.node.edge.keeper.interfaces import open_packet_sockets
-from shoal.node.edge.keeper.networks import Networks
-from shoal.node.edge.keeper.programs import Answer, Programs, described, end_left, handles, members
+
+from . import archives, control_groups, files
+from .files import PLACE
+from .interfaces import open_packet_sockets
+from .networks import Networks
+from .programs import Answer, Programs, described, end_left, handles, members
 
 
 class NetworkRequests:

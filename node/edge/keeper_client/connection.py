@@ -10,13 +10,13 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from shoal.node.edge.keeper import messages
-from shoal.node.edge.keeper_client import start as keeper_start
-from shoal.node.errors import Failed
+from ...errors import Failed
+from ..keeper import messages
+from . import start as keeper_start
 
 if TYPE_CHECKING:  # who only deletes files needs no packets
-    from shoal.node.edge.fast_path.client import DirectTraffic, FabricConnection
-    from shoal.node.edge.veth.wire import Wires
+    from ..fast_path.client import DirectTraffic, FabricConnection
+    from ..veth.wire import Wires
 
 ANSWER_S = 60.0
 """The keeper answers in milliseconds; it takes longer when the machine is overloaded."""

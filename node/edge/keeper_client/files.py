@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from shoal.node.errors import Failed
+from ...errors import Failed
 
 
 def write(file: Path, text: str) -> None:

@@ -21,14 +21,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from shoal.linux import crun, namespaces
-from shoal.node.edge.keeper import user_ids
-from shoal.node.edge.keeper.control_groups import PLACE, UNIT
-from shoal.node.edge.keeper.user_ids import UserIds
-from shoal.node.errors import Unavailable
 from shoal.packages import install_command
 
+from ...errors import Unavailable
+from ..keeper import user_ids
+from ..keeper.control_groups import PLACE, UNIT
+from ..keeper.user_ids import UserIds
+
 if TYPE_CHECKING:
-    from shoal.node.edge.fast_path.client import FabricConnection
+    from ..fast_path.client import FabricConnection
 
 START_S = 10.0
 GREETING_BYTES_MAX = 65_536

@@ -7,14 +7,14 @@ import socket
 from collections.abc import Callable
 from pathlib import Path
 
-from shoal.node.chaos.fast_path_policy import Undisturbed
-from shoal.node.datapath.counters import Counters
-from shoal.node.edge.fast_path.client import DirectTraffic, FabricConnection
-from shoal.node.edge.fast_path.process import SOCKET
-from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
-from shoal.node.edge.veth.wire import End, Wires
-from shoal.node.errors import Unavailable
-from shoal.node.interfaces import Clock
+from ...chaos.fast_path_policy import Undisturbed
+from ...datapath.counters import Counters
+from ...errors import Unavailable
+from ...interfaces import Clock
+from ..fast_path.client import DirectTraffic, FabricConnection
+from ..fast_path.process import SOCKET
+from ..veth.wire import End, Wires
+from .connection import KeeperClient, KeeperError
 
 
 async def start_keeper(

@@ -13,16 +13,16 @@ import random
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.edge.keeper_client.connection import KeeperClient
-from shoal.node.edge.netns.host_ports import HostPorts, Served
-from shoal.node.edge.netns.sandbox import KernelSandbox
-from shoal.node.model.address import format_ipv4, format_mac
-from shoal.node.stack.sandbox import Sandbox, join_guest
-from shoal.node.wire import arp, ethernet, ipv4
-from shoal.node.wire.ipv4 import Packet
-from shoal.node.wire.malformed import Malformed
+from ...datapath.counters import Counters
+from ...datapath.drops import Drop
+from ...model.address import format_ipv4, format_mac
+from ...stack.sandbox import Sandbox, join_guest
+from ...wire import arp, ethernet, ipv4
+from ...wire.ipv4 import Packet
+from ...wire.malformed import Malformed
+from ..keeper_client.connection import KeeperClient
+from .host_ports import HostPorts, Served
+from .sandbox import KernelSandbox
 
 INTERFACE = "eth0"
 ROUTER_MAC = bytes.fromhex("020000000001")

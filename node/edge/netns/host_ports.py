@@ -12,12 +12,12 @@ import socket
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from shoal.node.edge.netns.name_sockets import KernelStream
-from shoal.node.edge.sockets.port_forwarding import TcpCallers
-from shoal.node.interfaces import Closable, Conversation
-from shoal.node.stack.sandbox import Sandbox
-from shoal.node.stack.sockets import Expose
-from shoal.node.tasks import start_task
+from ...interfaces import Closable, Conversation
+from ...stack.sandbox import Sandbox
+from ...stack.sockets import Expose
+from ...tasks import start_task
+from ..sockets.port_forwarding import TcpCallers
+from .name_sockets import KernelStream
 
 LOOK_S = 0.5
 """Time between two looks at which ports real programs serve."""

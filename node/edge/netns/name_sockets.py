@@ -7,8 +7,8 @@ import contextlib
 import socket
 from collections.abc import Awaitable, Callable
 
-from shoal.node.stack.name_sockets import PORT, ByteStream
-from shoal.node.stack.sockets import Answer, TextAddress
+from ...stack.name_sockets import PORT, ByteStream
+from ...stack.sockets import Answer, TextAddress
 
 DATAGRAM_BYTES_MAX = 65_535
 READ_BYTES_MAX = 65_536

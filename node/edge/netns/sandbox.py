@@ -17,17 +17,17 @@ from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
-from shoal.node.edge.keeper_client.files import write
-from shoal.node.edge.netns.name_sockets import KernelNameSockets
-from shoal.node.edge.veth.wire import End, Wire
-from shoal.node.errors import Failed
-from shoal.node.interfaces import Clock
-from shoal.node.model.address import format_ipv4, format_mac
-from shoal.node.stack.interface import LOOPBACK, Interface, Transmit
-from shoal.node.stack.name_sockets import NameSockets
-from shoal.node.stack.sandbox import Sandbox
+from ...datapath.counters import Counters
+from ...errors import Failed
+from ...interfaces import Clock
+from ...model.address import format_ipv4, format_mac
+from ...stack.interface import LOOPBACK, Interface, Transmit
+from ...stack.name_sockets import NameSockets
+from ...stack.sandbox import Sandbox
+from ..keeper_client.connection import KeeperClient, KeeperError
+from ..keeper_client.files import write
+from ..veth.wire import End, Wire
+from .name_sockets import KernelNameSockets
 
 _numbers = itertools.count(1)
 

@@ -13,9 +13,9 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from shoal.node.edge.keeper.files import PLACE, SHARED
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.mount import MountPoint
+from ...errors import InvalidParameter
+from ...model.mount import MountPoint
+from ..keeper.files import PLACE, SHARED
 
 SOCKETS = ("docker.sock", "podman.sock", "containerd.sock", "supervisor.sock", "systemd/private")
 """Who can open one of these controls containers, clusters or services of this machine."""

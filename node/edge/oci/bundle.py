@@ -11,21 +11,21 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from shoal.node.edge.builtin_images.root_trees import RootTree
-from shoal.node.edge.keeper.files import private_file
-from shoal.node.edge.oci.bind_sources import in_keeper
-from shoal.node.edge.oci.confinement import Confinement, confinement
-from shoal.node.edge.oci.machine import Machine
-from shoal.node.edge.oci.settings import (
+from ...model.mount import MountPoint
+from ...runtime.runtime import ProgramSpec
+from ...runtime.users import User, all_groups
+from ..builtin_images.root_trees import RootTree
+from ..keeper.files import private_file
+from .bind_sources import in_keeper
+from .confinement import Confinement, confinement
+from .machine import Machine
+from .settings import (
     devices,
     group_limits,
     kernel_settings,
     process_limit,
     resource_limits,
 )
-from shoal.node.model.mount import MountPoint
-from shoal.node.runtime.runtime import ProgramSpec
-from shoal.node.runtime.users import User, all_groups
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 INIT = "/dev/docker-init"

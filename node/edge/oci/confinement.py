@@ -13,11 +13,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from shoal.node.edge.oci.machine import SETTINGS, Machine
-from shoal.node.edge.oci.seccomp import own_filter, users_filter
-from shoal.node.model.container import ContainerSpec
-from shoal.node.runtime.capabilities import chosen
-from shoal.node.runtime.security_options import BUILT_IN, UNCONFINED, security_options
+from ...model.container import ContainerSpec
+from ...runtime.capabilities import chosen
+from ...runtime.security_options import BUILT_IN, UNCONFINED, security_options
+from .machine import SETTINGS, Machine
+from .seccomp import own_filter, users_filter
 
 MASKED_PATHS = (
     "/proc/acpi", "/proc/asound", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats",

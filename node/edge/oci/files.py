@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from shoal.node.edge.builtin_images.root_trees import RootTree
-from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
-from shoal.node.edge.oci.bind_sources import in_keeper
-from shoal.node.edge.oci.streams import read_pieces, write_input
-from shoal.node.errors import Failed, InvalidParameter, NotFound, Unavailable
-from shoal.node.model.container import ContainerRecord
-from shoal.node.model.mount import VolumeRecord
-from shoal.node.runtime.runtime import Change, PathStat
+from ...errors import Failed, InvalidParameter, NotFound, Unavailable
+from ...model.container import ContainerRecord
+from ...model.mount import VolumeRecord
+from ...runtime.runtime import Change, PathStat
+from ..builtin_images.root_trees import RootTree
+from ..keeper_client.connection import KeeperClient, KeeperError
+from .bind_sources import in_keeper
+from .streams import read_pieces, write_input
 
 NewKeeper = Callable[[], Awaitable[KeeperClient]]
 

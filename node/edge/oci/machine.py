@@ -7,7 +7,7 @@ import resource
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from shoal.node.runtime.runtime import Limit
+from ...runtime.runtime import Limit
 
 SETTINGS = "/proc/sys"
 ULIMITS = (

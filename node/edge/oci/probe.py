@@ -6,15 +6,15 @@ import random
 from collections.abc import Sequence
 from pathlib import Path
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.oci.runtime import CrunRuntime
-from shoal.node.errors import Failed
-from shoal.node.model.container import ContainerRecord, ContainerSpec
-from shoal.node.model.ids import short
-from shoal.node.runtime import catalogue
-from shoal.node.runtime.console import Console
-from shoal.node.runtime.runtime import Limit, ProgramSpec
+from ...datapath.counters import Counters
+from ...errors import Failed
+from ...model.container import ContainerRecord, ContainerSpec
+from ...model.ids import short
+from ...runtime import catalogue
+from ...runtime.console import Console
+from ...runtime.runtime import Limit, ProgramSpec
+from ..clock import SystemClock
+from .runtime import CrunRuntime
 
 IDENTITY = "0" * 64
 

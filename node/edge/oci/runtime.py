@@ -15,32 +15,32 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from shoal.node.chaos.fast_path_policy import Undisturbed
-from shoal.node.datapath.counters import Counters
-from shoal.node.edge.builtin_images.programs import find_init
-from shoal.node.edge.builtin_images.root_trees import RootTrees
-from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
-from shoal.node.edge.keeper_client.files import write
-from shoal.node.edge.keeper_client.start import expected_controllers
-from shoal.node.edge.keeper_client.traffic import start_keeper
-from shoal.node.edge.netns.host_network import HostNetwork
-from shoal.node.edge.netns.sandbox import KernelSandbox
-from shoal.node.edge.oci import bundle
-from shoal.node.edge.oci.bind_sources import BindSources, in_keeper
-from shoal.node.edge.oci.files import KernelFiles, KernelVolumes
-from shoal.node.edge.oci.machine import Machine
-from shoal.node.edge.oci.settings import group_limits
-from shoal.node.edge.oci.supported import supported
-from shoal.node.edge.oci.task import KernelTask
-from shoal.node.errors import Failed, InvalidParameter, NodeError, Unavailable
-from shoal.node.interfaces import Clock
-from shoal.node.model.container import ContainerRecord, ContainerSpec
-from shoal.node.model.ids import short
-from shoal.node.model.mount import MountPoint
-from shoal.node.runtime import users
-from shoal.node.runtime.catalogue import Image
-from shoal.node.runtime.runtime import Limit, ProgramSpec
-from shoal.node.stack.sandbox import Sandbox
+from ...chaos.fast_path_policy import Undisturbed
+from ...datapath.counters import Counters
+from ...errors import Failed, InvalidParameter, NodeError, Unavailable
+from ...interfaces import Clock
+from ...model.container import ContainerRecord, ContainerSpec
+from ...model.ids import short
+from ...model.mount import MountPoint
+from ...runtime import users
+from ...runtime.catalogue import Image
+from ...runtime.runtime import Limit, ProgramSpec
+from ...stack.sandbox import Sandbox
+from ..builtin_images.programs import find_init
+from ..builtin_images.root_trees import RootTrees
+from ..keeper_client.connection import KeeperClient, KeeperError
+from ..keeper_client.files import write
+from ..keeper_client.start import expected_controllers
+from ..keeper_client.traffic import start_keeper
+from ..netns.host_network import HostNetwork
+from ..netns.sandbox import KernelSandbox
+from . import bundle
+from .bind_sources import BindSources, in_keeper
+from .files import KernelFiles, KernelVolumes
+from .machine import Machine
+from .settings import group_limits
+from .supported import supported
+from .task import KernelTask
 
 PAUSE_S = 5.0
 """Time between two attempts to start a keeper on a machine that cannot: each takes a while."""

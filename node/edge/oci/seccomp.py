@@ -12,7 +12,7 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from shoal.node.errors import InvalidParameter
+from ...errors import InvalidParameter
 
 PROFILE_BYTES_MAX = 1 << 20
 

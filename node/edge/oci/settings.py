@@ -10,8 +10,8 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from shoal.node.edge.oci.machine import SETTINGS, Machine
-from shoal.node.errors import Failed
+from ...errors import Failed
+from .machine import SETTINGS, Machine
 
 IPC_SETTINGS = (
     "kernel.msgmax", "kernel.msgmnb", "kernel.msgmni", "kernel.sem", "kernel.shmall", "kernel.shmmax",

@@ -7,7 +7,7 @@ import os
 from collections.abc import AsyncIterator, Callable
 from typing import Literal
 
-from shoal.node.runtime.console import Console
+from ...runtime.console import Console
 
 READ_BYTES_MAX = 65_536
 PIPE_BYTES_MAX = 1_048_576

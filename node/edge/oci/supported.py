@@ -10,11 +10,11 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.edge.oci.confinement import allowed
-from shoal.node.edge.oci.machine import ULIMITS, Machine
-from shoal.node.errors import InvalidParameter
-from shoal.node.model.container import ContainerSpec
-from shoal.node.runtime.capabilities import chosen
+from ...errors import InvalidParameter
+from ...model.container import ContainerSpec
+from ...runtime.capabilities import chosen
+from .confinement import allowed
+from .machine import ULIMITS, Machine
 
 _SUPPORT = "Your kernel does not support"
 _MOUNTED = "or the cgroup is not mounted."

@@ -17,19 +17,20 @@ from pathlib import Path
 from typing import Any
 
 from shoal.linux import syscalls
-from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
-from shoal.node.edge.oci.bundle import capability_sets, merged, user_ids
-from shoal.node.edge.oci.confinement import allowed
-from shoal.node.edge.oci.machine import Machine
-from shoal.node.edge.oci.streams import copy_output, empty_pipe, write_input
-from shoal.node.errors import Failed
-from shoal.node.model.container import ExecSpec, ProcessRow
-from shoal.node.model.output import STDERR, STDOUT
-from shoal.node.runtime import users
-from shoal.node.runtime.console import Console
-from shoal.node.runtime.runtime import NotExecutable, cannot_enter
-from shoal.node.runtime.users import User
-from shoal.node.tasks import start_task
+
+from ...errors import Failed
+from ...model.container import ExecSpec, ProcessRow
+from ...model.output import STDERR, STDOUT
+from ...runtime import users
+from ...runtime.console import Console
+from ...runtime.runtime import NotExecutable, cannot_enter
+from ...runtime.users import User
+from ...tasks import start_task
+from ..keeper_client.connection import KeeperClient, KeeperError
+from .bundle import capability_sets, merged, user_ids
+from .confinement import allowed
+from .machine import Machine
+from .streams import copy_output, empty_pipe, write_input
 
 OUTPUT_S = 2.0
 """How long a program's output may come after its end: a program that it left behind may hold the streams."""

@@ -26,9 +26,10 @@ import dns.resolver
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Store
-from shoal.node.config import ConfigError
-from shoal.node.settings import AUTO
-from shoal.node.state import keys
+
+from ...config import ConfigError
+from ...settings import AUTO
+from ...state import keys
 
 LAN = "192.168.65.{}/24"
 TAKEN = (0, 1, 255)

@@ -18,9 +18,9 @@ from contextlib import ExitStack
 from dataclasses import replace
 from ipaddress import ip_address
 
-from shoal.node.edge.sockets.port_forwarding import Connect, TcpCallers, UdpCallers
-from shoal.node.interfaces import HostPort
-from shoal.node.tasks import start_task
+from ...interfaces import HostPort
+from ...tasks import start_task
+from .port_forwarding import Connect, TcpCallers, UdpCallers
 
 ANY = "0.0.0.0"  # noqa: S104 - as a host's programs say it; nothing binds to it here
 ANY_IPV6 = "::"

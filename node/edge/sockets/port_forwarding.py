@@ -15,9 +15,9 @@ import struct
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 
-from shoal.node.interfaces import Conversation
-from shoal.node.stack.sockets import TextAddress
-from shoal.node.tasks import start_task
+from ...interfaces import Conversation
+from ...stack.sockets import TextAddress
+from ...tasks import start_task
 
 CLIENTS_MAX = 4096
 """Clients that one port serves at the same time."""

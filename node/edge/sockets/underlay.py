@@ -27,10 +27,10 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
-from shoal.node.edge.sockets.send_batching import Departures, send
-from shoal.node.edge.sockets.sender_check import Senders
-from shoal.node.errors import Unavailable
-from shoal.node.interfaces import Channel
+from ...errors import Unavailable
+from ...interfaces import Channel
+from .send_batching import Departures, send
+from .sender_check import Senders
 
 SENDERS = 8
 """Number of sending sockets, a power of two; the flow's hash chooses one."""

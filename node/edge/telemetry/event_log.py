@@ -9,11 +9,11 @@ import sys
 from datetime import UTC, datetime
 from typing import Any
 
-from shoal.node.edge.telemetry.log_lines import json_line, text_line
-from shoal.node.edge.telemetry.log_output import LogOutput
-from shoal.node.errors import InvalidParameter
-from shoal.node.interfaces import Clock
-from shoal.node.settings import LOG_LEVELS
+from ...errors import InvalidParameter
+from ...interfaces import Clock
+from ...settings import LOG_LEVELS
+from .log_lines import json_line, text_line
+from .log_output import LogOutput
 
 # structlog imports rich, if present, for coloured tracebacks: 40 ms at each start, and none is shown here.
 _RICH = sys.modules.setdefault("rich", None)  # type: ignore[arg-type] # None says that there is none

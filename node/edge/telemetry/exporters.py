@@ -10,17 +10,17 @@ import asyncio
 
 import msgspec
 
-from shoal.node.agent import Agent
-from shoal.node.config import NodeConfig
-from shoal.node.edge.sockets.underlay import UdpUnderlay
-from shoal.node.edge.telemetry.event_log import LogTelemetry
-from shoal.node.edge.telemetry.log_output import LogOutput
-from shoal.node.edge.telemetry.metrics import MetricsServer, password_in
-from shoal.node.edge.telemetry.mqtt import MqttTelemetry
-from shoal.node.interfaces import Clock
-from shoal.node.model.metrics import NodeMetrics
-from shoal.node.observe import metrics
-from shoal.node.tasks import TaskScope
+from ...agent import Agent
+from ...config import NodeConfig
+from ...interfaces import Clock
+from ...model.metrics import NodeMetrics
+from ...observe import metrics
+from ...tasks import TaskScope
+from ..sockets.underlay import UdpUnderlay
+from .event_log import LogTelemetry
+from .log_output import LogOutput
+from .metrics import MetricsServer, password_in
+from .mqtt import MqttTelemetry
 
 
 class Watchers:

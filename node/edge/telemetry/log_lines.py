@@ -13,8 +13,8 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from shoal.node.model.telemetry import cut
-from shoal.node.settings import LOG_LEVELS
+from ...model.telemetry import cut
+from ...settings import LOG_LEVELS
 
 HEAD = ("timestamp", "level", "event")
 UNREADABLE = "log.unreadable"

@@ -21,9 +21,9 @@ from prometheus_client.metrics_core import (
     Metric,
 )
 
-from shoal.node.edge.http import access_control
-from shoal.node.errors import Unavailable
-from shoal.node.model.metrics import LATENCY_BOUNDS_S, Latency, NodeMetrics
+from ...errors import Unavailable
+from ...model.metrics import LATENCY_BOUNDS_S, Latency, NodeMetrics
+from ..http import access_control
 
 Take = Callable[[], NodeMetrics | None]
 

@@ -18,13 +18,13 @@ from collections.abc import Callable
 
 import aiomqtt
 
-from shoal.node.config import NodeConfig
-from shoal.node.edge.telemetry.mqtt_client import check_there, client
-from shoal.node.interfaces import Clock, Telemetry
-from shoal.node.model.metrics import NodeMetrics
-from shoal.node.model.telemetry import Message
-from shoal.node.model.times import stamp
-from shoal.node.observe.telemetry import TelemetryReporter
+from ...config import NodeConfig
+from ...interfaces import Clock, Telemetry
+from ...model.metrics import NodeMetrics
+from ...model.telemetry import Message
+from ...model.times import stamp
+from ...observe.telemetry import TelemetryReporter
+from .mqtt_client import check_there, client
 
 QUEUE_MAX = 1_000
 """Events that wait for the broker; when the queue is full, new ones are lost."""

@@ -20,11 +20,11 @@ from pathlib import Path
 
 import msgspec
 
-from shoal.node.agent import Agent
-from shoal.node.containers.defaults import BUILD_LABEL
-from shoal.node.containers.output_tap import named, tap_output
-from shoal.node.errors import Failed
-from shoal.node.model.output_events import CONTAINER_BYTES_MAX, Named, OutputEvent, Started, Wrote
+from ...agent import Agent
+from ...containers.defaults import BUILD_LABEL
+from ...containers.output_tap import named, tap_output
+from ...errors import Failed
+from ...model.output_events import CONTAINER_BYTES_MAX, Named, OutputEvent, Started, Wrote
 
 JOURNALS = "output-journals"
 """The folder in the directory of a node."""

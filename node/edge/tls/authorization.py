@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any
 
 import grpc
 
-from shoal.node.edge.tls.credentials import Credentials
-from shoal.node.interfaces import Telemetry
+from ...interfaces import Telemetry
+from .credentials import Credentials
 
 if TYPE_CHECKING:
-    from shoal.node.edge.tls.x509 import Subject
+    from .x509 import Subject
 
 NODES, BENCH = ("manager", "worker"), ("client",)
 ADMITTED = {
@@ -53,7 +53,7 @@ def engine_refusal(certificate: bytes) -> str:
 
 @lru_cache(CALLERS_MAX)
 def _subject(certificate: bytes) -> Subject | None:
-    from shoal.node.edge.tls.x509 import shown  # slow to import, and needed only with certificates
+    from .x509 import shown  # slow to import, and needed only with certificates
 
     return shown(certificate).subject
 

@@ -15,8 +15,8 @@ from typing import Any
 
 import grpc
 
-from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
-from shoal.node.errors import Unavailable
+from ...config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
+from ...errors import Unavailable
 
 Stamps = tuple[tuple[int, int], ...]
 
@@ -76,7 +76,7 @@ class Credentials:
 
         With ``holder``, it must be for this name and this role in the swarm ("manager", "worker").
         """
-        from shoal.node.edge.tls import x509  # slow to import, and needed only with certificates
+        from . import x509  # slow to import, and needed only with certificates
 
         files = self._newest()
         key_pair = x509.KeyPair(files.certificate, files.key)
@@ -94,7 +94,7 @@ class Credentials:
     def _newest(self) -> Files:
         """Return the newest files whose certificate and key belong together."""
         if _stamps(self.directory) != self._files.stamps:
-            from shoal.node.edge.tls import x509
+            from . import x509
 
             try:
                 files = _read(self.directory)

@@ -14,9 +14,10 @@ import ssl
 from collections.abc import Sequence
 
 from shoal.kvstore.etcd_connection import SERVER_NAME
-from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
-from shoal.node.edge.tls.credentials import Credentials
-from shoal.node.errors import Unavailable
+
+from ...config import AUTHORITIES, CERTIFICATE, KEY
+from ...errors import Unavailable
+from .credentials import Credentials
 
 PATIENCE_S = 2.0
 NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG", "HTTP_REQUEST")

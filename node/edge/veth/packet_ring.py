@@ -14,7 +14,7 @@ import struct
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from shoal.node.edge.veth.super_frames import NOTE_BYTES
+from .super_frames import NOTE_BYTES
 
 SLOT_BYTES = 2048
 """Enough for the frames of most networks. Larger ones take the slow way, through the socket."""

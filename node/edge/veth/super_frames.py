@@ -15,10 +15,10 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterator
 
-from shoal.node.wire.checksum import checksum
-from shoal.node.wire.ethernet import HEADER_BYTES
-from shoal.node.wire.malformed import Malformed
-from shoal.node.wire.tcp import FIN, PSH
+from ...wire.checksum import checksum
+from ...wire.ethernet import HEADER_BYTES
+from ...wire.malformed import Malformed
+from ...wire.tcp import FIN, PSH
 
 NOTE_BYTES = 10
 NOTHING_LEFT = bytes(NOTE_BYTES)

@@ -16,12 +16,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 
-from shoal.node.datapath.drops import Drop
-from shoal.node.edge.sockets.send_batching import CLOSE_S
-from shoal.node.edge.veth.packet_ring import SENT_BYTES_MAX, PacketRing
-from shoal.node.edge.veth.super_frames import NOTE_BYTES, NOTHING_LEFT, cut
-from shoal.node.stack.interface import Interface, Transmit
-from shoal.node.wire.malformed import Malformed
+from ...datapath.drops import Drop
+from ...stack.interface import Interface, Transmit
+from ...wire.malformed import Malformed
+from ..sockets.send_batching import CLOSE_S
+from .packet_ring import SENT_BYTES_MAX, PacketRing
+from .super_frames import NOTE_BYTES, NOTHING_LEFT, cut
 
 READ_MAX = 128
 """Frames read in a row, before timers and other sockets get their turn."""

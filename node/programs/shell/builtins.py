@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 
-from shoal.node.programs.options import Refusal, read, whole
-from shoal.node.programs.process import Process
-from shoal.node.programs.removed import advice
-from shoal.node.programs.shell.state import Exit, LoopEnded, ShellState
-from shoal.node.programs.table import find, perform
+from ..options import Refusal, read, whole
+from ..process import Process
+from ..removed import advice
+from ..table import find, perform
+from .state import Exit, LoopEnded, ShellState
 
 
 async def _cd(shell: ShellState, process: Process) -> int:

@@ -6,11 +6,11 @@ import posixpath
 import re
 from dataclasses import replace
 
-from shoal.node.programs.process import Process
-from shoal.node.programs.shell.grammar import Redirection
-from shoal.node.programs.shell.state import ShellState
-from shoal.node.programs.shell.words import Piece, Word
-from shoal.node.programs.streams import Pipe, Writer
+from ..process import Process
+from ..streams import Pipe, Writer
+from .grammar import Redirection
+from .state import ShellState
+from .words import Piece, Word
 
 
 def fields(shell: ShellState, words: tuple[Word, ...]) -> list[str]:

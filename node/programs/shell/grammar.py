@@ -11,8 +11,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from shoal.node.programs.options import Refusal
-from shoal.node.programs.shell.words import ShellSyntaxError, Token, Unfinished, Word, tokens
+from ..options import Refusal
+from .words import ShellSyntaxError, Token, Unfinished, Word, tokens
 
 DEPTH_MAX = 30
 """How deeply commands may be nested."""

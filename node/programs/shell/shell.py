@@ -9,13 +9,17 @@ import asyncio
 import re
 from dataclasses import replace
 
-from shoal.node.programs.files import NoSpace
-from shoal.node.programs.options import REAL_ONES, REFUSED_CODE, Refusal, read
-from shoal.node.programs.process import Handlers, LimitReached, Process
-from shoal.node.programs.removed import advice
-from shoal.node.programs.shell.builtins import BUILTINS
-from shoal.node.programs.shell.expansion import fields, reader, redirected, value_of
-from shoal.node.programs.shell.grammar import (
+from ...runtime.signals import SIGINT
+from ...tasks import report_bug
+from ..files import NoSpace
+from ..options import REAL_ONES, REFUSED_CODE, Refusal, read
+from ..process import Handlers, LimitReached, Process
+from ..removed import advice
+from ..streams import BrokenPipe, Pipe, Writer
+from ..table import find, perform
+from .builtins import BUILTINS
+from .expansion import fields, reader, redirected, value_of
+from .grammar import (
     Command,
     Commands,
     Compound,
@@ -23,12 +27,8 @@ from shoal.node.programs.shell.grammar import (
     Simple,
     parsed,
 )
-from shoal.node.programs.shell.state import Exit, LoopEnded, ShellState
-from shoal.node.programs.shell.words import ShellSyntaxError, Unfinished
-from shoal.node.programs.streams import BrokenPipe, Pipe, Writer
-from shoal.node.programs.table import find, perform
-from shoal.node.runtime.signals import SIGINT
-from shoal.node.tasks import report_bug
+from .state import Exit, LoopEnded, ShellState
+from .words import ShellSyntaxError, Unfinished
 
 NOT_FOUND_CODE = 127
 INTERRUPTED_CODE = 128 + SIGINT

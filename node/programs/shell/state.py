@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 
-from shoal.node.programs.process import LimitReached, Process
+from ..process import LimitReached, Process
 
 VARIABLES_MAX = 1_000
 VARIABLES_LENGTH_MAX = 1_048_576

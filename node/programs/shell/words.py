@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass
 from typing import Literal
 
-from shoal.node.programs.options import Refusal
+from ..options import Refusal
 
 _OPERATOR = re.compile(r"&&|\|\||[12]?>&[12]|[12]?>>?|<<?|[;&|()\n]")
 _PLAIN = re.compile(r"[^\s;&|<>()'\"\\$`]+")

@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from heapq import heapify, heappop, heappush
 
-from shoal.node.model.service import TaskRecord
-from shoal.node.services.constraints import label_of
-from shoal.node.services.orchestrator.filters import Filters
-from shoal.node.services.orchestrator.node_load import NodeLoad
+from ...model.service import TaskRecord
+from ..constraints import label_of
+from .filters import Filters
+from .node_load import NodeLoad
 
 FAILURES_MAX = 5
 """A node where so many tasks of a service's spec have failed lately comes last."""

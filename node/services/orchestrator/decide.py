@@ -7,13 +7,14 @@ from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, field
 
 from shoal.kvstore.store import Compare, Transaction
-from shoal.node.services.orchestrator import history, jobs, per_node, replicated, restarts, updates
-from shoal.node.services.orchestrator.draft import Draft, Full
-from shoal.node.services.orchestrator.moment import Moment
-from shoal.node.services.orchestrator.plan import ServicePlan
-from shoal.node.services.orchestrator.scheduler import place_tasks
-from shoal.node.state import keys
-from shoal.node.state.view import View
+
+from ...state import keys
+from ...state.view import View
+from . import history, jobs, per_node, replicated, restarts, updates
+from .draft import Draft, Full
+from .moment import Moment
+from .plan import ServicePlan
+from .scheduler import place_tasks
 
 STEPS = {
     "replicated": (

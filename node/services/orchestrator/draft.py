@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from shoal.kvstore.store import OPERATIONS_MAX, VALUE_BYTES_MAX, Compare, Delete, Put, Transaction
-from shoal.node.model import ids
-from shoal.node.model.service import ServiceRecord, TaskRecord
-from shoal.node.services.orchestrator.moment import Moment
-from shoal.node.services.orchestrator.nodes import Nodes
-from shoal.node.services.orchestrator.task_facts import is_waiting
-from shoal.node.state import keys
-from shoal.node.state.codec import encode
-from shoal.node.state.view import View
+
+from ...model import ids
+from ...model.service import ServiceRecord, TaskRecord
+from ...state import keys
+from ...state.codec import encode
+from ...state.view import View
+from .moment import Moment
+from .nodes import Nodes
+from .task_facts import is_waiting
 
 
 class Full(Exception):

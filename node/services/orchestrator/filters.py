@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from shoal.node.model.facts import ARCHITECTURE, SYSTEM
-from shoal.node.model.service import TaskRecord
-from shoal.node.model.service_spec import Placement, Platform
-from shoal.node.services.constraints import meets
-from shoal.node.services.orchestrator.node_load import NodeLoad, host_ports, reservations
-from shoal.node.services.orchestrator.nodes import Nodes
+from ...model.facts import ARCHITECTURE, SYSTEM
+from ...model.service import TaskRecord
+from ...model.service_spec import Placement, Platform
+from ..constraints import meets
+from .node_load import NodeLoad, host_ports, reservations
+from .nodes import Nodes
 
 REASONS: Mapping[str, str] = {
     "ready": "{} not available for new tasks",

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from shoal.node.services.orchestrator.draft import Draft
-from shoal.node.services.orchestrator.plan import RUNNING_UPDATES, ServicePlan, records_kept
-from shoal.node.services.orchestrator.task_facts import has_ended, is_waiting
+from .draft import Draft
+from .plan import RUNNING_UPDATES, ServicePlan, records_kept
+from .task_facts import has_ended, is_waiting
 
 
 def trim(plan: ServicePlan) -> None:

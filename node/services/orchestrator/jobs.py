@@ -6,10 +6,10 @@ Source: swarmkit, manager/orchestrator/jobs.
 
 from __future__ import annotations
 
-from shoal.node.model.service import TaskRecord
-from shoal.node.services.orchestrator.plan import ServicePlan, Slot
-from shoal.node.services.orchestrator.restarts import may_restart
-from shoal.node.services.orchestrator.task_facts import has_ended
+from ...model.service import TaskRecord
+from .plan import ServicePlan, Slot
+from .restarts import may_restart
+from .task_facts import has_ended
 
 
 def end_former_iterations(plan: ServicePlan) -> None:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from shoal.node.model.facts import CPUS, MEMORY_BYTES
-from shoal.node.model.member import NodeRecord
-from shoal.node.model.service import TaskRecord, TaskStatus
-from shoal.node.model.service_spec import Reservations
-from shoal.node.model.times import NANOSECONDS
-from shoal.node.services.orchestrator.task_facts import has_ended, moment
+from ...model.facts import CPUS, MEMORY_BYTES
+from ...model.member import NodeRecord
+from ...model.service import TaskRecord, TaskStatus
+from ...model.service_spec import Reservations
+from ...model.times import NANOSECONDS
+from .task_facts import has_ended, moment
 
 FAILURES_REMEMBERED_S = 300.0
 NOTHING = Reservations()

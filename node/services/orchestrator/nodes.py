@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Set
 
-from shoal.node.model.member import NodeRecord
-from shoal.node.state.view import View
+from ...model.member import NodeRecord
+from ...state.view import View
 
 
 class Nodes:

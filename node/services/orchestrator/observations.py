@@ -9,10 +9,10 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Set
 
-from shoal.node.model.member import Member, NodeRecord
-from shoal.node.model.service import TaskRecord, TaskStatusRecord
-from shoal.node.services.orchestrator.task_facts import runs_or_has_ended
-from shoal.node.state.view import Change, View
+from ...model.member import Member, NodeRecord
+from ...model.service import TaskRecord, TaskStatusRecord
+from ...state.view import Change, View
+from .task_facts import runs_or_has_ended
 
 ORPHANED_AFTER_S = 24 * 3600.0
 """When a node has been gone for so long, nobody waits for its tasks any more (swarmkit: dispatcher.go)."""

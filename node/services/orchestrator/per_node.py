@@ -5,8 +5,8 @@ Source: swarmkit, manager/orchestrator/global.
 
 from __future__ import annotations
 
-from shoal.node.services.orchestrator.plan import ServicePlan
-from shoal.node.services.orchestrator.restarts import current
+from .plan import ServicePlan
+from .restarts import current
 
 
 def cover_nodes(plan: ServicePlan) -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from shoal.node.model.member import NodeRecord
-from shoal.node.model.service import (
+from ...model.member import NodeRecord
+from ...model.service import (
     RANK,
     TASK_STATES,
     ServiceRecord,
@@ -13,12 +13,12 @@ from shoal.node.model.service import (
     TaskState,
     TaskStatus,
 )
-from shoal.node.model.swarm import SwarmRecord, SwarmSpec
-from shoal.node.model.times import NEVER, rfc3339
-from shoal.node.services.constraints import meets
-from shoal.node.services.orchestrator.draft import Draft
-from shoal.node.services.orchestrator.task_facts import age, has_ended, is_waiting, moment
-from shoal.node.services.orchestrator.up_to_date import is_up_to_date
+from ...model.swarm import SwarmRecord, SwarmSpec
+from ...model.times import NEVER, rfc3339
+from ..constraints import meets
+from .draft import Draft
+from .task_facts import age, has_ended, is_waiting, moment
+from .up_to_date import is_up_to_date
 
 Slot = int | str
 """The number of a replica; of a service with one task on each node, the node's id."""

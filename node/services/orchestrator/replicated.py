@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Iterable
 from itertools import count
 
-from shoal.node.services.orchestrator.plan import ServicePlan, Slot
-from shoal.node.services.orchestrator.restarts import current
+from .plan import ServicePlan, Slot
+from .restarts import current
 
 
 def wanted_replicas(plan: ServicePlan) -> int:

@@ -11,13 +11,13 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from shoal.node.model.service import TaskRecord, TaskState, TaskStatus
-from shoal.node.model.service_spec import TaskRestartPolicy
-from shoal.node.model.times import NANOSECONDS, NEVER, rfc3339
-from shoal.node.services.constraints import meets
-from shoal.node.services.orchestrator.plan import ServicePlan, Slot
-from shoal.node.services.orchestrator.task_facts import has_ended, moment
-from shoal.node.services.orchestrator.update_rules import with_failure
+from ...model.service import TaskRecord, TaskState, TaskStatus
+from ...model.service_spec import TaskRestartPolicy
+from ...model.times import NANOSECONDS, NEVER, rfc3339
+from ..constraints import meets
+from .plan import ServicePlan, Slot
+from .task_facts import has_ended, moment
+from .update_rules import with_failure
 
 DELAY_S = 5.0
 """Before a replacement runs, if the service does not say otherwise."""

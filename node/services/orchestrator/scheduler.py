@@ -9,13 +9,13 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from shoal.node.model.service import TaskRecord, TaskStatus
-from shoal.node.model.times import rfc3339
-from shoal.node.services.orchestrator.branches import Branch
-from shoal.node.services.orchestrator.draft import Draft
-from shoal.node.services.orchestrator.filters import Filters
-from shoal.node.services.orchestrator.node_load import NodeLoad
-from shoal.node.services.orchestrator.task_facts import age, is_waiting
+from ...model.service import TaskRecord, TaskStatus
+from ...model.times import rfc3339
+from .branches import Branch
+from .draft import Draft
+from .filters import Filters
+from .node_load import NodeLoad
+from .task_facts import age, is_waiting
 
 ASSIGNED = "scheduler assigned task to node"
 CONFIRMED = "scheduler confirmed task can run on preassigned node"

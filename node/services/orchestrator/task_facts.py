@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from shoal.node.model import times
-from shoal.node.model.service import RANK, TaskRecord, TaskStatus
+from ...model import times
+from ...model.service import RANK, TaskRecord, TaskStatus
 
 TIMES_REMEMBERED_MAX = 16_384
 

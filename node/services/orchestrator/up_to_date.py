@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from shoal.node.model.member import NodeRecord
-from shoal.node.model.service import ServiceRecord, TaskRecord
-from shoal.node.services.constraints import meets
+from ...model.member import NodeRecord
+from ...model.service import ServiceRecord, TaskRecord
+from ..constraints import meets
 
 
 def is_up_to_date(service: ServiceRecord, task: TaskRecord, node: NodeRecord | None) -> bool:

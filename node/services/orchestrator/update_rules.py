@@ -7,11 +7,11 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from shoal.node.model.service import ServiceRecord, TaskRecord
-from shoal.node.model.service_spec import UpdateConfig
-from shoal.node.model.times import NANOSECONDS
-from shoal.node.services.orchestrator.plan import RUNNING_UPDATES, ServicePlan, Slot
-from shoal.node.services.orchestrator.task_facts import has_ended
+from ...model.service import ServiceRecord, TaskRecord
+from ...model.service_spec import UpdateConfig
+from ...model.times import NANOSECONDS
+from .plan import RUNNING_UPDATES, ServicePlan, Slot
+from .task_facts import has_ended
 
 MONITOR_S = 5.0
 

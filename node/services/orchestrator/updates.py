@@ -16,13 +16,13 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from shoal.node.errors import NodeError
-from shoal.node.model.service import UpdateStatus
-from shoal.node.model.times import rfc3339
-from shoal.node.services.orchestrator.plan import RUNNING_UPDATES, ServicePlan, Slot
-from shoal.node.services.orchestrator.restarts import current
-from shoal.node.services.orchestrator.update_rules import UpdateRules, first_of_update
-from shoal.node.services.service_changes import roll_back_update
+from ...errors import NodeError
+from ...model.service import UpdateStatus
+from ...model.times import rfc3339
+from ..service_changes import roll_back_update
+from .plan import RUNNING_UPDATES, ServicePlan, Slot
+from .restarts import current
+from .update_rules import UpdateRules, first_of_update
 
 PAUSED = ("paused", "rollback_paused")
 

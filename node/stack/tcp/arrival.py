@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import errno
 
-from shoal.node.stack.tcp.connection import ORPHAN_S, TIME_WAIT_S, Connection
-from shoal.node.stack.tcp.controlblock import from_wire, to_wire
-from shoal.node.stack.tcp.state import State
-from shoal.node.wire.tcp import ACK, FIN, RST, SYN, Segment
+from ...wire.tcp import ACK, FIN, RST, SYN, Segment
+from .connection import ORPHAN_S, TIME_WAIT_S, Connection
+from .controlblock import from_wire, to_wire
+from .state import State
 
 
 def receive(connection: Connection, segment: Segment, now: float) -> None:

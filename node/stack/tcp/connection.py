@@ -21,11 +21,11 @@ from __future__ import annotations
 import errno
 from collections.abc import Callable
 
-from shoal.node.stack.errors import os_error
-from shoal.node.stack.tcp.controlblock import MSS_MIN, ControlBlock, Ends
-from shoal.node.stack.tcp.sending import RETRIES_MAX
-from shoal.node.stack.tcp.state import HANDSHAKING, OPEN_TO_WRITE, State
-from shoal.node.wire.tcp import ACK, RST, Segment
+from ...wire.tcp import ACK, RST, Segment
+from ..errors import os_error
+from .controlblock import MSS_MIN, ControlBlock, Ends
+from .sending import RETRIES_MAX
+from .state import HANDSHAKING, OPEN_TO_WRITE, State
 
 SYN_RETRIES_MAX = 6
 """Linux's net.ipv4.tcp_syn_retries: connect() fails after about two minutes."""

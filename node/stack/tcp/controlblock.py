@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass
 
-from shoal.node.stack.tcp.congestion import RoundTrip
-from shoal.node.stack.tcp.receiving import WINDOW_SCALE, ReceiveSide
-from shoal.node.stack.tcp.sending import Piece, SendSide
-from shoal.node.wire.tcp import ACK, FIN, PSH, SYN, Segment
+from ...wire.tcp import ACK, FIN, PSH, SYN, Segment
+from .congestion import RoundTrip
+from .receiving import WINDOW_SCALE, ReceiveSide
+from .sending import Piece, SendSide
 
 DELAYED_ACK_S = 0.04
 """Linux's shortest; RFC 9293 section 3.8.6.3 allows half a second."""

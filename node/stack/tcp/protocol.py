@@ -14,22 +14,22 @@ import heapq
 import random
 from collections.abc import Callable
 
-from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import Drop
-from shoal.node.stack.errors import MessageTooLong, os_error
-from shoal.node.stack.icmp import QuotedPacket
-from shoal.node.stack.interface import OwnAddresses
-from shoal.node.stack.output import IpOutput
-from shoal.node.stack.tcp import arrival
-from shoal.node.stack.tcp.connection import Connection
-from shoal.node.stack.tcp.controlblock import Address, Ends, from_wire
-from shoal.node.stack.tcp.state import State
-from shoal.node.stack.tcp.table import Listener, TcpTable
-from shoal.node.stack.udptable import ANY
-from shoal.node.wire import icmp, ipv4, tcp
-from shoal.node.wire.ipv4 import Packet
-from shoal.node.wire.malformed import Malformed
-from shoal.node.wire.tcp import ACK, RST, SYN, Segment
+from ...datapath.counters import Counters
+from ...datapath.drops import Drop
+from ...wire import icmp, ipv4, tcp
+from ...wire.ipv4 import Packet
+from ...wire.malformed import Malformed
+from ...wire.tcp import ACK, RST, SYN, Segment
+from ..errors import MessageTooLong, os_error
+from ..icmp import QuotedPacket
+from ..interface import OwnAddresses
+from ..output import IpOutput
+from ..udptable import ANY
+from . import arrival
+from .connection import Connection
+from .controlblock import Address, Ends, from_wire
+from .state import State
+from .table import Listener, TcpTable
 
 HEADERS_BYTES = ipv4.HEADER_BYTES + tcp.HEADER_BYTES
 """The difference between MTU and MSS (RFC 9293 section 3.7.1)."""

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from shoal.node.stack.tcp.congestion import Congestion, RoundTrip
+from .congestion import Congestion, RoundTrip
 
 BUFFER_BYTES = 262_144
 RETRIES_MAX = 15

@@ -11,10 +11,10 @@ import random
 from collections import deque
 from collections.abc import Callable, Iterator
 
-from shoal.node.stack.errors import os_error
-from shoal.node.stack.tcp.connection import Connection
-from shoal.node.stack.tcp.controlblock import Address, Ends
-from shoal.node.stack.udptable import ANY, EPHEMERAL_PORTS
+from ..errors import os_error
+from ..udptable import ANY, EPHEMERAL_PORTS
+from .connection import Connection
+from .controlblock import Address, Ends
 
 CONNECTIONS_MAX = 16_384
 INCREMENT_MAX = 32

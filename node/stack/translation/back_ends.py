@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 
-from shoal.node.model.failpoint import Failpoint, no_fault
+from ...model.failpoint import Failpoint, no_fault
 
 
 class BackEnds:

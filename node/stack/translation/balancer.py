@@ -13,13 +13,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from shoal.node.stack.translation import rewrite
-from shoal.node.stack.translation.back_ends import BackEnds
-from shoal.node.stack.translation.flow import End, Flow, quoted_flow
-from shoal.node.stack.translation.lifetimes import OPENING, UDP, Lifetime, after
-from shoal.node.stack.translation.translator import MASQUERADE_PORTS, TranslationTableFull
-from shoal.node.wire import ipv4, tcp, udp
-from shoal.node.wire.ipv4 import Packet
+from ...wire import ipv4, tcp, udp
+from ...wire.ipv4 import Packet
+from . import rewrite
+from .back_ends import BackEnds
+from .flow import End, Flow, quoted_flow
+from .lifetimes import OPENING, UDP, Lifetime, after
+from .translator import MASQUERADE_PORTS, TranslationTableFull
 
 ROWS_MAX = 65_536
 """The most rows, two a conversation."""

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from shoal.node.wire import icmp, ipv4
-from shoal.node.wire.ipv4 import Packet
+from ...wire import icmp, ipv4
+from ...wire.ipv4 import Packet
 
 End = tuple[bytes, int]
 """IPv4 address, and port or identifier."""

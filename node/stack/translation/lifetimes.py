@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from shoal.node.wire.tcp import FIN, RST, SYN
+from ...wire.tcp import FIN, RST, SYN
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from shoal.node.stack.translation.flow import End, Flow
+from .flow import End, Flow
 
 SWEEP_MIN = 256
 """From this size on, the table drops the relays of closed sockets whenever it has doubled."""

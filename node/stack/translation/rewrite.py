@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from shoal.node.stack.translation.flow import End
-from shoal.node.wire import icmp, ipv4, tcp, udp
-from shoal.node.wire.checksum import checksum
-from shoal.node.wire.ipv4 import Packet
+from ...wire import icmp, ipv4, tcp, udp
+from ...wire.checksum import checksum
+from ...wire.ipv4 import Packet
+from .flow import End
 
 _CHECKSUM_AT = {ipv4.PROTOCOL_TCP: 16, ipv4.PROTOCOL_UDP: 6}
 _LENGTH_MIN = {ipv4.PROTOCOL_TCP: tcp.HEADER_BYTES, ipv4.PROTOCOL_UDP: udp.HEADER_BYTES}

@@ -14,11 +14,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from shoal.node.stack.translation import rewrite
-from shoal.node.stack.translation.flow import End, Flow, flow_of, quoted_flow
-from shoal.node.wire import ipv4
-from shoal.node.wire.ipv4 import Packet
-from shoal.node.wire.tcp import FIN, RST, SYN
+from ...wire import ipv4
+from ...wire.ipv4 import Packet
+from ...wire.tcp import FIN, RST, SYN
+from . import rewrite
+from .flow import End, Flow, flow_of, quoted_flow
 
 FLOWS_MAX = 65_536
 """The most entries, two a conversation (Linux with 4 GiB: nf_conntrack_max is 131072 conversations)."""
