@@ -18,7 +18,7 @@ from .chaos.clock import FaultyClock
 from .chaos.container_ports import ContainerFaults
 from .chaos.control import FaultyControl
 from .chaos.failpoints import NameServerFailpoint, NewsFailpoint, PublishedPortFailpoint
-from .chaos.fast_path_policy import Undisturbed
+from .chaos.fast_path_policy import FastPathPolicy
 from .chaos.kinds import Plane
 from .chaos.lan_link import LanLink
 from .chaos.outside import FaultyOutside, FaultyTelemetry
@@ -44,7 +44,7 @@ from .containers.writable_layers import VOLUMES, WritableLayers
 from .datapath.counters import Counters
 from .datapath.drops import Drop
 from .datapath.switchboard import Switchboard
-from .dependencies import Seams
+from .dependencies import Dependencies
 from .dns.zones import Zones
 from .drivers.base import Driver, DriverTable
 from .drivers.bridge import BridgeDriver
@@ -89,7 +89,7 @@ from .stack.balancing_sandbox import BalancingSandbox
 from .stack.sandbox import Sandbox
 from .state.engine_events import Events
 from .state.ipam import DefaultPools
-from .state.store_cache import Ledger
+from .state.store_cache import StoreCache
 from .state.unreadable import UnreadableRecords
 from .swarm.address_book import AddressBook
 from .swarm.membership import Membership
@@ -99,18 +99,18 @@ from .tasks import TaskScope, bug_fields
 class Agent:
     """A simulated Docker host. Its parts meet here and nowhere else; it makes no decisions of its own."""
 
-    def __init__(self, config: NodeConfig, seams: Seams, rng: random.Random) -> None:
+    def __init__(self, config: NodeConfig, deps: Dependencies, rng: random.Random) -> None:
         self.config = config
-        self.seams = seams
+        self.deps = deps
         self.rng = rng
         self.tasks = TaskScope(self._failed)
         self.faults = FaultTable(rng)
-        self.clock = FaultyClock(seams.clock, self.faults)
-        self.telemetry = FaultyTelemetry(seams.telemetry, self.faults, seams.clock)
+        self.clock = FaultyClock(deps.clock, self.faults)
+        self.telemetry = FaultyTelemetry(deps.telemetry, self.faults, deps.clock)
         self.counters = Counters()
         self.answers = False
         """Whether its Engine API exists yet."""
-        self._build_ledgers()
+        self._build_caches()
         self._build_datapath()
         self._build_drivers()
         self._build_networks()
@@ -119,41 +119,41 @@ class Agent:
 
     # -- building ---------------------------------------------------------------------------------
 
-    def _build_ledgers(self) -> None:
-        seams, clock, wrap = self.seams, self.clock, self.seams.interceptors
-        self.store_times, self.call_times = Stopwatch(seams.clock), Stopwatch(seams.clock)
-        self.own = Ledger("node's own", wrap.own(seams.own), clock, self.rng)
+    def _build_caches(self) -> None:
+        deps, clock, wrap = self.deps, self.clock, self.deps.interceptors
+        self.store_times, self.call_times = Stopwatch(deps.clock), Stopwatch(deps.clock)
+        self.own = StoreCache("node's own", wrap.own(deps.own), clock, self.rng)
         self.swarm_store = OptionalStore()
-        store = TimedStore(FaultyStore(self.swarm_store, self.faults, seams.clock), self.store_times)
-        self.swarm_ledger = Ledger("swarm's", wrap.swarm(store), clock, self.rng, wrap.fold)
-        self.swarm_ledger.is_present = seams.store is not None
-        self.address_book = AddressBook(self.swarm_ledger, self.config)
-        self.ledgers = {"local": self.own, "swarm": self.swarm_ledger}
-        self.unreadable = UnreadableRecords(self.ledgers, self.telemetry)
-        calls = FaultyControl(seams.control, self.faults, seams.clock, self.address_book.node_called_at)
+        store = TimedStore(FaultyStore(self.swarm_store, self.faults, deps.clock), self.store_times)
+        self.swarm_cache = StoreCache("swarm's", wrap.swarm(store), clock, self.rng, wrap.fold)
+        self.swarm_cache.is_present = deps.store is not None
+        self.address_book = AddressBook(self.swarm_cache, self.config)
+        self.caches = {"local": self.own, "swarm": self.swarm_cache}
+        self.unreadable = UnreadableRecords(self.caches, self.telemetry)
+        calls = FaultyControl(deps.control, self.faults, deps.clock, self.address_book.node_called_at)
         self.calls = wrap.control(TimedControl(calls, self.call_times))
-        self.membership = Membership(self.swarm_ledger, self.config, self.calls)
+        self.membership = Membership(self.swarm_cache, self.config, self.calls)
 
     def _build_datapath(self) -> None:
-        config, seams, counters = self.config, self.seams, self.counters
+        config, deps, counters = self.config, self.deps, self.counters
         self.underlay = FaultyUnderlay(
-            seams.underlay, self.faults, seams.clock, self.address_book, counters.swallow, counters.lose
+            deps.underlay, self.faults, deps.clock, self.address_book, counters.swallow, counters.lose
         )
         self.switchboard = Switchboard(self.underlay.send, self.counters)
         self.host = self._sandbox(config.name)
         firewall = Firewall(
             self.host,
             LAN_INTERFACE,
-            PublishedPortFailpoint(self.faults, seams.clock, self.address_book.node_on_lan),
-            NewsFailpoint(self.faults, seams.clock, Plane.TRACKING),
+            PublishedPortFailpoint(self.faults, deps.clock, self.address_book.node_on_lan),
+            NewsFailpoint(self.faults, deps.clock, Plane.TRACKING),
         )
         self.machine = Machine(config, self.switchboard, self.host, firewall, self.rng)
         self.container_faults = ContainerFaults(
             self.switchboard,
             self.faults,
-            seams.clock,
+            deps.clock,
             self.clock.now,
-            Places(config.name, self.ledgers, lambda one: self.instances.of(one).running_sandbox is not None),
+            Places(config.name, self.caches, lambda one: self.instances.of(one).running_sandbox is not None),
             Transit(
                 self.host,
                 firewall,
@@ -164,10 +164,10 @@ class Agent:
         self.own.listeners.append(lambda _: self.container_faults.containers_changed())
 
     def _build_drivers(self) -> None:
-        config, seams = self.config, self.seams
-        self.plugins = plugins = PluginTable(seams.plugins, self.clock, config.plugin_patience_s)
-        self.compensations = Compensations(config.name, self.ledgers, plugins, self.clock, self.telemetry)
-        self.ipams = IpamDrivers(plugins, self.compensations, self.ledgers, self.telemetry, self.rng)
+        config, deps = self.config, self.deps
+        self.plugins = plugins = PluginTable(deps.plugins, self.clock, config.plugin_patience_s)
+        self.compensations = Compensations(config.name, self.caches, plugins, self.clock, self.telemetry)
+        self.ipams = IpamDrivers(plugins, self.compensations, self.caches, self.telemetry, self.rng)
         built_in: list[Driver] = [
             NullDriver(),
             HostDriver(),
@@ -185,24 +185,24 @@ class Agent:
         self.zones = Zones()
         ipams, compensations = self.ipams, self.compensations
         self.endpoints = EndpointLifecycle(
-            config.name, self.ledgers, self.drivers, ipams, compensations, self.zones, self.events, rng
+            config.name, self.caches, self.drivers, ipams, compensations, self.zones, self.events, rng
         )
         self.network_lifecycle = NetworkLifecycle(
-            self.ledgers, self.drivers, ipams, compensations, DefaultPools.of(config)
+            self.caches, self.drivers, ipams, compensations, DefaultPools.of(config)
         )
         self.controller = Controller(
             config.name, self.network_lifecycle, self.events, clock, rng, self.membership
         )
         self.plugin_discovery = PluginDiscovery(
-            config.name, self.ledgers, self.drivers, ipams, self.telemetry, self.tasks
+            config.name, self.caches, self.drivers, ipams, self.telemetry, self.tasks
         )
         self.reconciler = Reconciler(
-            config.name, self.ledgers, self.drivers, self.endpoints, self.zones, self.machine
+            config.name, self.caches, self.drivers, self.endpoints, self.zones, self.machine
         )
-        self.reconciler.services.failpoint = NewsFailpoint(self.faults, self.seams.clock, Plane.BALANCERS)
+        self.reconciler.services.failpoint = NewsFailpoint(self.faults, self.deps.clock, Plane.BALANCERS)
         self.balancers = Balancers(
             config.name,
-            self.swarm_ledger,
+            self.swarm_cache,
             self.endpoints,
             self.reconciler.services,
             lambda name: BalancingSandbox(name, self.clock, self.rng, self.counters),
@@ -210,14 +210,14 @@ class Agent:
         )
 
     def _build_containers(self) -> None:
-        seams, clock, rng = self.seams, self.clock, self.rng
+        deps, clock, rng = self.deps, self.clock, self.rng
         self.container_records = records = ContainerRecords(self.own)
-        self.layers = WritableLayers(seams.own, clock, self.tasks)
-        self.simulated = self.seams.new_simulated_runtime(clock, rng, self.counters, self.tasks.report)
+        self.layers = WritableLayers(deps.own, clock, self.tasks)
+        self.simulated = self.deps.new_simulated_runtime(clock, rng, self.counters, self.tasks.report)
         self.simulated.clock_of = clock.of_container
         runtimes = Runtimes(*_real_runtimes(self), self.simulated)
         self.instances = instances = Instances(records, self.layers, runtimes, clock)
-        outside = FaultyOutside(seams.outside, self.faults, seams.clock)
+        outside = FaultyOutside(deps.outside, self.faults, deps.clock)
         self.port_mapper = PortMapper(self.machine, outside, self.drivers, clock, self.tasks)
         sandboxes = SandboxBuilder(
             self.host,
@@ -225,7 +225,7 @@ class Agent:
             instances,
             self.endpoints,
             self.port_mapper,
-            NameServerFailpoint(self.faults, seams.clock, lambda: self.counters.drop(Drop.QUESTION_LOST)),
+            NameServerFailpoint(self.faults, deps.clock, lambda: self.counters.drop(Drop.QUESTION_LOST)),
             rng,
         )
         directory, find = self.config.directory, self.controller.find
@@ -233,21 +233,21 @@ class Agent:
         self.supervisor = ContainerSupervisor(
             records, instances, sandboxes, volumes, self.events, clock, rng, self.tasks
         )
-        self.images = Images(self.own, seams.content, self.events)
-        self.transfers = Transfers(self.images, seams.content)
+        self.images = Images(self.own, deps.content, self.events)
+        self.transfers = Transfers(self.images, deps.content)
         self.containers = Containers(
             records, instances, self.supervisor, sandboxes, volumes, self.images, find, clock, rng
         )
         self.programs = Programs(self.instances, self.supervisor)
         self.builder = Builder(
-            self.images, self.transfers, seams.content, self.containers, self.programs, clock
+            self.images, self.transfers, deps.content, self.containers, self.programs, clock
         )
         self.execs = Execs(self.container_records, self.instances, self.supervisor, clock, rng, self.tasks)
         sandboxes.host_names = way_out(
             self.config,
-            seams.internet,
+            deps.internet,
             self.machine,
-            LanLink(self.faults, seams.clock),
+            LanLink(self.faults, deps.clock),
             Notices(instances, self.execs),
             self.tasks,
         )
@@ -256,7 +256,7 @@ class Agent:
         )
         self.checker_state = CheckerStateReader(
             self.own,
-            self.swarm_ledger,
+            self.swarm_cache,
             self.container_records,
             self.instances,
             self.zones,
@@ -267,13 +267,13 @@ class Agent:
         )
 
     def _build_swarm(self) -> None:
-        seams = self.seams
+        deps = self.deps
         mode = SwarmMode(
             self.config,
-            seams.swarm_stores,
+            deps.swarm_stores,
             self.own,
             self.swarm_store,
-            self.swarm_ledger,
+            self.swarm_cache,
             self.membership,
             self.containers,
             self.transfers,
@@ -285,13 +285,13 @@ class Agent:
             self.host,
             self.clock,
             self.rng,
-            seams.key_rng,
+            deps.key_rng,
             self.telemetry,
             self.calls,
             self._failed,
         )
         self.swarm, self.services, self.formation = mode.swarm, mode.services, mode.formation
-        ManagerEvents(self.swarm_ledger, self.membership, self.events)
+        ManagerEvents(self.swarm_cache, self.membership, self.events)
 
     def _sandbox(self, name: str) -> Sandbox:
         return Sandbox(name, self.clock, self.rng, self.counters)
@@ -308,9 +308,9 @@ class Agent:
         await asyncio.wait([following, known], return_when=asyncio.FIRST_COMPLETED)
         if following.done():
             following.result()
-        self.own.report = self.swarm_ledger.report = self.tasks.report
+        self.own.report = self.swarm_cache.report = self.tasks.report
         await bootstrap.refuse_newer_records(self.own)
-        me = await bootstrap.load_identity(self.own, self.rng, self.seams.key_rng)
+        me = await bootstrap.load_identity(self.own, self.rng, self.deps.key_rng)
         self.services.secrets.use(me.private_key)
         await self.reconciler.release_left_overs(self.telemetry)
         await bootstrap.create_predefined_networks(
@@ -321,7 +321,7 @@ class Agent:
         self.layers.attach(VOLUMES, Console(self.clock), self.simulated.volumes)
         self._build_api(me)
         self.underlay.listen(self._receive)
-        await self.formation.resume(self.seams.store, me.node_id)
+        await self.formation.resume(self.deps.store, me.node_id)
         self.tasks.start(self.reconciler.sweep(self.clock, self.telemetry), "sweep")
         self.tasks.start(self.compensations.run(), "compensations")
         self.tasks.start(self.plugin_discovery.run(), "plugins")
@@ -335,16 +335,16 @@ class Agent:
             engine_id=me.engine_id,
             started=rfc3339(clock.wall()),
             switchboard=board,
-            swarm=self.swarm_ledger,
+            swarm=self.swarm_cache,
             membership=self.membership,
             container_records=self.container_records,
-            outside=self.seams.outside,
+            outside=self.deps.outside,
             balancing=self.reconciler.services.balancing,
             clock=clock,
         )
         self.overview = OverviewReader(self.status, self.own, self.instances, self.host)
         self.captures = Captures(
-            config, board, self.container_records, self.ledgers.values(), clock, clock.lead
+            config, board, self.container_records, self.caches.values(), clock, clock.lead
         )
         self.metrics = _metrics_reader(self)
         self.app = App(_backend(self, me), clock)
@@ -372,18 +372,18 @@ class Agent:
 
     def _failed(self, name: str, error: BaseException) -> None:
         """Report a task that ended with an unexpected exception: a bug."""
-        self.seams.telemetry.emit("node.bug", **bug_fields({"message": name, "exception": error}))
+        self.deps.telemetry.emit("node.bug", **bug_fields({"message": name, "exception": error}))
 
 
 def _real_runtimes(agent: Agent) -> Sequence[Runtime]:
     """The runtime for real programs, if this world has one."""
-    seams, address = agent.seams, agent.config.underlay_address
-    if seams.new_runtime is None:
+    deps, address = agent.deps, agent.config.underlay_address
+    if deps.new_runtime is None:
         return ()
-    undisturbed = Undisturbed(
-        agent.switchboard, agent.faults, agent.container_faults, seams.clock, agent.address_book, address
+    fast_path_policy = FastPathPolicy(
+        agent.switchboard, agent.faults, agent.container_faults, deps.clock, agent.address_book, address
     )
-    return (seams.new_runtime(agent.clock, agent.rng, agent.counters, undisturbed),)
+    return (deps.new_runtime(agent.clock, agent.rng, agent.counters, fast_path_policy),)
 
 
 def _backend(agent: Agent, me: bootstrap.Identity) -> Backend:
@@ -406,7 +406,7 @@ def _backend(agent: Agent, me: bootstrap.Identity) -> Backend:
         secrets=agent.services.shared_files("secret", agent.swarm.managing),
         configs=agent.services.shared_files("config", agent.swarm.managing),
         events=agent.events,
-        outside=agent.seams.outside,
+        outside=agent.deps.outside,
     )
 
 
@@ -414,11 +414,11 @@ def _metrics_reader(agent: Agent) -> MetricsReader:
     return MetricsReader(
         node=agent.config.name,
         own=agent.own,
-        swarm=agent.swarm_ledger,
+        swarm=agent.swarm_cache,
         membership=agent.membership,
         counters=agent.counters,
-        faults=lambda: len(agent.faults.list(agent.seams.clock.now())),
+        faults=lambda: len(agent.faults.list(agent.deps.clock.now())),
         store=agent.store_times,
         calls=agent.call_times,
-        clock=agent.seams.clock,
+        clock=agent.deps.clock,
     )

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from shoal.kvstore.store import Store
 
-from .chaos.fast_path_policy import Undisturbed
+from .chaos.fast_path_policy import FastPathPolicy
 from .datapath.counters import Counters
 from .images.content import Content, NoContent
 from .interfaces import (
@@ -40,7 +40,7 @@ class Interceptors:
     """Updates the view of the swarm's store."""
 
 
-NewRuntime = Callable[[Clock, random.Random, Counters, Undisturbed], Runtime]
+NewRuntime = Callable[[Clock, random.Random, Counters, FastPathPolicy], Runtime]
 
 
 NewSimulatedRuntime = Callable[
@@ -49,7 +49,7 @@ NewSimulatedRuntime = Callable[
 
 
 @dataclass(frozen=True, slots=True)
-class Seams:
+class Dependencies:
     """A node's whole contact with the world. ``store`` is that of the swarm which its settings name."""
 
     clock: Clock

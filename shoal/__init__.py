@@ -33,5 +33,6 @@ def __getattr__(name: str) -> object:
         raise AttributeError(f"module 'shoal' has no attribute {name!r}")
     from shoal import descriptor_limit, scripting
 
-    descriptor_limit.raise_limit()  # not at the import: pytest imports this package in every project that has it
+    # Not at import time: pytest imports this package in every project that has it installed.
+    descriptor_limit.raise_limit()
     return getattr(scripting, name)

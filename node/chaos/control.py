@@ -27,7 +27,7 @@ class Unanswered(Unreachable):
 
 
 class FaultyControl:
-    """See node/interfaces.py. ``name_of`` returns the name of the node at an address, or "" if it is unknown."""
+    """Applies faults to control calls. ``name_of`` returns the node at an address, or "" if unknown."""
 
     def __init__(
         self, inner: Control, table: FaultTable, clock: Clock, name_of: Callable[[str], str]
@@ -59,7 +59,7 @@ class FaultyControl:
                 yield piece
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/interfaces.py. If a fault prevents an answer, the call raises Unreachable or Unanswered."""
+        """Serve calls. If a fault prevents a response, the call raises Unreachable or Unanswered."""
         self._inner.serve(FaultyAnswers(answers, self._table, self._clock))
 
     async def _judged(self, address: str, timeout_s: float, call: Coroutine[None, None, Answer]) -> Answer:

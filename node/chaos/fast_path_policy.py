@@ -42,7 +42,7 @@ class Permission:
 NONE = Permission()
 
 
-class Undisturbed:
+class FastPathPolicy:
     """Watches the observers and faults of a node. ``address`` is the node's own underlay address."""
 
     def __init__(

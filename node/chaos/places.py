@@ -9,7 +9,7 @@ from ..model.address import parse_cidr, parse_ipv4
 from ..model.container import ContainerRecord
 from ..model.ids import short
 from ..model.network import NetworkRecord
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 
 HOST = "host"
 """The network mode of containers that use the network namespace of their host."""
@@ -61,10 +61,10 @@ class Places:
     """
 
     def __init__(
-        self, node: str, ledgers: Mapping[str, Ledger], is_up: Callable[[ContainerRecord], bool]
+        self, node: str, caches: Mapping[str, StoreCache], is_up: Callable[[ContainerRecord], bool]
     ) -> None:
         self._node = node
-        self._ledgers = ledgers
+        self._caches = caches
         self._is_up = is_up
         self._revisions: tuple[int, ...] = ()
         self._ports: dict[str, Place] = {}
@@ -111,21 +111,21 @@ class Places:
         return replace(place, names=place.names + _all_names([one for one in guests if self._is_up(one)]))
 
     def _refresh(self) -> None:
-        revisions = tuple(ledger.view.revision for ledger in self._ledgers.values())
+        revisions = tuple(cache.view.revision for cache in self._caches.values())
         if revisions == self._revisions:
             return
         self._revisions = revisions
         self._ports, self._addresses, self._networks, self._guests = {}, {}, {}, {}
-        own = self._ledgers["local"].view.containers
+        own = self._caches["local"].view.containers
         for container in own.values():
             if (owner := namespace_owner(container, own)) != container.id:
                 self._guests.setdefault(owner, []).append(container)
-        for ledger in self._ledgers.values():
-            self._networks.update(ledger.view.networks)
-            for endpoint in ledger.view.all_endpoints():
+        for cache in self._caches.values():
+            self._networks.update(cache.view.networks)
+            for endpoint in cache.view.all_endpoints():
                 if endpoint.is_balancer:
                     continue
-                record, network = own.get(endpoint.container), ledger.view.networks.get(endpoint.network)
+                record, network = own.get(endpoint.container), cache.view.networks.get(endpoint.network)
                 place = Place(
                     _all_names([record]) if record else names_of(endpoint.name, is_task=bool(endpoint.task)),
                     endpoint.node,

@@ -17,7 +17,7 @@ from ..model.mount import VolumeRecord
 from ..model.network import PublishedPort
 from ..state import keys
 from ..state.codec import encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from . import volume_records
 
@@ -28,28 +28,28 @@ CONTAINERS_MAX = 10_000
 class ContainerRecords:
     """Finds, adds, changes and removes container records."""
 
-    def __init__(self, ledger: Ledger) -> None:
-        self._ledger = ledger
+    def __init__(self, cache: StoreCache) -> None:
+        self._cache = cache
 
     def all(self) -> list[ContainerRecord]:
         """Every container, the newest first, as `docker ps` lists them."""
-        return sorted(self._ledger.view.containers.values(), key=lambda c: (c.created, c.id), reverse=True)
+        return sorted(self._cache.view.containers.values(), key=lambda c: (c.created, c.id), reverse=True)
 
     def stored_ids(self) -> set[str]:
         """The ids of all containers, also of those whose record cannot be read: their files must stay."""
-        view = self._ledger.view
+        view = self._cache.view
         return {*view.containers, *(key.removeprefix(keys.CONTAINERS) for key in view.undecodable)}
 
     def get(self, identity: str) -> ContainerRecord | None:
         """The container with this full id; None if it has been removed."""
-        return self._ledger.view.containers.get(identity)
+        return self._cache.view.containers.get(identity)
 
     def find(self, term: str) -> ContainerRecord:
         """Find a container by full id, by name or link ("web/store"), or by the beginning of an id.
 
         Raises NotFound, InvalidParameter.
         """
-        containers = self._ledger.view.containers
+        containers = self._cache.view.containers
         if term in containers:
             return containers[term]
         name = term.removeprefix("/")
@@ -67,7 +67,7 @@ class ContainerRecords:
 
     def _linked(self, name: str) -> ContainerRecord | None:
         """The container that another one links by this name, "web/store"."""
-        named = names_by_target(self._ledger.view.containers.values())
+        named = names_by_target(self._cache.view.containers.values())
         return next((self.get(target) for target, names in named.items() if name in names), None)
 
     async def add(self, container: ContainerRecord, volumes: Sequence[VolumeRecord]) -> list[VolumeRecord]:
@@ -83,7 +83,7 @@ class ContainerRecords:
             key = keys.CONTAINERS + container.id
             return Transaction((absent(key), *compares), (Put(key, encode(container)), *operations))
 
-        await self._ledger.change(plan)
+        await self._cache.change(plan)
         return new
 
     async def change(
@@ -100,7 +100,7 @@ class ContainerRecords:
             key = keys.CONTAINERS + identity
             return Transaction((Compare(key, view.modified(key)),), (Put(key, encode(edited[0])),))
 
-        await self._ledger.change(plan)
+        await self._cache.change(plan)
         return edited[0]
 
     async def change_state(self, identity: str, **fields: object) -> ContainerRecord:
@@ -166,7 +166,7 @@ class ContainerRecords:
                 tuple(Put(key, encode(container)) for key, container in places),
             )
 
-        await self._ledger.change(plan)
+        await self._cache.change(plan)
 
     async def remove(self, identity: str, *, volumes: bool) -> list[VolumeRecord]:
         """Remove a container, with ``volumes`` also the anonymous volumes that no other container mounts.
@@ -183,7 +183,7 @@ class ContainerRecords:
             compares, operations = volume_records.removing(view, removed)
             return Transaction(compares, (Delete(keys.CONTAINERS + identity), *operations))
 
-        await self._ledger.change(plan)
+        await self._cache.change(plan)
         return removed
 
 

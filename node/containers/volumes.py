@@ -24,7 +24,7 @@ from ..model.ids import local_id
 from ..model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord, VolumeSpec
 from ..model.times import rfc3339
 from ..state.engine_events import Events
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from .mounts import MountRequest
 from .runtimes import Runtimes
@@ -36,7 +36,7 @@ class Volumes:
 
     def __init__(
         self,
-        ledger: Ledger,
+        cache: StoreCache,
         runtimes: Runtimes,
         events: Events,
         clock: Clock,
@@ -44,7 +44,7 @@ class Volumes:
         directory: Path,
     ) -> None:
         """``directory``: the node's own."""
-        self._ledger = ledger
+        self._cache = cache
         self._runtimes = runtimes
         self._events = events
         self._clock = clock
@@ -55,18 +55,18 @@ class Volumes:
 
     def list(self) -> Sequence[VolumeRecord]:
         """All volumes, sorted by name."""
-        return [volume for _, volume in sorted(self._ledger.view.volumes.items())]
+        return [volume for _, volume in sorted(self._cache.view.volumes.items())]
 
     def find(self, name: str) -> VolumeRecord:
         """Find a volume by its whole name. Raises NotFound."""
-        volume = self._ledger.view.volumes.get(name)
+        volume = self._cache.view.volumes.get(name)
         if volume is None:
             raise NotFound(f"get {name}: no such volume")
         return volume
 
     def users(self, name: str) -> Sequence[str]:
         """The ids of the containers that mount a volume, running or not."""
-        return users_of(name, self._ledger.view.containers.values())
+        return users_of(name, self._cache.view.containers.values())
 
     async def size(self, volume: VolumeRecord) -> int:
         """How many bytes its files have."""
@@ -76,8 +76,8 @@ class Volumes:
         """Create a volume, or return the one that has this name already."""
         volume = self._record(spec)
 
-        if volume.name not in self._ledger.view.volumes:
-            await self._ledger.change(lambda view: Transaction(*adding(view, [volume])))
+        if volume.name not in self._cache.view.volumes:
+            await self._cache.change(lambda view: Transaction(*adding(view, [volume])))
             await self.make_files([volume])
         return volume
 
@@ -86,7 +86,7 @@ class Volumes:
 
         With ``force`` it is no error that the volume does not exist.
         """
-        if force and name not in self._ledger.view.volumes:
+        if force and name not in self._cache.view.volumes:
             return
         volume = self.find(name)
 
@@ -95,7 +95,7 @@ class Volumes:
                 raise Conflict(f"remove {name}: volume is in use - [{', '.join(users)}]")
             return Transaction(*removing(view, [volume]))
 
-        await self._ledger.change(plan)
+        await self._cache.change(plan)
         await self.delete_files([volume])
 
     async def prune(self, wanted: Callable[[VolumeRecord], bool]) -> tuple[Sequence[str], int]:
@@ -136,7 +136,7 @@ class Volumes:
 
     def _record(self, spec: VolumeSpec) -> VolumeRecord:
         """The volume of this name, or a record for a new one. Raises InvalidParameter, NotFound."""
-        known = self._ledger.view.volumes.get(spec.name)
+        known = self._cache.view.volumes.get(spec.name)
         if known is not None and spec.driver in ("", VOLUME_DRIVER):
             return known
         created = rfc3339(self._clock.wall())

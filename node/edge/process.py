@@ -29,7 +29,7 @@ from shoal.kvstore.store import Store
 from ..agent import Agent
 from ..config import NodeConfig
 from ..datapath.drops import EXPLANATIONS, Drop
-from ..dependencies import Seams
+from ..dependencies import Dependencies
 from ..errors import InvalidParameter, NodeError
 from ..interfaces import Channel, Telemetry
 from ..observe.swarm_events import SwarmEvents
@@ -155,12 +155,12 @@ async def _start(
     runtime = _runtime(config, telemetry)
     parts.push_async_callback(runtime.close)
     stores = EtcdStores(config, shown)
-    seams = Seams(
+    deps = Dependencies(
         clock, underlay, control, store, own, telemetry, outside, plugins, runtime.bind, swarm_stores=stores
     )
     if not _is_open_to_all(config):  # else strangers could reach all that this machine reaches
-        seams = replace(seams, content=DiskContent(config, runtime), internet=RealInternet())
-    agent = Agent(config, seams, _rng(config))
+        deps = replace(deps, content=DiskContent(config, runtime), internet=RealInternet())
+    agent = Agent(config, deps, _rng(config))
     underlay.refused_late = lambda: agent.counters.count(Drop.UNDERLAY_FULL)
     parts.push_async_callback(telemetry.close)
     parts.push_async_callback(agent.stop)
@@ -234,7 +234,7 @@ def _runtime(config: NodeConfig, telemetry: Telemetry) -> CrunRuntime:
 
 def _tell_more(agent: Agent) -> None:
     """Emit more events, which help to diagnose a real swarm."""
-    SwarmEvents(agent.config.name, agent.swarm_ledger, agent.telemetry)
+    SwarmEvents(agent.config.name, agent.swarm_cache, agent.telemetry)
     agent.counters.first_drop_listeners.append(
         lambda name, segment: agent.telemetry.emit(
             "drop.first", drop=name, network=segment, meaning=EXPLANATIONS[name]

@@ -31,7 +31,7 @@ from ..model.times import rfc3339
 from ..stack.sandbox import Sandbox
 from ..state import keys
 from ..state.codec import Undecodable, decode, encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change
 from ..swarm import node_changes
 from ..swarm.settings import UNLOCK_PREFIX, digest
@@ -50,7 +50,7 @@ TOO_SLOW = (
     "Timeout was reached before node joined. The attempt to join the swarm will continue in the background. "
     'Use the "docker info" command to see the current swarm status of your node.'
 )
-STORE_PATIENCE_S = 15.0
+STORE_TIMEOUT_S = 15.0
 """How long a new store may take to start."""
 RETRY_S = 0.1
 ASK_AGAIN_S = 2.0
@@ -87,7 +87,7 @@ class Formation:
     """Lets the user of a node form, join and leave swarms."""
 
     config: NodeConfig
-    own: Ledger
+    own: StoreCache
     swarm: Swarm
     participation: Participation
     stores: SwarmStores
@@ -102,7 +102,7 @@ class Formation:
     """The digest of the key that this manager needs after its next start, as it has remembered it."""
 
     def __post_init__(self) -> None:
-        self.participation.ledger.listeners.append(self._on_changes)
+        self.participation.cache.listeners.append(self._on_changes)
 
     # -- the node starts --------------------------------------------------------------------------
 
@@ -141,9 +141,9 @@ class Formation:
 
     async def init(self, wish: NewSwarm) -> str:
         """Form a swarm with this node as its only one; return the node's id. Raises NodeError."""
-        ledger, me = self.participation.ledger, self.participation.membership
+        cache, me = self.participation.cache, self.participation.membership
         if wish.recovers and me.is_manager:
-            await ledger.change(lambda view: node_changes.make_only_manager(view, me.record.id))
+            await cache.change(lambda view: node_changes.make_only_manager(view, me.record.id))
             return me.record.id
         self._check_outside()
         place, interfaces = wish.place, _interfaces(self.host)
@@ -168,7 +168,7 @@ class Formation:
         await self._enroll(Enrolment(store=where, node=node, listens_at=listens_at), keep=True)
         try:
             async with asyncio.timeout(SETTLING_S):
-                await ledger.until(lambda view: view.services.leader is not None)
+                await cache.until(lambda view: view.services.leader is not None)
         except TimeoutError:
             pass  # the swarm exists, and `docker node ls` shows its state
         return node.id
@@ -197,7 +197,7 @@ class Formation:
         elif self.swarm.outside.state == "locked":
             if not force:
                 raise Unavailable(LOCKED)
-        elif not self.participation.ledger.is_present:
+        elif not self.participation.cache.is_present:
             raise Unavailable(NOT_IN)
         else:
             if self.participation.membership.is_manager and not force:
@@ -229,14 +229,14 @@ class Formation:
     # -- steps ------------------------------------------------------------------------------------
 
     def _check_outside(self) -> None:
-        if self.participation.ledger.is_present or self.swarm.outside.state != "inactive":
+        if self.participation.cache.is_present or self.swarm.outside.state != "inactive":
             raise Unavailable(ALREADY_IN)
 
     async def _found(self, store: Store, swarm: SwarmRecord) -> None:
         """Write the first records of a new swarm, as soon as its store answers. Raises Unavailable."""
         tokens = self.swarm.settings.new_tokens(swarm)
         records = Put(keys.SWARM, encode(swarm)), Put(keys.JOIN_TOKENS, encode(tokens))
-        deadline = self.clock.now() + STORE_PATIENCE_S
+        deadline = self.clock.now() + STORE_TIMEOUT_S
         try:
             while True:
                 try:
@@ -291,7 +291,7 @@ class Formation:
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
         """Remember the lock when the swarm gets another one, or when this node becomes a manager."""
         membership = self.participation.membership
-        if not self.participation.ledger.is_present or not changes:
+        if not self.participation.cache.is_present or not changes:
             return
         lock = digest(self.swarm.settings.record.unlock_key) if membership.is_manager else ""
         if lock != self._lock:

@@ -26,7 +26,7 @@ from ..model.member import Role
 from ..stack.sandbox import Sandbox
 from ..stack.streams import TcpListener, TcpStream
 from ..state import refusals
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..swarm.joining import NO_TOKEN
 from ..swarm.membership import Membership
 from ..swarm.settings import SwarmSettings
@@ -89,7 +89,7 @@ class Entrance:
     def __init__(
         self,
         host: Sandbox,
-        ledger: Ledger,
+        cache: StoreCache,
         membership: Membership,
         settings: SwarmSettings,
         clock: Clock,
@@ -100,7 +100,7 @@ class Entrance:
         """The addresses of the swarm's store, which new nodes get."""
         self.listens_at = ("0.0.0.0", JOIN_PORT)  # noqa: S104 - inside the simulation
         self._host = host
-        self._ledger = ledger
+        self._cache = cache
         self._membership = membership
         self._settings = settings
         self._clock = clock
@@ -109,7 +109,7 @@ class Entrance:
     async def run(self, tasks: TaskScope) -> None:
         """Listen on the host's LAN whenever this node is a manager, for ever."""
         while True:
-            await self._ledger.until(lambda _: self._membership.is_manager)
+            await self._cache.until(lambda _: self._membership.is_manager)
             try:
                 listener = self._host.listen_tcp(*self.listens_at)
             except OSError:
@@ -117,7 +117,7 @@ class Entrance:
                 continue
             serving = tasks.start(self._serve(listener, tasks), "entrance")
             try:
-                await self._ledger.until(lambda _: not self._membership.is_manager)
+                await self._cache.until(lambda _: not self._membership.is_manager)
             finally:
                 serving.cancel()
                 listener.close()

@@ -27,12 +27,12 @@ from ..networks import bootstrap
 from ..networks.balancers import Balancers
 from ..networks.lifecycle import NetworkLifecycle
 from ..services.swarm_services import SwarmServices
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..swarm.membership import Membership
 from ..tasks import TaskScope
 from .join_listener import Entrance
 
-PATIENCE_S = 1.5
+TIMEOUT_S = 1.5
 """How long a node that enters a swarm waits for the store before it continues without."""
 
 
@@ -41,7 +41,7 @@ class Participation:
     """Lets a node take part in one swarm after another."""
 
     store: OptionalStore
-    ledger: Ledger
+    cache: StoreCache
     """The ledger of ``store``."""
     membership: Membership
     balancers: Balancers
@@ -58,25 +58,25 @@ class Participation:
 
     async def enter(self, store: Store, record: NodeRecord, lease_s: float) -> None:
         """Take part in the swarm of this store. If it is away, the node becomes a member later."""
-        ledger, clock, membership, name = self.ledger, self.clock, self.membership, record.name
-        self.store.current, ledger.is_present = store, True
+        cache, clock, membership, name = self.cache, self.clock, self.membership, record.name
+        self.store.current, cache.is_present = store, True
         membership.begin(record, rfc3339(clock.wall()))
         await bootstrap.create_gateway_bridge(self.networks, clock, self.rng)
         self._following, self._tasks = TaskScope(self.failed), TaskScope(self.failed)
-        self._following.start(ledger.follow(), "swarm store")
+        self._following.start(cache.follow(), "swarm store")
         tasks = self._tasks
         if record.role == "manager":
             creating = bootstrap.create_ingress_network(self.networks, clock, self.rng)
             tasks.start(creating, "ingress network")
         tasks.keep_running(partial(self.balancers.run, clock, self.telemetry), "balancers", clock)
         try:
-            async with asyncio.timeout(PATIENCE_S):
-                await ledger.until(lambda view: view.revision > 0)
+            async with asyncio.timeout(TIMEOUT_S):
+                await cache.until(lambda view: view.revision > 0)
                 await membership.join(lease_s)
-                await ledger.until(lambda view: name in view.members)
+                await cache.until(lambda view: name in view.members)
                 await self.balancers.attempted.wait()  # before any container: it has the first address
         except (TimeoutError, StoreError) as error:
-            reason = str(error) or f"the store did not answer within {PATIENCE_S:g} s"
+            reason = str(error) or f"the store did not answer within {TIMEOUT_S:g} s"
             self.telemetry.emit("swarm.away", node=name, reason=reason)
         tasks.start(self.entrance.run(tasks), "entrance for new nodes")
         self.services.start(tasks)
@@ -92,7 +92,7 @@ class Participation:
         await self.balancers.leave()
         await self.membership.leave()
         await self._following.close()
-        self.ledger.forget()
+        self.cache.forget()
         await self.store.close()
         self._following = self._tasks = None
 

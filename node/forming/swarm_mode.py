@@ -19,7 +19,7 @@ from ..networks.lifecycle import NetworkLifecycle
 from ..networks.routing_mesh import RoutingMesh
 from ..services.swarm_services import SwarmServices
 from ..stack.sandbox import Sandbox
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..swarm.membership import Membership
 from ..swarm.settings import SwarmSettings
 from ..swarm.swarm import Swarm
@@ -35,9 +35,9 @@ class SwarmMode:
 
     config: NodeConfig
     stores: SwarmStores
-    own: Ledger
+    own: StoreCache
     store: OptionalStore
-    ledger: Ledger
+    cache: StoreCache
     """The ledger of ``store``."""
     membership: Membership
     containers: Containers
@@ -61,12 +61,12 @@ class SwarmMode:
     formation: Formation = field(init=False)
 
     def __post_init__(self) -> None:
-        config, ledger, me, clock, rng = self.config, self.ledger, self.membership, self.clock, self.rng
-        settings = SwarmSettings(config, ledger, self.stores, clock, self.key_rng)
-        self.swarm = Swarm(ledger, me, settings)
+        config, cache, me, clock, rng = self.config, self.cache, self.membership, self.clock, self.rng
+        settings = SwarmSettings(config, cache, self.stores, clock, self.key_rng)
+        self.swarm = Swarm(cache, me, settings)
         self.services = SwarmServices(
             config,
-            ledger,
+            cache,
             me,
             self.containers,
             self.transfers,
@@ -81,10 +81,10 @@ class SwarmMode:
         )
         participation = Participation(
             self.store,
-            ledger,
+            cache,
             me,
             self.balancers,
-            Entrance(self.host, ledger, me, settings, clock, self.key_rng),
+            Entrance(self.host, cache, me, settings, clock, self.key_rng),
             self.services,
             self.networks,
             clock,

@@ -26,7 +26,7 @@ from ..runtime import catalogue
 from ..state import keys
 from ..state.codec import encode
 from ..state.engine_events import Events
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from .content import Content, Unused
 
 IMAGES_MAX = 1_000
@@ -38,15 +38,15 @@ _ID = re.compile(r"(?:sha256:)?([0-9a-f]{1,64})")
 class Images:
     """Lists, finds, adds and removes the images of a host."""
 
-    def __init__(self, ledger: Ledger, content: Content, events: Events) -> None:
-        self._ledger = ledger
+    def __init__(self, cache: StoreCache, content: Content, events: Events) -> None:
+        self._cache = cache
         self._content = content
         self._events = events
         self._changing = asyncio.Lock()
 
     def list(self) -> Sequence[ImageRecord]:
         """All images, the newest first."""
-        stored = self._ledger.view.images
+        stored = self._cache.view.images
         own = [image for image in stored.values() if image.id not in catalogue.records()]
         built_in = [
             _with_names(image, stored[image.id].names if image.id in stored else ())
@@ -56,7 +56,7 @@ class Images:
 
     def get(self, identity: str) -> ImageRecord | None:
         """Return the image with this whole id, perhaps without some names; None if it was removed."""
-        return self._ledger.view.images.get(identity) or catalogue.records().get(identity)
+        return self._cache.view.images.get(identity) or catalogue.records().get(identity)
 
     def find(self, term: str) -> ImageRecord:
         """Find an image by name, id or beginning of an id. Raises NotFound, InvalidParameter."""
@@ -74,14 +74,14 @@ class Images:
 
     def users(self, image: ImageRecord) -> Sequence[ContainerRecord]:
         """The containers of an image."""
-        return [one for one in self._ledger.view.containers.values() if one.image_id == image.id]
+        return [one for one in self._cache.view.containers.values() if one.image_id == image.id]
 
     async def add(self, image: ImageRecord, names: Sequence[str], action: str) -> None:
         """Keep an image, and give it further names, which other images lose. ``action`` names the event."""
         if any(name.endswith(f":{catalogue.TAG}") for name in names):
             raise InvalidParameter(f"the tag {catalogue.TAG} belongs to the images of Shoal: choose another")
         async with self._changing:
-            stored = dict(self._ledger.view.images)
+            stored = dict(self._cache.view.images)
             named = _with_names(stored.pop(image.id, replace(image, tags=(), digests=())), names)
             if len(stored) >= IMAGES_MAX or len(named.names) > NAMES_MAX:
                 raise Conflict(
@@ -108,7 +108,7 @@ class Images:
         """
         async with self._changing:
             found, name = self.find(term), str(parse_reference(term))
-            image = self._ledger.view.images.get(found.id)
+            image = self._cache.view.images.get(found.id)
             if image is None or (name in found.names and name not in image.names):
                 raise Conflict(f"{term} is built into Shoal, and cannot be removed")
             is_built_in = image.id in catalogue.records()
@@ -117,7 +117,7 @@ class Images:
             left = _without_names(image, lost)
             is_deleted = not left.names and (not users or name not in image.names)
             if is_deleted:
-                await self._ledger.change(lambda _: Transaction((), (Delete(keys.IMAGES + image.id),)))
+                await self._cache.change(lambda _: Transaction((), (Delete(keys.IMAGES + image.id),)))
             else:
                 await self._write(left)
         told = [{"Untagged": each} for each in lost]
@@ -143,13 +143,13 @@ class Images:
         return await self._content.free(ids)
 
     def _keep(self, *new: ImageRecord) -> None:
-        view = self._ledger.view
+        view = self._cache.view
         needed = [image.files for image in (*view.images.values(), *new)]
         needed += [container.files for container in view.containers.values() if container.files]
         self._content.keep({layer for files in needed for layer in files.layers})
 
     async def _write(self, image: ImageRecord) -> None:
-        await self._ledger.change(lambda _: Transaction((), (Put(keys.IMAGES + image.id, encode(image)),)))
+        await self._cache.change(lambda _: Transaction((), (Put(keys.IMAGES + image.id, encode(image)),)))
 
 
 def _with_names(image: ImageRecord, names: Iterable[str]) -> ImageRecord:

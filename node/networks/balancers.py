@@ -29,7 +29,7 @@ from ..model.network import (
 )
 from ..model.service import ServiceRecord
 from ..stack.balancing_sandbox import BalancingSandbox
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change
 from .endpoints import EndpointLifecycle
 from .running_sandbox import RunningSandbox
@@ -45,7 +45,7 @@ class Balancers:
     def __init__(
         self,
         node: str,
-        swarm: Ledger,
+        swarm: StoreCache,
         endpoints: EndpointLifecycle,
         services: ServiceDirectory,
         make_sandbox: Callable[[str], BalancingSandbox],

@@ -16,7 +16,7 @@ from ..model.network import DEFAULT_BRIDGE, GATEWAY_BRIDGE, PREDEFINED_NAMES, Ne
 from ..model.times import rfc3339
 from ..state import keys
 from ..state.codec import Undecodable, decode, encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.transactions import NewNetwork
 from .lifecycle import NetworkLifecycle
 
@@ -51,7 +51,7 @@ class Identity(msgspec.Struct, frozen=True):
     """Opens what others have sealed for this node (X25519)."""
 
 
-async def refuse_newer_records(own: Ledger) -> None:
+async def refuse_newer_records(own: StoreCache) -> None:
     """Raises Failed if a newer Shoal has written to the node's own store.
 
     A start without these records would delete the files, addresses and layers that belong to them.
@@ -64,7 +64,7 @@ async def refuse_newer_records(own: Ledger) -> None:
                 raise Failed(str(error)) from None
 
 
-async def load_identity(own: Ledger, rng: random.Random, key_rng: random.Random) -> Identity:
+async def load_identity(own: StoreCache, rng: random.Random, key_rng: random.Random) -> Identity:
     """The node's identity from its own store; a new one when it starts for the first time. Raises Failed.
 
     Nobody can guess what ``key_rng`` gives.
@@ -110,14 +110,14 @@ async def create_gateway_bridge(lifecycle: NetworkLifecycle, clock: Clock, rng: 
 async def _create_missing(
     spec: NetworkSpec, lifecycle: NetworkLifecycle, clock: Clock, rng: random.Random
 ) -> None:
-    if lifecycle.ledgers["local"].view.index.named.get(spec.name) is None:
+    if lifecycle.caches["local"].view.index.named.get(spec.name) is None:
         predefined = spec.name in PREDEFINED_NAMES
         await lifecycle.create(spec, NewNetwork(local_id(rng), rfc3339(clock.wall()), "local", predefined))
 
 
 async def create_ingress_network(lifecycle: NetworkLifecycle, clock: Clock, rng: random.Random) -> None:
     """Create the swarm's first network as soon as the store can be reached, if no other manager has."""
-    swarm = lifecycle.ledgers["swarm"]
+    swarm = lifecycle.caches["swarm"]
     await swarm.until(lambda view: view.revision > 0)
     while swarm.view.index.named.get(INGRESS) is None:
         formed = swarm.view.swarm

@@ -49,7 +49,7 @@ class Controller:
         membership: Membership,
     ) -> None:
         self._node = node
-        self._ledgers = lifecycle.ledgers
+        self._caches = lifecycle.caches
         self._drivers = lifecycle.drivers
         self._events = events
         self._clock = clock
@@ -66,14 +66,14 @@ class Controller:
         """
         networks: Networks = [
             network
-            for network in self._ledgers["swarm"].view.networks.values()
+            for network in self._caches["swarm"].view.networks.values()
             if self._membership.is_manager or network.ingress or self.attached(network)
         ]
-        return [*networks, *self._ledgers["local"].view.networks.values()]
+        return [*networks, *self._caches["local"].view.networks.values()]
 
     def find(self, term: str, scope: str = "") -> NetworkRecord:
         """By full id, then full name, then the beginning of an id. Raises NotFound, InvalidParameter."""
-        views = [ledger.view for name, ledger in self._ledgers.items() if scope in ("", name)]
+        views = [cache.view for name, cache in self._caches.items() if scope in ("", name)]
         for view in views:
             if (network := view.networks.get(term)) is not None:
                 return network
@@ -95,7 +95,7 @@ class Controller:
 
     def endpoints(self, network: NetworkRecord) -> Sequence[EndpointRecord]:
         """All endpoints of a network, on whichever node."""
-        return [*self._ledgers[network.scope].view.endpoints(network.id).values()]
+        return [*self._caches[network.scope].view.endpoints(network.id).values()]
 
     def attached(self, network: NetworkRecord) -> Sequence[EndpointRecord]:
         """Endpoints of a network on this node, in the order of their creation."""
@@ -106,7 +106,7 @@ class Controller:
         if network.driver != "overlay":
             return []
         nodes = dict.fromkeys(endpoint.node for endpoint in self.endpoints(network))
-        members = self._ledgers["swarm"].view.members
+        members = self._caches["swarm"].view.members
         return [
             (f"{name}-{short(members[name].id)}", members[name].lan_address)
             for name in nodes
@@ -115,7 +115,7 @@ class Controller:
 
     def services(self, network: NetworkRecord) -> Sequence[ServiceInNetwork]:
         """The services with running tasks in a network of the swarm, by name."""
-        return services_in(self._ledgers["swarm"].view, network) if network.scope == "swarm" else []
+        return services_in(self._caches["swarm"].view, network) if network.scope == "swarm" else []
 
     # -- changing ---------------------------------------------------------------------------------
 
@@ -125,7 +125,7 @@ class Controller:
         scope = self._scope(spec, driver)
         spec, warnings = _for_swarm(spec) if scope == "swarm" else (spec, [])
         identity = swarm_id(self._rng) if scope == "swarm" else local_id(self._rng)
-        whole = transactions.with_configuration(self._ledgers["local"].view, spec)
+        whole = transactions.with_configuration(self._caches["local"].view, spec)
         new = transactions.NewNetwork(
             identity, rfc3339(self._clock.wall()), scope, skips_gateway=await driver.skips_gateway(whole)
         )
@@ -137,17 +137,17 @@ class Controller:
     async def _check(self, spec: NetworkSpec) -> Driver:
         if spec.name in PREDEFINED_NAMES:
             raise Forbidden(f"operation is not permitted on predefined {spec.name} network")
-        if any(ledger.view.index.named.get(spec.name) for ledger in self._ledgers.values()):
+        if any(cache.view.index.named.get(spec.name) for cache in self._caches.values()):
             raise Conflict(f"network with name {spec.name} already exists")
         validate_network(spec)
         driver = await self._drivers.resolve(transactions.driver_of(spec))
         if not spec.config_only:
-            driver.check(transactions.with_configuration(self._ledgers["local"].view, spec))
+            driver.check(transactions.with_configuration(self._caches["local"].view, spec))
         return driver
 
     def _scope(self, spec: NetworkSpec, driver: Driver) -> Scope:
         if driver.data_scope == "local":
-            if spec.scope == "swarm" and not self._ledgers["swarm"].is_present:
+            if spec.scope == "swarm" and not self._caches["swarm"].is_present:
                 raise Forbidden("cannot create a swarm scoped network when swarm is not active")
             if spec.ingress:
                 raise Forbidden("Ingress network can only be global scope network")
@@ -159,7 +159,7 @@ class Controller:
             return "local"
         if spec.scope == "local":
             raise Forbidden(f"cannot downgrade network scope for {spec.driver} networks")
-        if not self._ledgers["swarm"].is_present:
+        if not self._caches["swarm"].is_present:
             raise Forbidden(NO_SWARM)
         if not self._membership.is_manager:
             raise Forbidden(WORKER)

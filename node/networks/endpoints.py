@@ -45,7 +45,7 @@ from ..plugins.compensations import Compensations
 from ..state import transactions
 from ..state.engine_events import Events
 from ..state.ipam import AddressReservations
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from . import interfaces
 from .ipam_drivers import IpamDrivers
@@ -58,13 +58,13 @@ NO_SPEC = EndpointSpec()
 class EndpointLifecycle:
     """Creates the endpoint of a sandbox in a network, and removes it.
 
-    ``ledgers`` has "local", and "swarm" if the node belongs to one.
+    ``caches`` has "local", and "swarm" if the node belongs to one.
     """
 
     def __init__(
         self,
         node: str,
-        ledgers: Mapping[str, Ledger],
+        caches: Mapping[str, StoreCache],
         drivers: Mapping[str, Driver],
         ipam_drivers: IpamDrivers,
         compensations: Compensations,
@@ -73,7 +73,7 @@ class EndpointLifecycle:
         rng: random.Random,
     ) -> None:
         self._node = node
-        self._ledgers = ledgers
+        self._caches = caches
         self._drivers = drivers
         self._ipam_drivers = ipam_drivers
         self._compensations = compensations
@@ -90,7 +90,7 @@ class EndpointLifecycle:
     @property
     def in_swarm(self) -> bool:
         """The node belongs to a swarm."""
-        return self._ledgers["swarm"].is_present
+        return self._caches["swarm"].is_present
 
     # -- connect ----------------------------------------------------------------------------------
 
@@ -168,7 +168,7 @@ class EndpointLifecycle:
             return transaction
 
         try:
-            await self._ledgers[network.scope].change(plan)
+            await self._caches[network.scope].change(plan)
         except Unavailable:
             self._compensations.mark_unused(draft.id)
             raise  # the store may have written the record: the reconciler and the compensations find out
@@ -198,8 +198,8 @@ class EndpointLifecycle:
         completed = _completed(endpoint, info)
         try:
             if completed != endpoint:
-                ledger = self._ledgers[network.scope]
-                await ledger.change(lambda view: transactions.complete_endpoint(view, endpoint, completed))
+                cache = self._caches[network.scope]
+                await cache.change(lambda view: transactions.complete_endpoint(view, endpoint, completed))
         except Exception:
             await driver.leave(network, endpoint, running.sandbox)
             await self._release(network, endpoint)
@@ -224,7 +224,7 @@ class EndpointLifecycle:
         if not running.needs_gateway_bridge:
             await self._leave_gateway_bridge(running)
         elif GATEWAY_BRIDGE not in running.attachments:
-            bridge = self._ledgers["local"].view.index.named.get(GATEWAY_BRIDGE)
+            bridge = self._caches["local"].view.index.named.get(GATEWAY_BRIDGE)
             if bridge is not None:
                 draft = self._draft(running, bridge, f"gateway_{short(running.container)}")
                 await self._join(running, bridge, await self._create(bridge, draft))
@@ -253,11 +253,11 @@ class EndpointLifecycle:
     async def _release(self, network: NetworkRecord, endpoint: EndpointRecord) -> None:
         """Remove the endpoint's record, and give its address back."""
         self._compensations.mark_unused(endpoint.id)
-        ledger = self._ledgers[network.scope]
-        if not ledger.connected:
+        cache = self._caches[network.scope]
+        if not cache.connected:
             return  # the reconciler releases it when the store is back
         try:
-            await ledger.change(lambda view: transactions.release_endpoint(view, endpoint))
+            await cache.change(lambda view: transactions.release_endpoint(view, endpoint))
         except Unavailable:
             return  # likewise
         await self._compensations.compensate(endpoint.id)
@@ -269,8 +269,8 @@ class EndpointLifecycle:
         for attachment in running.chosen_attachments:
             names = dns_names(container, attachment.spec)
             renamed = msgspec.structs.replace(attachment.endpoint, name=container.name, dns_names=names)
-            ledger = self._ledgers[attachment.network.scope]
-            await ledger.change(lambda view, it=renamed: transactions.update_endpoint(view, it))  # type: ignore[misc]
+            cache = self._caches[attachment.network.scope]
+            await cache.change(lambda view, it=renamed: transactions.update_endpoint(view, it))  # type: ignore[misc]
             running.attachments[attachment.network.name] = replace(attachment, endpoint=renamed)
 
     def link(self, running: RunningSandbox, target: EndpointRecord, ports: Iterable[tuple[int, str]]) -> None:

@@ -28,7 +28,7 @@ from ..model.network import (
 from ..plugins.compensations import Compensations
 from ..plugins.ipam_plugin import MAC_LABEL, IpamPlugin, Owner
 from ..plugins.plugin import PluginTable
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.transactions import NewNetwork
 
 WITHOUT_ADDRESSES = ("host", "null")
@@ -44,13 +44,13 @@ class IpamDrivers:
         self,
         plugins: PluginTable,
         compensations: Compensations,
-        ledgers: Mapping[str, Ledger],
+        caches: Mapping[str, StoreCache],
         telemetry: Telemetry,
         rng: random.Random,
     ) -> None:
         self._plugins = plugins
         self._compensations = compensations
-        self._ledgers = ledgers
+        self._caches = caches
         self._telemetry = telemetry
         self._rng = rng
         self._known: dict[str, IpamPlugin] = {}
@@ -93,7 +93,7 @@ class IpamDrivers:
             draft = msgspec.structs.replace(draft, mac=draft.mac or format_mac(random_mac(self._rng)))
             options[MAC_LABEL] = draft.mac
         subnet = _subnet_for(network, pinned)
-        taken = set(self._ledgers[network.scope].view.addresses(network.id))
+        taken = set(self._caches[network.scope].view.addresses(network.id))
         given = await plugin.request_address(subnet, Owner(draft.id), pinned, options, taken)
         return msgspec.structs.replace(draft, address=given)
 
@@ -123,8 +123,8 @@ class IpamDrivers:
     def _networks(self, ipam_driver: str) -> list[NetworkRecord]:
         return [
             network
-            for ledger in self._ledgers.values()
-            for network in ledger.view.networks.values()
+            for cache in self._caches.values()
+            for network in cache.view.networks.values()
             if network.ipam_driver == ipam_driver
         ]
 

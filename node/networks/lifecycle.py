@@ -3,10 +3,10 @@
     create:   address pools -> plan -> driver.create -> commit, if the plan is still the same -> it exists
     remove:   commit -> driver.delete, pools given back -> it is gone
 
-A plan is made again whenever others were quicker (node/state/store_cache.py), so it must not wait for anybody.
-What plugins did for a network is undone if its record is not committed, for whatever reason, or when the
-record goes (node/plugins/compensations.py). A commit whose outcome is unknown needs no case of its own: the
-compensations look whether the network exists.
+A plan is made again whenever others were quicker (node/state/store_cache.py), so it must not wait for
+anybody. What plugins did for a network is undone if its record is not committed, for whatever reason, or when
+the record goes (node/plugins/compensations.py). A commit whose outcome is unknown needs no case of its own:
+the compensations look whether the network exists.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from ..model.network import NetworkRecord, NetworkSpec
 from ..plugins.compensations import Compensations
 from ..state import transactions
 from ..state.ipam import DefaultPools
-from ..state.store_cache import ATTEMPTS_MAX, Ledger
+from ..state.store_cache import ATTEMPTS_MAX, StoreCache
 from ..state.transactions import NewNetwork
 from ..state.view import View
 from .ipam_drivers import IpamDrivers
@@ -37,19 +37,19 @@ class Overtaken(Exception):
 class NetworkLifecycle:
     """Creates and removes the networks of a node and of its swarm.
 
-    ``ledgers`` has "local", and "swarm" if the node belongs to one. ``pools``: where networks without a
+    ``caches`` has "local", and "swarm" if the node belongs to one. ``pools``: where networks without a
     subnet of their own get it from.
     """
 
     def __init__(
         self,
-        ledgers: Mapping[str, Ledger],
+        caches: Mapping[str, StoreCache],
         drivers: DriverTable,
         ipams: IpamDrivers,
         compensations: Compensations,
         pools: DefaultPools,
     ) -> None:
-        self.ledgers = ledgers
+        self.caches = caches
         self.drivers = drivers
         self._ipams = ipams
         self._compensations = compensations
@@ -71,12 +71,12 @@ class NetworkLifecycle:
 
     async def _try(self, spec: NetworkSpec, new: NewNetwork) -> bool:
         """Whether it worked; if others were quicker, nothing is left of it."""
-        driver, ledger = self.drivers[transactions.driver_of(spec)], self.ledgers[new.scope]
+        driver, cache = self.drivers[transactions.driver_of(spec)], self.caches[new.scope]
         agreed: NetworkRecord | None = None
         try:
-            spec = transactions.with_configuration(self.ledgers["local"].view, spec)
+            spec = transactions.with_configuration(self.caches["local"].view, spec)
             spec = await self._ipams.request_pools(spec, new)
-            agreed, _ = self._plan(ledger.view, spec, new)
+            agreed, _ = self._plan(cache.view, spec, new)
             new = dataclasses.replace(new, driver_state=dict(await driver.create(agreed)))
         except NodeError:
             await self._undo(driver, new.id, agreed)
@@ -89,7 +89,7 @@ class NetworkLifecycle:
             return transaction
 
         try:
-            await ledger.change(plan)
+            await cache.change(plan)
         except Unavailable:
             raise  # it may have happened or not: the compensations look
         except (Overtaken, NodeError) as error:
@@ -113,9 +113,9 @@ class NetworkLifecycle:
 
     async def remove(self, network: NetworkRecord) -> None:
         """Remove a network without endpoints. Raises NodeError."""
-        ledger = self.ledgers[network.scope]
-        await ledger.change(lambda view: transactions.remove_network(view, network))
-        while ledger.view.endpoints(network.id) or ledger.view.addresses(network.id):
-            await ledger.change(lambda view: transactions.clear_network(view, network.id))
+        cache = self.caches[network.scope]
+        await cache.change(lambda view: transactions.remove_network(view, network))
+        while cache.view.endpoints(network.id) or cache.view.addresses(network.id):
+            await cache.change(lambda view: transactions.clear_network(view, network.id))
         await self.drivers[network.driver].delete(network)
         await self._compensations.compensate(network.id)

@@ -18,7 +18,7 @@ from ..errors import NodeError
 from ..interfaces import Telemetry
 from ..model.member import Member
 from ..model.network import NetworkRecord
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change
 from ..tasks import TaskScope
 from .ipam_drivers import IpamDrivers
@@ -30,14 +30,14 @@ class PluginDiscovery:
     def __init__(
         self,
         node: str,
-        ledgers: Mapping[str, Ledger],
+        caches: Mapping[str, StoreCache],
         drivers: DriverTable,
         ipams: IpamDrivers,
         telemetry: Telemetry,
         tasks: TaskScope,
     ) -> None:
         self._node = node
-        self._ledgers = ledgers
+        self._caches = caches
         self._drivers = drivers
         self._ipams = ipams
         self._telemetry = telemetry
@@ -47,8 +47,8 @@ class PluginDiscovery:
         self._changes = asyncio.Event()
         self._pending: dict[str, asyncio.Event] = {}
         """By driver: set when there are changes to tell."""
-        for ledger in ledgers.values():
-            ledger.listeners.append(self._changed)
+        for cache in caches.values():
+            cache.listeners.append(self._changed)
 
     def _changed(self, changes: tuple[Change, ...]) -> None:
         if any(isinstance(change.before or change.after, Member | NetworkRecord) for change in changes):
@@ -56,7 +56,7 @@ class PluginDiscovery:
 
     async def run(self) -> None:
         """Activate the plugins of existing networks, then tell plugins about nodes, for ever."""
-        networks = [n for ledger in self._ledgers.values() for n in ledger.view.networks.values()]
+        networks = [n for cache in self._caches.values() for n in cache.view.networks.values()]
         for network in {(n.driver, n.ipam_driver): n for n in networks}.values():
             self._tasks.start(self._find(network), f"plugins of network {network.name}")
         while True:
@@ -86,7 +86,7 @@ class PluginDiscovery:
     async def _keep_informed(self, driver: RemoteDriver, pending: asyncio.Event) -> None:
         while True:
             pending.clear()
-            await self._emit(driver, dict(self._ledgers["swarm"].view.members))
+            await self._emit(driver, dict(self._caches["swarm"].view.members))
             await pending.wait()
 
     async def _emit(self, driver: RemoteDriver, members: Mapping[str, Member]) -> None:

@@ -23,7 +23,7 @@ from ..model.member import Member
 from ..model.network import INGRESS_SANDBOX, EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord, TaskRecord, TaskStatusRecord
 from ..state import keys, transactions
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change
 from ..swarm import node_changes
 from .endpoints import EndpointLifecycle
@@ -38,22 +38,22 @@ class Reconciler:
     def __init__(
         self,
         node: str,
-        ledgers: Mapping[str, Ledger],
+        caches: Mapping[str, StoreCache],
         drivers: Mapping[str, Driver],
         endpoints: EndpointLifecycle,
         zones: Zones,
         machine: Machine,
     ) -> None:
         self._node = node
-        self._own = ledgers["local"]
-        self._swarm = ledgers["swarm"]
+        self._own = caches["local"]
+        self._swarm = caches["swarm"]
         self._drivers = drivers
         self._endpoints = endpoints
         self._zones = zones
         self._machine = machine
         self._followed: dict[str, None] = {}
         """Ids of the swarm's networks in which this node has, or once had, an endpoint."""
-        self.services = ServiceDirectory(ledgers.get("swarm", self._own), zones)
+        self.services = ServiceDirectory(caches.get("swarm", self._own), zones)
         self._own.listeners.append(self._own_changed)
         self._swarm.listeners.append(self._swarm_changed)
 
@@ -192,22 +192,22 @@ class Reconciler:
 
     async def release_left_overs(self, telemetry: Telemetry) -> None:
         """Release left-over endpoint records once."""
-        for ledger in (self._own, self._swarm):
-            if not ledger.connected:
+        for cache in (self._own, self._swarm):
+            if not cache.connected:
                 continue
-            for endpoint in self._left_over(ledger):
+            for endpoint in self._left_over(cache):
                 try:
-                    await ledger.change(lambda view, it=endpoint: transactions.release_endpoint(view, it))  # type: ignore[misc]
+                    await cache.change(lambda view, it=endpoint: transactions.release_endpoint(view, it))  # type: ignore[misc]
                 except Unavailable as error:
                     telemetry.emit("endpoint.not_released", endpoint=endpoint.id, reason=str(error))
                     break
                 telemetry.emit("endpoint.released", endpoint=endpoint.id, name=endpoint.name)
 
-    def _left_over(self, ledger: Ledger) -> list[EndpointRecord]:
+    def _left_over(self, cache: StoreCache) -> list[EndpointRecord]:
         """Records of this node that are not in use, and those of nodes that were removed from the swarm."""
-        in_use, view = self._endpoints.in_use, ledger.view
+        in_use, view = self._endpoints.in_use, cache.view
         records = [e for e in view.endpoints_on(self._node).values() if e.id not in in_use]
-        if ledger is not self._own:
+        if cache is not self._own:
             # The node uses its own endpoint in the ingress network again (balancers.py).
             records = [
                 e

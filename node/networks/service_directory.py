@@ -22,7 +22,7 @@ from ..model.network import EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord, TaskRecord
 from ..stack.balancing_sandbox import BalancingSandbox
 from ..stack.translation.back_ends import BackEnds
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 
 
@@ -53,7 +53,7 @@ class ServicePlace:
 class ServiceDirectory:
     """Follows the endpoints of a swarm: it fills the zones, also with the names of plain containers."""
 
-    def __init__(self, swarm: Ledger, zones: Zones) -> None:
+    def __init__(self, swarm: StoreCache, zones: Zones) -> None:
         self._swarm = swarm
         self._zones = zones
         self._places: dict[str, dict[str, ServicePlace]] = {}

@@ -25,7 +25,7 @@ from ..interfaces import Channel, Clock
 from ..model.address import parse_ipv4, parse_mac
 from ..model.capture import CaptureFilter, CaptureInterface, CapturePoint, Caught, Outer
 from ..model.ids import short
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..swarm.address_book import LAN
 from .capture_expression import ExpressionError, Test, parse, subject
 
@@ -48,7 +48,7 @@ class Captures:
         config: NodeConfig,
         switchboard: Switchboard,
         container_records: ContainerRecords,
-        ledgers: Iterable[Ledger],
+        caches: Iterable[StoreCache],
         clock: Clock,
         lead: Callable[[], float] = lambda: 0.0,
     ) -> None:
@@ -59,7 +59,7 @@ class Captures:
         self.observers = switchboard.observers
         self._switchboard = switchboard
         self._container_records = container_records
-        self._ledgers = tuple(ledgers)
+        self._caches = tuple(caches)
 
     async def begin(self, wanted: CaptureFilter) -> Capture:
         """Catch frames from now on, until the capture is closed. Raises InvalidParameter, NotFound."""
@@ -77,8 +77,8 @@ class Captures:
         """Hardware addresses of a container, wherever it runs, by its name or the beginning of its id."""
         return frozenset(
             parse_mac(endpoint.mac)
-            for ledger in self._ledgers
-            for endpoint in ledger.view.all_endpoints()
+            for cache in self._caches
+            for endpoint in cache.view.all_endpoints()
             if endpoint.mac and _is_called(container, endpoint.name, endpoint.container)
         )
 
@@ -122,15 +122,15 @@ class Captures:
             yield CaptureInterface(name=interface_name(tunnel, names), description=description)
 
     def _knows(self, network: str) -> bool:
-        return network == LAN or any(ledger.view.index.named.get(network) for ledger in self._ledgers)
+        return network == LAN or any(cache.view.index.named.get(network) for cache in self._caches)
 
     def _address_of(self, host: str) -> str:
         """What stands for a host in an expression: an address, or a container's name."""
         try:
             parse_ipv4(host)
         except ValueError:
-            for ledger in self._ledgers:
-                for endpoint in ledger.view.all_endpoints():
+            for cache in self._caches:
+                for endpoint in cache.view.all_endpoints():
                     if endpoint.address and _is_called(host, endpoint.name, endpoint.container):
                         return endpoint.address.partition("/")[0]
             raise ExpressionError(f"unknown host '{host}'") from None

@@ -11,7 +11,7 @@ from ..interfaces import Clock, Telemetry
 from ..model.metrics import Frames, NodeMetrics
 from ..model.times import stamp
 from ..state.service_index import ServiceIndex
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..swarm.membership import Membership
 from .latency import Stopwatch
 
@@ -25,8 +25,8 @@ class MetricsReader:
     """Reads the metrics from the parts of a running node."""
 
     node: str
-    own: Ledger
-    swarm: Ledger
+    own: StoreCache
+    swarm: StoreCache
     membership: Membership
     counters: Counters
     faults: Callable[[], int]

@@ -11,7 +11,7 @@ from ..model.container import ContainerRecord
 from ..model.network import NetworkRecord
 from ..model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
 from ..stack.sandbox import Sandbox
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..swarm.address_book import LAN
 from .status import StatusReader
 
@@ -23,7 +23,7 @@ class OverviewReader:
     """See the module."""
 
     status: StatusReader
-    own: Ledger
+    own: StoreCache
     instances: Instances
     host: Sandbox
 

@@ -33,7 +33,7 @@ from ..networks.balancers import Balancers
 from ..networks.port_mapper import PortMapper
 from ..stack.balancing_sandbox import BalancingSandbox
 from ..state import keys
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..swarm.membership import MemberHealth, Membership
 from .balancing import back_ends
 from .balancing import rows as balancing_rows
@@ -51,7 +51,7 @@ class StatusReader:
     started: str
     """When the node started, RFC 3339."""
     switchboard: Switchboard
-    swarm: Ledger
+    swarm: StoreCache
     membership: Membership
     container_records: ContainerRecords
     outside: Outside
@@ -104,7 +104,7 @@ class StatusReader:
         return self.switchboard.counters.listed()
 
 
-def _with_swarm(status: NodeStatus, swarm: Ledger, membership: Membership, now: float) -> NodeStatus:
+def _with_swarm(status: NodeStatus, swarm: StoreCache, membership: Membership, now: float) -> NodeStatus:
     seen = [
         _member(member.name, membership.health.get(member.name, MemberHealth()), swarm, now)
         for member in swarm.view.members.values()
@@ -124,7 +124,7 @@ def _with_swarm(status: NodeStatus, swarm: Ledger, membership: Membership, now: 
     )
 
 
-def _member(name: str, health: MemberHealth, swarm: Ledger, now: float) -> MemberStatus:
+def _member(name: str, health: MemberHealth, swarm: StoreCache, now: float) -> MemberStatus:
     member = swarm.view.members[name]
     return MemberStatus(
         name=name,
@@ -175,8 +175,8 @@ def _tables(segment: Segment, now: float) -> SegmentTables:
 class CheckerStateReader:
     """Reads what a node holds, so that checkers can compare it with the stores and with other nodes."""
 
-    own: Ledger
-    swarm: Ledger
+    own: StoreCache
+    swarm: StoreCache
     container_records: ContainerRecords
     instances: Instances
     zones: Zones

@@ -11,29 +11,29 @@ from __future__ import annotations
 from ..interfaces import Telemetry
 from ..model.member import Member
 from ..model.network import EndpointRecord, NetworkRecord
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change
 
 
 class SwarmEvents:
     """Emits an event for each change of the swarm that a node's ledger reports."""
 
-    def __init__(self, node: str, ledger: Ledger, telemetry: Telemetry) -> None:
+    def __init__(self, node: str, cache: StoreCache, telemetry: Telemetry) -> None:
         self._node = node
-        self._ledger = ledger
+        self._cache = cache
         self._telemetry = telemetry
         self._begun = False
-        ledger.connection_listeners.append(self._store_turned)
-        ledger.listeners.append(self._changed)
+        cache.connection_listeners.append(self._store_turned)
+        cache.listeners.append(self._changed)
 
     def _store_turned(self, connected: bool, reason: str) -> None:
         if connected:
-            self._telemetry.emit("store.back", revision=self._ledger.view.revision)
+            self._telemetry.emit("store.back", revision=self._cache.view.revision)
         else:
-            self._telemetry.emit("store.away", revision=self._ledger.view.revision, reason=reason)
+            self._telemetry.emit("store.away", revision=self._cache.view.revision, reason=reason)
 
     def _changed(self, changes: tuple[Change, ...]) -> None:
-        view = self._ledger.view
+        view = self._cache.view
         if not self._begun:
             self._begun = True
             endpoints = sum(1 for _ in view.all_endpoints())
@@ -63,14 +63,14 @@ class SwarmEvents:
     def _member(self, event: str, member: Member) -> None:
         """Another one: of itself the node tells when it joins and lapses."""
         if member.name != self._node:
-            self._telemetry.emit(event, member=member.name, revision=self._ledger.view.revision)
+            self._telemetry.emit(event, member=member.name, revision=self._cache.view.revision)
 
     def _network(self, event: str, network: NetworkRecord) -> None:
-        revision = self._ledger.view.revision
+        revision = self._cache.view.revision
         self._telemetry.emit(event, network=network.name, driver=network.driver, revision=revision)
 
     def _endpoint(self, event: str, endpoint: EndpointRecord) -> None:
-        view = self._ledger.view
+        view = self._cache.view
         network = view.networks.get(endpoint.network)
         self._telemetry.emit(
             event,

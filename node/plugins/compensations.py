@@ -30,7 +30,7 @@ from ..interfaces import Clock, PluginUnavailable, Telemetry
 from ..model.compensation import Call, CompensationRecord
 from ..state import keys
 from ..state.codec import encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from .plugin import PluginMethodMissing, PluginRefused, PluginTable
 
@@ -51,14 +51,14 @@ class Compensations:
     def __init__(
         self,
         node: str,
-        ledgers: Mapping[str, Ledger],
+        caches: Mapping[str, StoreCache],
         plugins: PluginTable,
         clock: Clock,
         telemetry: Telemetry,
     ) -> None:
         self._node = node
-        self._ledgers = ledgers
-        self._own = ledgers["local"]
+        self._caches = caches
+        self._own = caches["local"]
         self._plugins = plugins
         self._clock = clock
         self._telemetry = telemetry
@@ -163,19 +163,19 @@ class Compensations:
             return False
         if not record.network_scope:
             return not self._may_be_recorded(record.owner)
-        ledger = self._ledgers.get(record.network_scope)
-        if ledger is None or record.owner in ledger.view.networks:
+        cache = self._caches.get(record.network_scope)
+        if cache is None or record.owner in cache.view.networks:
             return False
         try:  # the view may be behind, and the network may have been committed all the same
-            return await ledger.store.get(keys.NETWORKS + record.owner) is None
+            return await cache.store.get(keys.NETWORKS + record.owner) is None
         except StoreError:
             return False
 
     def _may_be_recorded(self, endpoint: str) -> bool:
         """Others count its address as taken until its record is gone, and so must the plugin that gave it."""
         return any(
-            (ledger.is_present and not ledger.connected)
-            or endpoint in ledger.view.endpoints_on(self._node)
-            or any(key.endswith(f"/{endpoint}") for key in ledger.view.undecodable)
-            for ledger in self._ledgers.values()
+            (cache.is_present and not cache.connected)
+            or endpoint in cache.view.endpoints_on(self._node)
+            or any(key.endswith(f"/{endpoint}") for key in cache.view.undecodable)
+            for cache in self._caches.values()
         )

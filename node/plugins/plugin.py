@@ -28,7 +28,7 @@ from ..model.compensation import Call
 
 NETWORK_DRIVER = "NetworkDriver"
 IPAM_DRIVER = "IpamDriver"
-PATIENCE_S = 30.0
+TIMEOUT_S = 30.0
 """How long a plugin that does not answer is called again: after 1, 2, 4, 8 seconds."""
 UNDO_TIMEOUT_S = 3.0
 """For a call that undoes something. It is tried once, and later again if it fails."""
@@ -75,12 +75,12 @@ class PluginOutcomeUnknown(Failed):
 class Plugin:
     """Calls one plugin. Every call raises Failed; ``activate`` also raises NotFound."""
 
-    def __init__(self, name: str, plugins: Plugins, clock: Clock, patience_s: float) -> None:
+    def __init__(self, name: str, plugins: Plugins, clock: Clock, timeout_s: float) -> None:
         self.name = name
         self.manifest: Manifest | None = None
         self._plugins = plugins
         self._clock = clock
-        self._patience_s = patience_s
+        self._timeout_s = timeout_s
         self._address = ""
 
     async def activate(self, kind: str) -> None:
@@ -116,10 +116,10 @@ class Plugin:
         while True:
             try:
                 spent = self._clock.now() - began
-                response = await self._post(method, body, max(self._patience_s - spent, UNDO_TIMEOUT_S))
+                response = await self._post(method, body, max(self._timeout_s - spent, UNDO_TIMEOUT_S))
                 break
             except PluginUnavailable as away:
-                if self._clock.now() - began + pause >= self._patience_s:
+                if self._clock.now() - began + pause >= self._timeout_s:
                     raise PluginOutcomeUnknown(f'Post "http://{self._host}/{method}": {away}') from None
             await self._clock.sleep(pause)
             pause *= 2
@@ -134,11 +134,11 @@ class Plugin:
         """Make a call once. Raises PluginUnavailable, and what ``ask`` raises."""
         _read(call.method, await self._post(call.method, call.body, UNDO_TIMEOUT_S), Response)
 
-    async def _post(self, method: str, body: Mapping[str, Any] | None, timeout_s: float) -> PluginResponse:
+    async def _post(self, method: str, body: Mapping[str, Any] | None, attempt_s: float) -> PluginResponse:
         if not self.exists:
             raise PluginUnavailable(f'plugin "{self.name}" not found')
         content = b"" if body is None else msgspec.json.encode(body)
-        return await self._plugins.post(self._address, method, content, timeout_s)
+        return await self._plugins.post(self._address, method, content, attempt_s)
 
 
 class PluginTable:
@@ -147,16 +147,16 @@ class PluginTable:
     A plugin is forgotten when no driver uses it any more, so that wrong names take no memory.
     """
 
-    def __init__(self, plugins: Plugins, clock: Clock, patience_s: float = PATIENCE_S) -> None:
+    def __init__(self, plugins: Plugins, clock: Clock, timeout_s: float = TIMEOUT_S) -> None:
         self._plugins = plugins
         self._clock = clock
-        self._patience_s = patience_s
+        self._timeout_s = timeout_s
         self._known: WeakValueDictionary[str, Plugin] = WeakValueDictionary()
 
     def __getitem__(self, name: str) -> Plugin:
         plugin = self._known.get(name)
         if plugin is None:
-            plugin = self._known[name] = Plugin(name, self._plugins, self._clock, self._patience_s)
+            plugin = self._known[name] = Plugin(name, self._plugins, self._clock, self._timeout_s)
         return plugin
 
     def __contains__(self, name: str) -> bool:

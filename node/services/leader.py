@@ -26,7 +26,7 @@ from ..model.service import LeaderRecord, ServiceRecord, TaskStatusRecord
 from ..model.swarm import SwarmRecord
 from ..state import keys
 from ..state.codec import encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change, View
 from ..swarm.membership import Membership
 from .orchestrator.decide import Decision, decide
@@ -51,14 +51,14 @@ class Leader:
 
     def __init__(
         self,
-        ledger: Ledger,
+        cache: StoreCache,
         membership: Membership,
         clock: Clock,
         rng: random.Random,
         telemetry: Telemetry,
         down_after_s: float,
     ) -> None:
-        self._ledger = ledger
+        self._cache = cache
         self._membership = membership
         self._clock = clock
         self._rng = rng
@@ -73,7 +73,7 @@ class Leader:
         """When to look at a service again, on the node's clock."""
         self._look_at_all = True
         self._news = asyncio.Event()
-        ledger.listeners.append(self._on_changes)
+        cache.listeners.append(self._on_changes)
 
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
         if not self._membership.is_manager and not self._term:
@@ -88,7 +88,7 @@ class Leader:
                     self._due[service] = 0.0
                     self._news.set()
                 case TaskStatusRecord(task=identity, status=status) if self._term:
-                    task = self._ledger.view.services.tasks.get(identity)
+                    task = self._cache.view.services.tasks.get(identity)
                     if task is not None and runs_or_has_ended(status):
                         self._due[task.service] = 0.0
                         self._news.set()
@@ -101,7 +101,7 @@ class Leader:
         self._term, self._look_at_all = 0, True
         while True:
             try:
-                if self._leads(self._ledger.view) or await self._stand_for_election():
+                if self._leads(self._cache.view) or await self._stand_for_election():
                     await self._decide(report)
             except Superseded:
                 self._telemetry.emit("leader.superseded", node=self._membership.me.name)
@@ -122,14 +122,14 @@ class Leader:
     async def _stand_for_election(self) -> bool:
         """Become the leader if there is none, or resign if this node is no manager. Raises Unavailable."""
         self._term = 0
-        me, view = self._membership.me, self._ledger.view
+        me, view = self._membership.me, self._cache.view
         if view.services.leader is None and not _goes_first(me.name, view):
             await self._clock.sleep(COURTESY_S)
         try:
-            term = await self._ledger.change(self._candidacy)
+            term = await self._cache.change(self._candidacy)
         except Superseded:
             return False
-        if self._ledger.view.services.leader != LeaderRecord(node=me.id):
+        if self._cache.view.services.leader != LeaderRecord(node=me.id):
             return False  # it has resigned
         self._term, self._look_at_all = term, True
         self._telemetry.emit("leader.elected", node=me.name)
@@ -161,7 +161,7 @@ class Leader:
 
             for service in due:
                 del self._due[service]
-            await self._ledger.change(plan)
+            await self._cache.change(plan)
             for service, error in decision.bugs.items():
                 report(f"decision about service {service}", error)
             now = self._clock.now()
@@ -177,7 +177,7 @@ class Leader:
         return Moment(self._clock.wall(), self._rng, *self._gone, ran_for)
 
     def _services_due(self) -> Sequence[str]:
-        view, now = self._ledger.view, self._clock.now()
+        view, now = self._cache.view, self._clock.now()
         down, given_up = (self._sightings.gone_for(after_s, now) for after_s in self._gone_after_s)
         if self._look_at_all or (down, given_up) != self._gone:
             self._look_at_all, self._gone = False, (down, given_up)
@@ -194,7 +194,7 @@ class Leader:
         if self._term:
             gone_at = self._sightings.next_gone_at(self._gone_after_s, self._clock.now())
             due = min(gone_at, *self._due.values(), math.inf)
-        elif self._membership.is_manager and self._ledger.view.services.leader is None:
+        elif self._membership.is_manager and self._cache.view.services.leader is None:
             due = self._clock.now() + RETRY_S
         if due < math.inf:
             timer = self._clock.call_at(due, self._news.set)

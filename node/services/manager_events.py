@@ -15,7 +15,7 @@ from ..model.network import NetworkRecord
 from ..model.service import ConfigRecord, LeaderRecord, SecretRecord, ServiceRecord
 from ..state.engine_events import Events
 from ..state.records import Record
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change
 from ..swarm.membership import Membership
 
@@ -25,19 +25,19 @@ Attributes = dict[str, str]
 class ManagerEvents:
     """Emits an event for each change, from the moment when the node knows the swarm."""
 
-    def __init__(self, ledger: Ledger, membership: Membership, events: Events) -> None:
-        self._ledger = ledger
+    def __init__(self, cache: StoreCache, membership: Membership, events: Events) -> None:
+        self._cache = cache
         self._membership = membership
         self._events = events
         self._knows_swarm = False
-        ledger.listeners.append(self._on_changes)
+        cache.listeners.append(self._on_changes)
 
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
         """The first changes are only what the node did not know yet."""
-        knew, self._knows_swarm = self._knows_swarm, self._ledger.view.revision > 0
+        knew, self._knows_swarm = self._knows_swarm, self._cache.view.revision > 0
         if not knew or not self._membership.is_manager:
             return
-        nodes = {record.id: record for record in self._ledger.view.nodes.values()}
+        nodes = {record.id: record for record in self._cache.view.nodes.values()}
         for change in changes:
             for told in events_of(change, nodes):
                 self._events.emit(told.kind, told.action, told.actor, told.attributes, "swarm")

@@ -20,7 +20,7 @@ from ..model.member import Member, NodeRecord
 from ..model.service import SecretKeyRecord, SecretRecord, TaskRecord, TaskStatusRecord
 from ..state import keys
 from ..state.codec import encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change, View
 from ..swarm.membership import Membership
 from .orchestrator.task_facts import has_ended
@@ -46,7 +46,7 @@ class SecretAccess:
     ``rng``: see sealing.py.
     """
 
-    def __init__(self, swarm: Ledger, membership: Membership, clock: Clock, rng: random.Random) -> None:
+    def __init__(self, swarm: StoreCache, membership: Membership, clock: Clock, rng: random.Random) -> None:
         self._swarm = swarm
         self._membership = membership
         self._clock = clock

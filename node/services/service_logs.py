@@ -15,7 +15,7 @@ from ..errors import NodeError
 from ..model.output import LogSpec, Output
 from ..model.service import TaskRecord
 from ..state import refusals
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from ..tasks import TaskScope
 
@@ -37,10 +37,10 @@ class TaskLine(NamedTuple):
 
 
 class ServiceLogs:
-    """Reads the logs of many tasks at once. ``ledger``: see Services. ``read``: that of one task."""
+    """Reads the logs of many tasks at once. ``cache``: see Services. ``read``: that of one task."""
 
-    def __init__(self, ledger: Callable[[], Ledger], read: ReadLog) -> None:
-        self._ledger = ledger
+    def __init__(self, cache: Callable[[], StoreCache], read: ReadLog) -> None:
+        self._cache = cache
         self._read = read
 
     def of_service(self, identity: str, spec: LogSpec) -> AsyncGenerator[TaskLine, None]:
@@ -48,7 +48,7 @@ class ServiceLogs:
 
         Raises Unavailable at once, and Failed behind the last line if the logs of some nodes are missing.
         """
-        reading = _Reading(self._ledger(), self._read, spec)
+        reading = _Reading(self._cache(), self._read, spec)
         return reading.lines(
             lambda view: view.services.of_service(identity).values(),
             lambda view: identity in view.services.by_id,
@@ -56,14 +56,14 @@ class ServiceLogs:
 
     def of_task(self, task: TaskRecord, spec: LogSpec) -> AsyncGenerator[TaskLine, None]:
         """Yield the log of a task. Raises as ``of_service`` does."""
-        return _Reading(self._ledger(), self._read, spec).lines(lambda _: (task,), lambda _: False)
+        return _Reading(self._cache(), self._read, spec).lines(lambda _: (task,), lambda _: False)
 
 
 class _Reading:
     """Reads some logs for one client."""
 
-    def __init__(self, ledger: Ledger, read: ReadLog, spec: LogSpec) -> None:
-        self._ledger = ledger
+    def __init__(self, cache: StoreCache, read: ReadLog, spec: LogSpec) -> None:
+        self._cache = cache
         self._read = read
         self._spec = spec
         self._lines: asyncio.Queue[TaskLine | None] = asyncio.Queue()
@@ -108,12 +108,12 @@ class _Reading:
             return [task for task in chosen(view) if task.node and task.id not in self._begun]
 
         while True:
-            for task in sorted(new(self._ledger.view), key=lambda task: task.id):
+            for task in sorted(new(self._cache.view), key=lambda task: task.id):
                 self._begun.add(task.id)
                 self._start(self._read_one(task), task.id)
-            if not self._spec.follow or not may_grow(self._ledger.view):
+            if not self._spec.follow or not may_grow(self._cache.view):
                 return
-            await self._ledger.until(lambda view: bool(new(view)) or not may_grow(view))
+            await self._cache.until(lambda view: bool(new(view)) or not may_grow(view))
 
     async def _read_one(self, task: TaskRecord) -> None:
         async with aclosing(self._read(task, self._spec)) as log:

@@ -19,7 +19,7 @@ from ..model.service import ServiceRecord
 from ..model.service_spec import NetworkAttachment, ServiceSpec
 from ..model.times import rfc3339
 from ..state import keys
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from . import service_changes
 from .lookup import find, in_order
 from .normal_form import normal_form
@@ -31,25 +31,25 @@ from .virtual_addresses import NODE_NETWORKS
 class Services:
     """The services of the swarm.
 
-    ``ledger`` returns the swarm's, or raises Unavailable if this node is no manager. ``find_network`` finds a
+    ``cache`` returns the swarm's, or raises Unavailable if this node is no manager. ``find_network`` finds a
     network by name or id, or raises NotFound.
     """
 
     def __init__(
         self,
-        ledger: Callable[[], Ledger],
+        cache: Callable[[], StoreCache],
         find_network: Callable[[str, str], NetworkRecord],
         clock: Clock,
         rng: random.Random,
     ) -> None:
-        self._ledger = ledger
+        self._cache = cache
         self._find_network = find_network
         self._clock = clock
         self._rng = rng
 
     def list(self) -> Sequence[ServiceRecord]:
         """All services, by id. Raises Unavailable."""
-        return in_order(self._ledger().view.services.by_id)
+        return in_order(self._cache().view.services.by_id)
 
     def find(self, term: str) -> ServiceRecord:
         """By id, name or beginning of an id. Raises NotFound, InvalidParameter, Unavailable."""
@@ -57,37 +57,37 @@ class Services:
 
     def version(self, service: ServiceRecord) -> int:
         """The revision of a service's last change. An update must name it."""
-        return self._ledger().view.modified(keys.SERVICES + service.id)
+        return self._cache().view.modified(keys.SERVICES + service.id)
 
     def count(self, service: ServiceRecord) -> TaskCounts:
         """How many tasks a service has and should have."""
-        return count_tasks(self._ledger().view.services, service)
+        return count_tasks(self._cache().view.services, service)
 
     async def create(self, spec: ServiceSpec) -> str:
         """Create a service, and return its id. Raises NodeError."""
-        ledger, now = self._ledger(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), rfc3339(self._clock.wall())
         spec = self._checked(spec)
         service = ServiceRecord(id=swarm_id(self._rng), created=now, updated=now, spec=spec)
-        await ledger.change(partial(service_changes.create_service, service=service))
+        await cache.change(partial(service_changes.create_service, service=service))
         return service.id
 
     async def update(self, term: str, version: int, spec: ServiceSpec) -> None:
         """Give a service a new spec, if it still has this version. Raises NodeError."""
-        ledger, now = self._ledger(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), rfc3339(self._clock.wall())
         spec = self._checked(spec)
         change = partial(service_changes.update_service, version=version, spec=spec, now=now)
-        await ledger.change(partial(change, identity=self.find(term).id))
+        await cache.change(partial(change, identity=self.find(term).id))
 
     async def roll_back(self, term: str, version: int) -> None:
         """Give a service its previous spec, if it still has this version. Raises NodeError."""
-        ledger, now = self._ledger(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), rfc3339(self._clock.wall())
         change = partial(service_changes.roll_back_service, version=version, now=now)
-        await ledger.change(partial(change, identity=self.find(term).id))
+        await cache.change(partial(change, identity=self.find(term).id))
 
     async def remove(self, term: str) -> None:
         """Remove a service. Its tasks stop afterwards. Raises NodeError."""
         identity = self.find(term).id
-        await self._ledger().change(partial(service_changes.remove_service, identity=identity))
+        await self._cache().change(partial(service_changes.remove_service, identity=identity))
 
     def _checked(self, spec: ServiceSpec) -> ServiceSpec:
         """Return the spec in the form in which it is stored. Raises NodeError."""

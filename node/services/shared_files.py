@@ -22,7 +22,7 @@ from ..model.times import rfc3339
 from ..state import keys
 from ..state.codec import encode
 from ..state.refusals import OUT_OF_SEQUENCE, exists, failed, gone, invalid
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from .lookup import find, in_order
 from .references import users_of
@@ -40,28 +40,28 @@ _NAME = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9_.-]*[a-zA-Z0-9])?")
 
 
 class SharedFiles:
-    """The secrets of the swarm, or its configs. ``ledger``: see Services. ``kind``: "secret" or "config".
+    """The secrets of the swarm, or its configs. ``cache``: see Services. ``kind``: "secret" or "config".
 
     ``access`` seals secrets; None for configs.
     """
 
     def __init__(
         self,
-        ledger: Callable[[], Ledger],
+        cache: Callable[[], StoreCache],
         kind: str,
         clock: Clock,
         rng: random.Random,
         access: SecretAccess | None = None,
     ) -> None:
         self._access = access
-        self._ledger = ledger
+        self._cache = cache
         self._kind = kind
         self._clock = clock
         self._rng = rng
 
     def list(self) -> Sequence[SharedFile]:
         """All of them, by id. Raises Unavailable."""
-        return in_order(_records(self._ledger().view, self._kind))
+        return in_order(_records(self._cache().view, self._kind))
 
     def find(self, term: str) -> SharedFile:
         """By id, name or beginning of an id. Raises NotFound, InvalidParameter, Unavailable."""
@@ -69,30 +69,30 @@ class SharedFiles:
 
     def version(self, record: SharedFile) -> int:
         """The revision of its last change. An update must name it."""
-        return self._ledger().view.modified(key_of(record))
+        return self._cache().view.modified(key_of(record))
 
     async def create(self, wish: SharedFile) -> str:
         """Create one, and return its id. ``wish`` has no id and no times yet, and is not sealed.
 
         Raises NodeError.
         """
-        ledger, now = self._ledger(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), rfc3339(self._clock.wall())
         _check(self._kind, wish)
         record = replace(wish, id=swarm_id(self._rng), created=now, updated=now)
         further: tuple[Put, ...] = ()
         if isinstance(record, SecretRecord) and self._access is not None:
             record, further = self._access.seal(record, content(record))
-        await ledger.change(partial(_create, record=record, kind=self._kind, further=further))
+        await cache.change(partial(_create, record=record, kind=self._kind, further=further))
         return record.id
 
     async def update(self, term: str, version: int, wish: SharedFile) -> None:
         """Change the labels, if it still has this version. Raises NodeError."""
-        ledger, now = self._ledger(), rfc3339(self._clock.wall())
+        cache, now = self._cache(), rfc3339(self._clock.wall())
         record = self.find(term)
         if wish.name != record.name or (content(wish) and content(wish) != self._read(record)):
             raise invalid("only updates to Labels are allowed")
         after = replace(record, labels=wish.labels, updated=now)
-        await ledger.change(partial(_update, record=after, version=version, kind=self._kind))
+        await cache.change(partial(_update, record=after, version=version, kind=self._kind))
 
     def _read(self, record: SharedFile) -> bytes:
         """What the file holds. Raises Unavailable if this manager has no access to it yet."""
@@ -105,7 +105,7 @@ class SharedFiles:
     async def remove(self, term: str) -> None:
         """Remove one that no service has. Raises NodeError."""
         record = self.find(term)
-        await self._ledger().change(partial(_remove, record=record, kind=self._kind))
+        await self._cache().change(partial(_remove, record=record, kind=self._kind))
 
 
 def content(record: SharedFile) -> bytes:

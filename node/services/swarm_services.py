@@ -13,7 +13,7 @@ from ..containers.instances import Instances
 from ..images.transfers import Transfers
 from ..interfaces import Clock, Control, Telemetry
 from ..networks.routing_mesh import RoutingMesh
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..swarm.membership import Membership
 from ..tasks import TaskScope
 from .leader import Leader
@@ -30,7 +30,7 @@ class SwarmServices:
     """All of it for one node. Its parts meet here, so that the agent needs to know only this object."""
 
     config: NodeConfig
-    ledger: Ledger
+    cache: StoreCache
     membership: Membership
     containers: Containers
     transfers: Transfers
@@ -50,17 +50,17 @@ class SwarmServices:
     task_runner: TaskRunner = field(init=False)
 
     def __post_init__(self) -> None:
-        ledger, me, clock = self.ledger, self.membership, self.clock
-        self.secrets = SecretAccess(ledger, me, clock, self.key_rng)
-        self.leader = Leader(ledger, me, clock, self.rng, self.telemetry, self.config.node_down_after_s)
-        self.logs = TaskLogs(ledger, me, self.instances, self.calls)
+        cache, me, clock = self.cache, self.membership, self.clock
+        self.secrets = SecretAccess(cache, me, clock, self.key_rng)
+        self.leader = Leader(cache, me, clock, self.rng, self.telemetry, self.config.node_down_after_s)
+        self.logs = TaskLogs(cache, me, self.instances, self.calls)
         self.calls.serve(NodeAnswers(me, self.logs))
-        reports = TaskReports(ledger, clock, self.telemetry)
+        reports = TaskReports(cache, clock, self.telemetry)
         context = TaskContext(
             self.containers,
             self.transfers,
             self.instances,
-            ledger,
+            cache,
             self.secrets,
             self.config.name,
             reports,
@@ -69,7 +69,7 @@ class SwarmServices:
         )
         self.task_runner = TaskRunner(context, me, self.controllers)
 
-    def shared_files(self, kind: str, managing: Callable[[], Ledger]) -> SharedFiles:
+    def shared_files(self, kind: str, managing: Callable[[], StoreCache]) -> SharedFiles:
         """Return what answers `docker secret` or `docker config`: see SharedFiles."""
         access = self.secrets if kind == "secret" else None
         return SharedFiles(managing, kind, self.clock, self.rng, access)

@@ -27,7 +27,7 @@ from ..model.service import RANK, TaskRecord, TaskState, TaskStatus
 from ..model.service_spec import ServicePort
 from ..model.times import rfc3339
 from ..runtime.runtime import PrivateFile
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..tasks import start_task
 from .secret_access import SecretAccess
 from .task_container import container_spec, is_balanced, template_values
@@ -53,7 +53,7 @@ class TaskContext:
     containers: Containers
     transfers: Transfers
     instances: Instances
-    swarm: Ledger
+    swarm: StoreCache
     access: SecretAccess
     host: str
     """The name of the node."""

@@ -10,7 +10,7 @@ from ..model.network import EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord, TaskRecord, TaskStatus
 from ..state import keys
 from ..state.service_index import ServiceIndex
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from .lookup import find, in_order
 from .orchestrator.up_to_date import is_up_to_date
@@ -50,14 +50,14 @@ class TaskSeen:
 
 
 class Tasks:
-    """The tasks of all services. ``ledger``: see Services."""
+    """The tasks of all services. ``cache``: see Services."""
 
-    def __init__(self, ledger: Callable[[], Ledger]) -> None:
-        self._ledger = ledger
+    def __init__(self, cache: Callable[[], StoreCache]) -> None:
+        self._cache = cache
 
     def list(self, services: Collection[str] = ()) -> Sequence[TaskSeen]:
         """The tasks of some services, given by their ids, or of all, by id. Raises Unavailable."""
-        view = self._ledger().view
+        view = self._cache().view
         if not services:
             return tasks_seen(view, in_order(view.services.tasks))
         chosen = {key: task for each in services for key, task in view.services.of_service(each).items()}
@@ -69,12 +69,12 @@ class Tasks:
 
     def service_id(self, term: str) -> str:
         """The id of a service that a user names. Raises NotFound, InvalidParameter, Unavailable."""
-        services = self._ledger().view.services.by_id
+        services = self._cache().view.services.by_id
         return find("service", in_order(services), term, lambda service: service.spec.name).id
 
     def node_id(self, term: str) -> str:
         """The id of a node that a user names. Raises NotFound, InvalidParameter, Unavailable."""
-        return find("node", self._ledger().view.nodes.values(), term, lambda node: node.name).id
+        return find("node", self._cache().view.nodes.values(), term, lambda node: node.name).id
 
 
 def tasks_seen(view: View, chosen: Iterable[TaskRecord]) -> Sequence[TaskSeen]:

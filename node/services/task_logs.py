@@ -21,7 +21,7 @@ from ..interfaces import Control, Unreachable
 from ..model.output import LogSpec, Output
 from ..model.service import RANK, TaskRecord
 from ..state.codec import Undecodable, decode, encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from ..swarm.membership import Membership
 
@@ -43,7 +43,9 @@ class LogRequest(msgspec.Struct, frozen=True, kw_only=True):
 class TaskLogs:
     """Reads the logs of tasks, here and on other nodes."""
 
-    def __init__(self, swarm: Ledger, membership: Membership, instances: Instances, calls: Control) -> None:
+    def __init__(
+        self, swarm: StoreCache, membership: Membership, instances: Instances, calls: Control
+    ) -> None:
         self._swarm = swarm
         self._membership = membership
         self._instances = instances

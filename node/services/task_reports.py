@@ -16,7 +16,7 @@ from ..interfaces import Clock, Telemetry
 from ..model.service import TaskStatus, TaskStatusRecord
 from ..state import keys
 from ..state.codec import encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 
 TASKS_MAX = 40
@@ -29,7 +29,7 @@ RETRY_S = 1.0
 class TaskReports:
     """Collects the statuses of tasks, and writes them."""
 
-    def __init__(self, swarm: Ledger, clock: Clock, telemetry: Telemetry) -> None:
+    def __init__(self, swarm: StoreCache, clock: Clock, telemetry: Telemetry) -> None:
         self._swarm = swarm
         self._telemetry = telemetry
         self._clock = clock

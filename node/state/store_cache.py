@@ -38,7 +38,7 @@ def fold_in_place(view: View, news: Snapshot | Batch) -> tuple[View, tuple[Chang
     return view, view.fold(news)
 
 
-class Ledger:
+class StoreCache:
     """A store, the view of it, and the changes that this node commits.
 
     ``listeners`` are called with the changes of every fold, in the order in which they were added.

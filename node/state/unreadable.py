@@ -11,7 +11,7 @@ from functools import partial
 
 from ..interfaces import Telemetry
 from ..model.visible import visible
-from .store_cache import Ledger
+from .store_cache import StoreCache
 
 SHOWN_MAX = 5
 
@@ -19,28 +19,28 @@ SHOWN_MAX = 5
 class UnreadableRecords:
     """Watches the ledgers for records that cannot be read, and reports them."""
 
-    def __init__(self, ledgers: Mapping[str, Ledger], telemetry: Telemetry) -> None:
-        self._ledgers = ledgers
+    def __init__(self, caches: Mapping[str, StoreCache], telemetry: Telemetry) -> None:
+        self._caches = caches
         self._telemetry = telemetry
-        self._reported: dict[str, dict[str, str]] = {scope: {} for scope in ledgers}
+        self._reported: dict[str, dict[str, str]] = {scope: {} for scope in caches}
         """Why a record cannot be read, by store and key."""
-        for scope, ledger in ledgers.items():
-            ledger.listeners.append(partial(self._look, scope))
+        for scope, cache in caches.items():
+            cache.listeners.append(partial(self._look, scope))
 
     def _look(self, scope: str, _: object) -> None:
         """The view has changed."""
-        ledger, reported = self._ledgers[scope], self._reported[scope]
-        if ledger.view.undecodable == reported:
+        cache, reported = self._caches[scope], self._reported[scope]
+        if cache.view.undecodable == reported:
             return
-        for key, reason in ledger.view.undecodable.items():
+        for key, reason in cache.view.undecodable.items():
             if reported.get(key) != reason:
-                self._telemetry.emit("record.unreadable", store=ledger.name, key=visible(key), reason=reason)
-        self._reported[scope] = dict(ledger.view.undecodable)
+                self._telemetry.emit("record.unreadable", store=cache.name, key=visible(key), reason=reason)
+        self._reported[scope] = dict(cache.view.undecodable)
 
     def warnings(self) -> Iterator[str]:
         """A sentence for each of the first records, and one for all others."""
         warnings = [
-            f"WARNING: {visible(key)} in the {self._ledgers[scope].name} store cannot be read: {reason}"
+            f"WARNING: {visible(key)} in the {self._caches[scope].name} store cannot be read: {reason}"
             for scope, reported in self._reported.items()
             for key, reason in reported.items()
         ]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..config import NodeConfig
 from ..interfaces import Channel
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 
 LAN = "lan"
 """The name of the network between the hosts."""
@@ -13,7 +13,7 @@ LAN = "lan"
 class AddressBook:
     """Looks up names of nodes and networks, "" if there is none."""
 
-    def __init__(self, swarm: Ledger, config: NodeConfig) -> None:
+    def __init__(self, swarm: StoreCache, config: NodeConfig) -> None:
         self._swarm = swarm
         self._neighbors = {
             f"{kind} {address}": name

@@ -27,7 +27,7 @@ from ..model.swarm import Dispatcher, SwarmRecord
 from ..model.times import NANOSECONDS, NEVER
 from ..state import keys
 from ..state.codec import encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import Change
 
 PROBE_INTERVAL_S = 1.0
@@ -59,7 +59,7 @@ class MemberHealth:
 class Membership:
     """Renews this node's lease, and knows the health of other members. It lives longer than a swarm."""
 
-    def __init__(self, ledger: Ledger, config: NodeConfig, control: Control) -> None:
+    def __init__(self, cache: StoreCache, config: NodeConfig, control: Control) -> None:
         lan_address = config.lan_address.partition("/")[0]
         self.record = NodeRecord(
             id="", name=config.name, role="worker", created=NEVER, lan_address=lan_address
@@ -82,10 +82,10 @@ class Membership:
         self.newest_announced = 0
         self.removed = False
         """A manager has removed this node; it can join again when it is restarted."""
-        self._ledger = ledger
+        self._cache = cache
         self._control = control
         self._lease = 0
-        ledger.listeners.append(self._on_changes)
+        cache.listeners.append(self._on_changes)
 
     def begin(self, record: NodeRecord, started: str) -> None:
         """The node belongs to a swarm from now on. ``started`` is the time of its start, RFC 3339."""
@@ -97,18 +97,18 @@ class Membership:
     @property
     def is_manager(self) -> bool:
         """Whether this node is a manager of its swarm."""
-        return self._ledger.is_present and self.record.role == "manager"
+        return self._cache.is_present and self.record.role == "manager"
 
     def check_quorum(self) -> None:
         """Raise Failed unless more than half of the managers are alive, as Raft needs it.
 
         Here etcd could do without them. But users are to see what happens to a real swarm.
         """
-        view = self._ledger.view
+        view = self._cache.view
         records = *view.nodes.values(), *view.former_nodes.values()
         managers = [record for record in records if record.role == "manager"]
         alive = sum(one.id == self.record.id or self._is_living(one) for one in managers)
-        if (managers and 2 * alive <= len(managers)) or self._ledger.away_s > LEADERLESS_S:
+        if (managers and 2 * alive <= len(managers)) or self._cache.away_s > LEADERLESS_S:
             raise Failed(NO_LEADER)
 
     @property
@@ -123,22 +123,22 @@ class Membership:
 
     def _is_living(self, record: NodeRecord) -> bool:
         """Whether a node is alive: another one may have its name now."""
-        view = self._ledger.view
+        view = self._cache.view
         return record.name in view.members and record.id not in view.former_nodes
 
     def alive(self, name: str) -> bool:
         """Whether a node is a living member of the swarm."""
-        return name in self._ledger.view.members
+        return name in self._cache.view.members
 
     async def join(self, lease_s: float) -> None:
         """Get a lease, and write the member key under it. Raises StoreUnavailable, OutcomeUnknown."""
-        view, record = self._ledger.view, self._begun
+        view, record = self._cache.view, self._begun
         recorded = view.nodes.get(self.me.name)
         if recorded is not None and recorded.id == record.id:
             # A node may come back at another address, as a container does.
             record = msgspec.structs.replace(recorded, lan_address=record.lan_address, port=record.port)
         record = msgspec.structs.replace(record, public_key=self.public_key)
-        lease = await self._ledger.store.grant(lease_s)
+        lease = await self._cache.store.grant(lease_s)
         key = keys.NODES + self.me.name
         operations: list[Put] = [Put(keys.MEMBERS + self.me.name, encode(self.me), lease)]
         if record != recorded and key not in view.undecodable:
@@ -147,7 +147,7 @@ class Membership:
                 former = FormerNode(id=recorded.id, record=recorded)
                 operations.append(Put(keys.FORMER_NODES + former.id, encode(former)))
         as_seen = Compare(key, view.modified(key))
-        result = await self._ledger.store.commit(Transaction((as_seen,), tuple(operations)))
+        result = await self._cache.store.commit(Transaction((as_seen,), tuple(operations)))
         if not result.succeeded:
             raise OutcomeUnknown(f"the record of node {self.me.name} was changed at the same instant")
         self.record, self._lease = record, lease
@@ -156,11 +156,11 @@ class Membership:
         """Renew the lease, and join again when it is lost, until a manager removes this node."""
         away, granted_s = False, lease_s
         while not self.removed:
-            if granted_s != (chosen_s := chosen_lease(self._ledger.view.swarm, lease_s)):
+            if granted_s != (chosen_s := chosen_lease(self._cache.view.swarm, lease_s)):
                 granted_s, self._lease = chosen_s, 0
             try:
                 if self._lease:
-                    await self._ledger.store.renew(self._lease)
+                    await self._cache.store.renew(self._lease)
                     away = False
                     await clock.sleep(granted_s / 3)
                 else:
@@ -182,12 +182,12 @@ class Membership:
         if self._lease:
             lease, self._lease = self._lease, 0
             try:
-                await self._ledger.store.revoke(lease)
+                await self._cache.store.revoke(lease)
             except StoreError:
                 return  # it expires by itself
 
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
-        if not self._ledger.is_present:
+        if not self._cache.is_present:
             return  # the node has left, and forgets everything
         for change in changes:
             match change.before, change.after:
@@ -211,14 +211,14 @@ class Membership:
                     health.round_trip_s = None
 
     def _some_others(self, rng: random.Random) -> list[Member]:
-        members = list(self._ledger.view.members.values())
+        members = list(self._cache.view.members.values())
         drawn = rng.sample(members, min(PROBES_AT_ONCE + 1, len(members)))
         return [member for member in drawn if member.name != self.me.name][:PROBES_AT_ONCE]
 
     async def _ask(self, other: Member, health: MemberHealth, clock: Clock) -> None:
         """Ask a member for an answer, and if there is a new revision, announce it with the same call."""
         address, sender = other.control_address, self.me.name
-        if (committed := self._ledger.committed) > health.notified:
+        if (committed := self._cache.committed) > health.notified:
             begun = clock.now()
             await self._control.announce(
                 address, sender=sender, revision=committed, timeout_s=PROBE_TIMEOUT_S
@@ -240,7 +240,7 @@ class Membership:
         if self.alive(sender):  # unknown names are not kept: there could be any number
             self.health.setdefault(sender, MemberHealth()).announced = revision
             self.newest_announced = max(self.newest_announced, revision)
-        return self._ledger.view.revision
+        return self._cache.view.revision
 
 
 def chosen_lease(swarm: SwarmRecord | None, default_s: float) -> float:

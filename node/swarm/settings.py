@@ -27,7 +27,7 @@ from ..model.swarm import SwarmRecord, SwarmSpec
 from ..model.times import NANOSECONDS, NEVER, rfc3339
 from ..state import keys, refusals
 from ..state.codec import encode
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 
 EXPIRY_MIN_NS = 3600 * NANOSECONDS
@@ -45,11 +45,11 @@ class SwarmSettings:
     """What managers know of the swarm itself, and change."""
 
     def __init__(
-        self, config: NodeConfig, ledger: Ledger, stores: SwarmStores, clock: Clock, key_rng: random.Random
+        self, config: NodeConfig, cache: StoreCache, stores: SwarmStores, clock: Clock, key_rng: random.Random
     ) -> None:
         """``key_rng``: nobody can guess what it gives."""
         self._config = config
-        self._ledger = ledger
+        self._cache = cache
         self._stores = stores
         self._clock = clock
         self.key_rng = key_rng
@@ -57,7 +57,7 @@ class SwarmSettings:
     @property
     def record(self) -> SwarmRecord:
         """The swarm's record, or one that follows from the node's settings."""
-        view, config = self._ledger.view, self._config
+        view, config = self._cache.view, self._config
         if view.swarm is not None:
             return view.swarm
         # Its first network began with the swarm, and is never removed.
@@ -79,7 +79,7 @@ class SwarmSettings:
 
         Without certificates nothing is secret, so they follow from the swarm's id.
         """
-        swarm, stored = self.record, self._ledger.view.join_tokens
+        swarm, stored = self.record, self._cache.view.join_tokens
         if stored is not None or self._stores.given_authority():
             return stored
         worker, manager = (
@@ -91,7 +91,7 @@ class SwarmSettings:
     @property
     def version(self) -> int:
         """The revision of the last change of the swarm itself. An update must name it."""
-        view = self._ledger.view
+        view = self._cache.view
         return max(view.modified(key) for key in KEYS)
 
     async def change(
@@ -126,7 +126,7 @@ class SwarmSettings:
             seen = tuple(Compare(key, view.modified(key)) for key in KEYS)
             return Transaction(seen, (Put(keys.SWARM, encode(after)), Put(keys.JOIN_TOKENS, encode(tokens))))
 
-        await self._ledger.change(plan)
+        await self._cache.change(plan)
 
     def new_tokens(self, swarm: SwarmRecord) -> JoinTokens:
         """Make the join tokens of a new swarm."""

@@ -12,7 +12,7 @@ from ..errors import NotFound, Unavailable
 from ..model.facts import NodeSeen, SwarmFacts
 from ..model.member import Member, NodeRecord, NodeSpec, Role
 from ..state import transactions
-from ..state.store_cache import Ledger
+from ..state.store_cache import StoreCache
 from ..state.view import View
 from . import joining, node_changes
 from .joining import JoinRequest
@@ -43,17 +43,17 @@ REMOVED = 'a manager has removed this node from the swarm: type "docker swarm le
 class Swarm:
     """The nodes of the swarm, as this node knows them."""
 
-    def __init__(self, ledger: Ledger, membership: Membership, settings: SwarmSettings) -> None:
+    def __init__(self, cache: StoreCache, membership: Membership, settings: SwarmSettings) -> None:
         self.outside = SwarmFacts()
         """The state of a node that takes part in no swarm."""
-        self._ledger = ledger
+        self._cache = cache
         self._membership = membership
         self.settings = settings
 
     def facts(self) -> SwarmFacts:
         """The state of this node in its swarm, and of the swarm itself."""
-        view, membership = self._ledger.view, self._membership
-        if not self._ledger.is_present:
+        view, membership = self._cache.view, self._membership
+        if not self._cache.is_present:
             return self.outside
         if membership.removed:
             return SwarmFacts(state="error", error=REMOVED)
@@ -79,26 +79,26 @@ class Swarm:
             join_tokens=self.settings.tokens if me.role == "manager" else None,
         )
 
-    def managing(self) -> Ledger:
+    def managing(self) -> StoreCache:
         """The swarm's ledger, for managers. Raises Unavailable on others, Failed without a leader."""
-        ledger, membership = self._ledger, self._membership
-        if not ledger.is_present or membership.removed:
+        cache, membership = self._cache, self._membership
+        if not cache.is_present or membership.removed:
             raise Unavailable(OUTSIDE.get(self.outside.state, NO_SWARM))
         if membership.record.role != "manager":
             raise Unavailable(NOT_A_MANAGER)
         membership.check_quorum()
-        return ledger
+        return cache
 
     def nodes(self) -> Sequence[NodeSeen]:
         """Every node of the swarm, by name. Raises Unavailable if this node is no manager."""
-        ledger = self.managing()
-        leader = ledger.view.services.leader
+        cache = self.managing()
+        leader = cache.view.services.leader
         return [
             NodeSeen(
                 record=record,
-                member=_living(ledger.view, record),
+                member=_living(cache.view, record),
                 leader=leader is not None and record.id == leader.node,
-                version=ledger.view.modified(node_changes.key_of(ledger.view, record)),
+                version=cache.view.modified(node_changes.key_of(cache.view, record)),
             )
             for record in self._records()
         ]
@@ -109,25 +109,25 @@ class Swarm:
             return False
         me = self._membership.record
         managers = [record for record in self._records() if record.role == "manager" and record.id != me.id]
-        return not any(_living(self._ledger.view, record) for record in managers)
+        return not any(_living(self._cache.view, record) for record in managers)
 
     async def remove(self, identity: str, *, force: bool) -> None:
         """Remove a node that is down, or any by force, and release its endpoints. Raises NodeError."""
         seen = self._seen(identity)
-        ledger = self._ledger
+        cache = self._cache
 
         def plan(view: View) -> Transaction:
             node_changes.check_removal(self._seen(identity), force=force)
             return node_changes.remove_node(view, seen.record)
 
-        await ledger.change(plan)
-        if seen.record.name not in ledger.view.nodes:
-            for endpoint in list(ledger.view.endpoints_on(seen.record.name).values()):
-                await ledger.change(partial(transactions.release_endpoint, endpoint=endpoint))
+        await cache.change(plan)
+        if seen.record.name not in cache.view.nodes:
+            for endpoint in list(cache.view.endpoints_on(seen.record.name).values()):
+                await cache.change(partial(transactions.release_endpoint, endpoint=endpoint))
 
     async def update(self, identity: str, version: int, spec: NodeSpec) -> None:
         """Change a node's role, availability and labels. Raises NodeError."""
-        ledger = self._ledger
+        cache = self._cache
 
         def plan(view: View) -> Transaction:
             seen = self._seen(identity)
@@ -135,25 +135,25 @@ class Swarm:
             return node_changes.update_node(view, seen.record, spec)
 
         self._seen(identity)
-        await ledger.change(plan)
+        await cache.change(plan)
 
     async def offer_tokens(self, authority: str) -> None:
         """Create join tokens for the authority with this fingerprint, if it has none. Raises Unavailable."""
         key_rng = self.settings.key_rng
-        await self._ledger.change(partial(joining.offer_tokens, authority=authority, key_rng=key_rng))
+        await self._cache.change(partial(joining.offer_tokens, authority=authority, key_rng=key_rng))
 
     def admit(self, request: JoinRequest) -> Role:
         """The role of a new node. Raises InvalidParameter, Conflict."""
-        return joining.check_request(self._ledger.view, request)
+        return joining.check_request(self._cache.view, request)
 
     async def reserve(self, request: JoinRequest) -> None:
         """Reserve the name of a new node until it is a member. Raises Conflict, Unavailable."""
-        ledger = self._ledger
+        cache = self._cache
         try:
-            lease = await ledger.store.grant(RESERVED_S)
+            lease = await cache.store.grant(RESERVED_S)
         except StoreError as error:
             raise Unavailable(f"the swarm's store cannot be reached ({error}): try again later") from None
-        await ledger.change(partial(joining.reserve_name, request=request, lease=lease))
+        await cache.change(partial(joining.reserve_name, request=request, lease=lease))
 
     def _seen(self, identity: str) -> NodeSeen:
         """Raises NotFound, Unavailable."""
@@ -163,7 +163,7 @@ class Swarm:
         raise NotFound(f"node {identity} not found")
 
     def _records(self) -> list[NodeRecord]:
-        view = self._ledger.view
+        view = self._cache.view
         records = [*view.nodes.values(), *view.former_nodes.values()]
         return sorted(records, key=lambda record: (len(record.name), record.name, record.created))
 

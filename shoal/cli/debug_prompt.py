@@ -16,7 +16,7 @@ import click
 if TYPE_CHECKING:
     from shoal.judge.verdict import Verdict
     from shoal.scenario.model import Scenario
-    from shoal.scenario.testbed import Stage
+    from shoal.scenario.testbed import Testbed
 
 LOG_LINES = 50
 HELP = """\
@@ -44,10 +44,10 @@ def debug(scenario: Scenario, seed: int) -> Verdict:
     lend_terminal(scenario.settings.get("python", sys.executable))
     homes = {name: container.on for name, container in scenario.containers.items()}
 
-    async def look_around(stage: Stage) -> None:
+    async def look_around(testbed: Testbed) -> None:
         if failures:
             click.echo(f"\nseed {seed} fails here: {failures[0].text}")
-        await Standstill(stage, homes).look_around()
+        await Standstill(testbed, homes).look_around()
 
     play(
         scenario,
@@ -62,17 +62,17 @@ def debug(scenario: Scenario, seed: int) -> Verdict:
 class Standstill:
     """Answers commands like those of docker. ``homes`` has the node of each container."""
 
-    def __init__(self, stage: Stage, homes: Mapping[str, str]) -> None:
-        self._stage = stage
+    def __init__(self, testbed: Testbed, homes: Mapping[str, str]) -> None:
+        self._testbed = testbed
         self._homes = homes
 
     async def look_around(self) -> None:
         """Ask for commands until the person quits."""
-        click.echo(f"\nThe world stands still at {self._stage.now():.3f} s. Look around:\n{HELP}", nl=False)
+        click.echo(f"\nThe world stands still at {self._testbed.now():.3f} s. Look around:\n{HELP}", nl=False)
         while True:
             try:
                 # Nothing else can run meanwhile, and this is the purpose.
-                words = shlex.split(input(f"{self._stage.now():.3f} s> "))  # noqa: ASYNC250
+                words = shlex.split(input(f"{self._testbed.now():.3f} s> "))  # noqa: ASYNC250
             except EOFError:
                 return
             except ValueError as error:  # a quotation mark without its twin
@@ -104,7 +104,7 @@ class Standstill:
 
         lines = []
         for name, node in self._homes.items():
-            outcome = await self._stage.request(node, "GET", f"/containers/{name}/json")
+            outcome = await self._testbed.request(node, "GET", f"/containers/{name}/json")
             status = json.loads(outcome.text)["State"]["Status"] if outcome.code == 200 else outcome.text
             lines.append(f"{name:16} {node:10} {status}")
         return "\n".join(lines)
@@ -114,17 +114,17 @@ class Standstill:
             seconds = float(arguments[0])
         except (IndexError, ValueError):
             return "say how many seconds: sleep 0.5"
-        await self._stage.sleep_until(self._stage.now() + seconds)
+        await self._testbed.sleep_until(self._testbed.now() + seconds)
         return ""
 
     async def _logs(self, arguments: list[str]) -> str:
-        return (await self._stage.logs(self._homes[arguments[0]], arguments[0], LOG_LINES)).text
+        return (await self._testbed.logs(self._homes[arguments[0]], arguments[0], LOG_LINES)).text
 
     async def _execute(self, arguments: list[str]) -> str:
         name, *command = arguments
-        outcome = await self._stage.execute(self._homes[name], name, tuple(command) or ("sh", "-c", ""))
+        outcome = await self._testbed.execute(self._homes[name], name, tuple(command) or ("sh", "-c", ""))
         return outcome.text if outcome.code == 0 else f"{outcome.text}(exit code {outcome.code})"
 
     async def _inspect(self, arguments: list[str]) -> str:
         name = arguments[0]
-        return (await self._stage.request(self._homes[name], "GET", f"/containers/{name}/json")).text
+        return (await self._testbed.request(self._homes[name], "GET", f"/containers/{name}/json")).text

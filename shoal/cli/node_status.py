@@ -13,7 +13,7 @@ from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.status import NodeStatus
 
-PATIENCE_S = 1.0
+TIMEOUT_S = 1.0
 
 
 def node_statuses(entries: Sequence[NodeEntry]) -> dict[str, dict[str, Any]]:
@@ -35,7 +35,7 @@ def node_statuses(entries: Sequence[NodeEntry]) -> dict[str, dict[str, Any]]:
 async def _ask(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus | None]:
     async def one(entry: NodeEntry) -> NodeStatus | None:
         try:
-            async with connect_node(entry.config, PATIENCE_S) as client:
+            async with connect_node(entry.config, TIMEOUT_S) as client:
                 return await client.status()
         except (Unreachable, NodeError):
             return None

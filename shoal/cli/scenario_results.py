@@ -14,7 +14,7 @@ import click
 if TYPE_CHECKING:
     from shoal.scenario.model import Scenario
     from shoal.scenario.result import Result
-    from shoal.scenario.testbed import Stage
+    from shoal.scenario.testbed import Testbed
     from shoal.web.runs import Recording
 
 
@@ -26,14 +26,14 @@ class Reports:
     junit: Path | None = None
     recording: Recording | None = None
 
-    def record(self, scenario: Scenario, name: str, stage: Stage) -> AbstractAsyncContextManager[None]:
+    def record(self, scenario: Scenario, name: str, testbed: Testbed) -> AbstractAsyncContextManager[None]:
         """Record a live cluster during the context, if the page is wanted."""
         if self.html is None:
             return nullcontext()
         from shoal.web.runs import Recording, recorded_live
 
         self.recording = Recording()
-        return recorded_live(self.recording, scenario, name, stage)
+        return recorded_live(self.recording, scenario, name, testbed)
 
     def write(self, scenario: Scenario, result: Result, again: str) -> None:
         """Write the reports of one run. A simulated one is played again for its journal."""

@@ -1,7 +1,7 @@
 """The client of a node's Docker Engine API, over its unix socket.
 
-Calls block. To wait for many answers at once, call it in threads, as shoal/cluster/testbed/testbed.py does. docker-py
-can do the same, but it takes 0.15 s to import, and every `shoal status` would be slower.
+Calls block. To wait for many answers at once, call it in threads, as shoal/cluster/testbed/testbed.py does.
+docker-py can do the same, but it takes 0.15 s to import, and every `shoal status` would be slower.
 """
 
 from __future__ import annotations

@@ -2,10 +2,10 @@
 
 node.log.1 --> node.log --(it was renamed: read its rest)--> the new node.log --> ...
 
-What nodes open themselves, node.log, is bounded by node/edge/telemetry/log_output.py. Other programs inherit the file
-that they write to, output.log, and cannot begin a new one. When it is too big, its end goes to output.log.1,
-and it begins anew. A small process does this: the supervisor sometimes waits for others, and a cluster goes
-on when its supervisor has died.
+What nodes open themselves, node.log, is bounded by node/edge/telemetry/log_output.py. Other programs inherit
+the file that they write to, output.log, and cannot begin a new one. When it is too big, its end goes to
+output.log.1, and it begins anew. A small process does this: the supervisor sometimes waits for others, and a
+cluster goes on when its supervisor has died.
 """
 
 from __future__ import annotations

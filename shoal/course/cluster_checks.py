@@ -19,7 +19,7 @@ from shoal.scenario.invariants.catalogue import checkers
 from shoal.scenario.load import written
 from shoal.scenario.model import FaultStep
 from shoal.scenario.sequence import do_steps, find_containers
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import complaint
 
 VALUE_CHARACTERS_MAX = 200
@@ -34,29 +34,29 @@ def beginning_of(lab: Lab, seed: int) -> Beginning:
     )
 
 
-async def examine(condition: Condition, stage: Stage) -> Outcome:
+async def examine(condition: Condition, testbed: Testbed) -> Outcome:
     """Decide whether a condition is true in a cluster. Its faults end with it."""
     if condition.inspect is not None:
-        return Outcome(await _inspect(condition, condition.inspect, stage))
+        return Outcome(await _inspect(condition, condition.inspect, testbed))
     if condition.invariants:
-        return Outcome(await _invariants(condition.invariants, stage))
+        return Outcome(await _invariants(condition.invariants, testbed))
     steps = [
         replace(step, id=step.id or f"check-{number}") if isinstance(step, FaultStep) else step
         for number, step in enumerate(condition.steps)
     ]
-    verdict = await do_steps(steps, stage, condition.traffic)
+    verdict = await do_steps(steps, testbed, condition.traffic)
     if faults := tuple(step.id for step in steps if isinstance(step, FaultStep)):
-        await stage.heal(faults)
+        await testbed.heal(faults)
     return Outcome(verdict)
 
 
-async def _inspect(condition: Condition, what: Inspection, stage: Stage) -> Verdict:
-    if isinstance(value := await _value(what, stage), Verdict):
+async def _inspect(condition: Condition, what: Inspection, testbed: Testbed) -> Verdict:
+    if isinstance(value := await _value(what, testbed), Verdict):
         return value
     name = what.container or what.network or what.service
     seen = f"{what.field} of {name} is {shown(value)[:VALUE_CHARACTERS_MAX] or 'empty'}"
     if condition.apart_from is not None:
-        if isinstance(other := await _value(condition.apart_from, stage), Verdict):
+        if isinstance(other := await _value(condition.apart_from, testbed), Verdict):
             return other
         if not _are_apart(shown(value), shown(other)):
             return unmet(f"{seen}, and the other is {shown(other)[:VALUE_CHARACTERS_MAX] or 'empty'}")
@@ -70,15 +70,15 @@ def _are_apart(one: str, other: str) -> bool:
         return False
 
 
-async def _value(what: Inspection, stage: Stage) -> Any:
+async def _value(what: Inspection, testbed: Testbed) -> Any:
     """Return a value of `docker inspect`, or the Verdict if there is nothing to inspect."""
-    node, name = what.on or stage.nodes()[0], what.container or what.network or what.service
+    node, name = what.on or testbed.nodes()[0], what.container or what.network or what.service
     path = f"/{'networks' if what.network else 'services'}/{quote(name)}"
     if what.container:
         path = f"/containers/{quote(name)}/json"
-        if not what.on and (placed := (await find_containers(stage))[0].containers.get(name)):
+        if not what.on and (placed := (await find_containers(testbed))[0].containers.get(name)):
             node = placed.node
-    outcome = await stage.request(node, "GET", path)
+    outcome = await testbed.request(node, "GET", path)
     if outcome.code != 200:
         return unmet(f"{node}: {complaint(outcome)}")
     return _field(json.loads(outcome.text), what.field.removeprefix("."))
@@ -94,12 +94,12 @@ def _field(value: Any, path: str) -> Any:
     return value[path] if path in value else _field(value.get(key), rest)
 
 
-async def _invariants(names: Sequence[str], stage: Stage) -> Verdict:
+async def _invariants(names: Sequence[str], testbed: Testbed) -> Verdict:
     """Look twice, because some problems count only if they last."""
     chosen = checkers(names)
     for wait_s in (0.0, max(checker.within_s for checker in chosen) + 0.01):
-        await stage.sleep_until(stage.now() + wait_s)
-        snapshot = await stage.snapshot()
+        await testbed.sleep_until(testbed.now() + wait_s)
+        snapshot = await testbed.snapshot()
         for checker in chosen:
             if findings := tuple(checker.check(snapshot)):
                 return Verdict(findings)

@@ -98,7 +98,9 @@ def _commands(job: Job, lab: Lab, show: Callable[[bytes], None]) -> Grade:
         else:
             notes = asyncio.run(AnswerScript(driver, job.files, show).run(job.time_limit_s))
         simulation, answers = driver.simulation, pairs_of(job.files.get(ANSWERS, b""))
-        found = marks(lab, answers, lambda one: simulation.run(cluster_checks.examine(one, simulation.stage)))
+        found = marks(
+            lab, answers, lambda one: simulation.run(cluster_checks.examine(one, simulation.testbed))
+        )
         return job.graded(lab, tuple(found), *notes, remark=remark)
 
 

@@ -30,7 +30,7 @@ from shoal.simulator.kernel.fork_server import fork_server
 
 PROGRAMS = ("main.py", "main.js", "main")
 """The names that a student's program can have. The last one is any executable, and runs in real time."""
-LIMITS = Limits(memory_bytes=512 << 20, processes=64, cpu_s=60, patience_s=10.0)
+LIMITS = Limits(memory_bytes=512 << 20, processes=64, cpu_s=60, timeout_s=10.0)
 CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
 MEASURES = {
     "requests": "clients could send {:.0f} requests",

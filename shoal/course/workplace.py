@@ -13,7 +13,7 @@ from shoal.cluster.record import RECORDING, directory_of, existing
 from shoal.cluster.simulated import lifecycle as launch
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.simulation import Simulation
-from shoal.cluster.testbed.testbed import LiveStage
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course import cluster_checks
 from shoal.course.grade import Grade, marks
 from shoal.course.grading import Job
@@ -126,22 +126,22 @@ class Workplace:
         if cluster.is_simulated:
             lifecycle.send_command(cluster, command="wait")  # then the recording has the present time
             with closing(Simulation(*recording.read(cluster.directory / RECORDING))) as copy:
-                found = marks(lab, answers, lambda one: copy.run(cluster_checks.examine(one, copy.stage)))
+                found = marks(lab, answers, lambda one: copy.run(cluster_checks.examine(one, copy.testbed)))
                 return job.graded(lab, tuple(found))
         with asyncio.Runner() as runner:
-            stage = runner.run(_live_stage(name))
+            testbed = runner.run(_live_testbed(name))
             try:
-                found = marks(lab, answers, lambda one: runner.run(cluster_checks.examine(one, stage)))
+                found = marks(lab, answers, lambda one: runner.run(cluster_checks.examine(one, testbed)))
                 return job.graded(lab, tuple(found))
             finally:
-                runner.run(stage.__aexit__(None, None, None))
+                runner.run(testbed.__aexit__(None, None, None))
 
 
-async def _live_stage(name: str) -> LiveStage:
-    return LiveStage(name, observes=False, follows=False)
+async def _live_testbed(name: str) -> LiveTestbed:
+    return LiveTestbed(name, observes=False, follows=False)
 
 
 async def _prepare_live(name: str, lab: Lab) -> str:
     assert lab.cluster is not None
-    async with LiveStage(name, observes=False, keeps=True, follows=False) as stage:
-        return await prepare(lab.cluster, stage)
+    async with LiveTestbed(name, observes=False, keeps=True, follows=False) as testbed:
+        return await prepare(lab.cluster, testbed)

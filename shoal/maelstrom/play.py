@@ -178,7 +178,7 @@ def _place(choice: Choice, jails: Jails | None) -> Place:
         assert jails is not None, "the warm Python makes a jail for each of its forks"
         return Place(clock, PythonLauncher(clock, jails), choice.command, VIRTUAL)
     limits = Limits() if jails is None else jails.limits
-    launcher = TurnLauncher(clock, choice.interpreter, execute, limits.patience_s)
+    launcher = TurnLauncher(clock, choice.interpreter, execute, limits.timeout_s)
     return Place(clock, launcher, choice.command, NEARLY_VIRTUAL if choice.language == "go" else VIRTUAL)
 
 

@@ -24,7 +24,7 @@ class Limits:
     processes: int = 256
     """Together with threads."""
     cpu_s: int = 3600
-    patience_s: float = 20.0
+    timeout_s: float = 20.0
     """How long it may compute without waiting, in real seconds, if its clock is virtual."""
 
 

@@ -1,4 +1,4 @@
-"""Does the steps of a timeline on a stage, except expectations (expectations.py)."""
+"""Does the steps of a timeline on a testbed, except expectations (expectations.py)."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ import msgspec
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.commands import COMMAND_S, PATIENCE_S, last_line
+from shoal.scenario.commands import COMMAND_S, TIMEOUT_S, last_line
 from shoal.scenario.expectations import AGAIN_S
 from shoal.scenario.fault_counter import FaultCounter
 from shoal.scenario.faults import injections
-from shoal.scenario.lifecycle import Lives, NotReturned
+from shoal.scenario.lifecycle import Lifecycle, NotReturned
 from shoal.scenario.swarm_steps import SwarmStep
 from shoal.scenario.swarm_user import SwarmUser
-from shoal.scenario.testbed import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Testbed
 from shoal.scenario.user import User, complaint, ok
 
 SAID_MAX = 4000
@@ -51,18 +51,18 @@ class Actions:
 
     def __init__(
         self,
-        stage: Stage,
+        testbed: Testbed,
         user: User,
         living: dict[str, None],
         tasks: TaskScope,
         not_returned: NotReturned = _raise,
     ) -> None:
-        self._stage = stage
+        self._testbed = testbed
         self._user = user
-        self._swarm = SwarmUser(stage, living)
+        self._swarm = SwarmUser(testbed, living)
         self._tasks = tasks
-        self.faults = FaultCounter(stage, user, living)
-        self._lives = Lives(stage, user, living, tasks, not_returned)
+        self.faults = FaultCounter(testbed, user, living)
+        self._lifecycle = Lifecycle(testbed, user, living, tasks, not_returned)
 
     async def do(self, number: int, step: model.AnyStep) -> str:
         """Do a step. Return the output of its command, what it does not reach, or why it was not done.
@@ -71,7 +71,7 @@ class Actions:
         """
         match step:
             case model.StoreMemberLostStep():
-                await self._stage.lose_store_member(step.member, step.lasts)
+                await self._testbed.lose_store_member(step.member, step.lasts)
                 self.faults.done(number, step)
             case model.DiskStep():
                 self.faults.done(number, step, await self._disturb_disk(step))
@@ -79,11 +79,11 @@ class Actions:
                 return await self._fault(number, step)
             case model.HealStep():
                 try:
-                    await self._stage.heal(step.ids)
+                    await self._testbed.heal(step.ids)
                 except NodeError as error:
                     raise Problem(str(error)) from None
             case model.LifeStep():
-                refusal = await self.faults.life_step(number, step, self._lives.do)
+                refusal = await self.faults.life_step(number, step, self._lifecycle.do)
                 if refusal and not step.optional:
                     raise Problem(refusal)
                 return refusal and f"{NOT_DONE}{refusal}"
@@ -102,8 +102,8 @@ class Actions:
         homes = {name: (placed.node,) for name, placed in self._user.containers.items()}
         warnings = []
         try:
-            for node, injection in injections(named, self._stage.nodes(), homes):
-                if warning := await self._stage.inject(node, injection):
+            for node, injection in injections(named, self._testbed.nodes(), homes):
+                if warning := await self._testbed.inject(node, injection):
                     warnings.append(f"{node}: {warning}")
                 await self.faults.injected(number, step, node, injection, warning)
         except NodeError as error:
@@ -116,16 +116,16 @@ class Actions:
         placed = self._user.containers.get(step.container)
         if placed is None and step.container:
             raise Problem(f'there is no container "{step.container}"')
-        return await self._stage.disturb_disk(step.node if placed is None else placed.node, step)
+        return await self._testbed.disturb_disk(step.node if placed is None else placed.node, step)
 
     async def return_all(self) -> None:
         """End all pauses and outages now."""
-        await self._lives.return_all()
+        await self._lifecycle.return_all()
 
     async def end_all(self) -> None:
         """End all faults, pauses and outages now."""
         await self.return_all()
-        await self._stage.heal()
+        await self._testbed.heal()
 
     # -- what users do ----------------------------------------------------------------------------
 
@@ -154,9 +154,9 @@ class Actions:
 
     async def _command(self, step: model.ExecStep) -> str:
         """Run a command; with `within`, again and again until its result is the expected one."""
-        deadline = self._stage.now() + step.within
+        deadline = self._testbed.now() + step.within
         while True:
-            limit_s = max(AGAIN_S, deadline - self._stage.now()) + PATIENCE_S if step.within else COMMAND_S
+            limit_s = max(AGAIN_S, deadline - self._testbed.now()) + TIMEOUT_S if step.within else COMMAND_S
             outcome = await self._user.execute(step.container, step.command, limit_s)
             output = outcome.text[:SAID_MAX]
             if outcome.code < 0 <= step.code:
@@ -169,9 +169,9 @@ class Actions:
                 problem = f"it printed {_quoted(outcome.text)}, not {_quoted(step.prints_exactly)}"
             else:
                 return output
-            if self._stage.now() + AGAIN_S > deadline:
+            if self._testbed.now() + AGAIN_S > deadline:
                 raise Problem(problem, output)
-            await self._stage.sleep_until(self._stage.now() + AGAIN_S)
+            await self._testbed.sleep_until(self._testbed.now() + AGAIN_S)
 
 
 def _lines(text: str) -> str:

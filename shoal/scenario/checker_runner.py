@@ -1,4 +1,4 @@
-"""Runs checkers on everything that happens on a stage, and reports what they find."""
+"""Runs checkers on everything that happens on a testbed, and reports what they find."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from shoal.scenario.exchanges import Exchange, ExchangeLog, operation
 from shoal.scenario.invariants.checker import Checker
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.packets import PacketLog
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 
 INTERVAL_S = 0.5
 """The time between two regular snapshots."""
@@ -23,7 +23,7 @@ REASONS_MAX = 3
 
 
 class CheckerRunner:
-    """Passes snapshots, hops and operations to checkers (StageObserver in stage.py).
+    """Passes snapshots, hops and operations to checkers (RunObserver in stage.py).
 
     ``report`` is called for every violation, and ``look`` for every snapshot. The last packets and exchanges
     are kept for the report of a failure.
@@ -47,15 +47,15 @@ class CheckerRunner:
         self._now = now
         self._of_hops = tuple(one for one in checkers if type(one).hop is not Checker.hop)
 
-    async def run_regularly(self, stage: Stage) -> None:
+    async def run_regularly(self, testbed: Testbed) -> None:
         """Check a snapshot at every interval, without end."""
-        interval_s = INTERVAL_S * max(1, len(stage.nodes()) // NODES_PER_INTERVAL)
+        interval_s = INTERVAL_S * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
         while True:
-            await stage.sleep_until(stage.now() + interval_s)
-            self.snapshot(await stage.snapshot())
+            await testbed.sleep_until(testbed.now() + interval_s)
+            self.snapshot(await testbed.snapshot())
 
     def snapshot(self, snapshot: SwarmSnapshot) -> None:
-        """See StageObserver. A snapshot that is not consistent is not checked."""
+        """See RunObserver. A snapshot that is not consistent is not checked."""
         self._look(snapshot)
         if not snapshot.is_consistent:
             return
@@ -64,24 +64,24 @@ class CheckerRunner:
             self._take(checker.check(snapshot))
 
     def hop(self, node: str, hop: Hop) -> None:
-        """See StageObserver."""
+        """See RunObserver."""
         self.packets.add(node, hop)
         for checker in self._of_hops:
             self._take(checker.hop(node, hop))
 
     def late_hop(self, node: str, hop: Hop, at: float) -> None:
-        """See StageObserver."""
+        """See RunObserver."""
         self.packets.add(node, hop, at)
 
     def exchange(self, exchange: Exchange) -> None:
-        """See StageObserver."""
+        """See RunObserver."""
         self.exchanges.add(exchange)
         if (done := operation(exchange, self._now())) is not None:
             for checker in self.checkers:
                 self._take(checker.operation(done))
 
     def earlier_exchange(self, exchange: Exchange, at: float) -> None:
-        """See StageObserver."""
+        """See RunObserver."""
         self.exchanges.add(exchange, at)
 
     def verdict(self, required: Collection[str] = (), *, is_live: bool = False) -> Verdict:

@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 
 from shoal.node.runtime.console import LOST
 from shoal.scenario.containers import ScenarioContainer
-from shoal.scenario.testbed import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Testbed
 
 COMMAND_S = 60.0
 """How long a command may take, if nothing else is said."""
-PATIENCE_S = 1.0
+TIMEOUT_S = 1.0
 """How much longer than its own time limit a command may take."""
 STARTING_S = 10.0
 """How long a real program may need to start on a busy machine."""
@@ -48,9 +48,9 @@ class PlacedContainer:
 class Commands:
     """Runs commands, and knows on which node each container is."""
 
-    def __init__(self, stage: Stage) -> None:
+    def __init__(self, testbed: Testbed) -> None:
         self.containers: dict[str, PlacedContainer] = {}
-        self._stage = stage
+        self._testbed = testbed
 
     async def execute(self, name: str, command: tuple[str, ...], limit_s: float = COMMAND_S) -> Outcome:
         """`docker exec`. After the time limit it gives up."""
@@ -59,7 +59,7 @@ class Commands:
             return Outcome(-1, f"container {name} does not run")
         try:
             async with asyncio.timeout(limit_s):
-                outcome = await self._stage.execute(placed.node, name, command, max(limit_s, COMMAND_S))
+                outcome = await self._testbed.execute(placed.node, name, command, max(limit_s, COMMAND_S))
         except TimeoutError:
             return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s")
         return Outcome(-1, outcome.text) if outcome.text.endswith(LOST) else outcome
@@ -67,36 +67,36 @@ class Commands:
     async def has_run(self, name: str, outcome: Outcome) -> bool:
         """Return whether a command has really run. If not, its failure says nothing about the network."""
         if outcome.code < 0 and outcome.text.startswith(NO_ANSWER):  # it hangs, or its host does
-            return (await self.execute(name, ("true",), self._patience_s)).code >= 0
+            return (await self.execute(name, ("true",), self._timeout_s)).code >= 0
         return 0 <= outcome.code < NOT_EXECUTABLE
 
     async def ping(self, source: str, to: str, timeout_s: float = 1.0) -> Outcome:
         """One echo request, by name or address."""
         command = ("ping", "-c", "1", "-W", self._limit(timeout_s), to)
-        return await self.execute(source, command, timeout_s + self._patience_s)
+        return await self.execute(source, command, timeout_s + self._timeout_s)
 
     async def resolve(self, source: str, name: str, timeout_s: float = 5.0) -> Outcome:
         """Ask the container's name server."""
-        return await self.execute(source, ("nslookup", name), timeout_s + PATIENCE_S)
+        return await self.execute(source, ("nslookup", name), timeout_s + TIMEOUT_S)
 
     async def fetch(self, source: str, address: str, timeout_s: float = 2.0) -> Outcome:
         """Download a page."""
         url = address if "://" in address else f"http://{address}"
         # BusyBox 1.35, of Debian 12, crashes with `wget -T`.
         command = ("timeout", self._limit(timeout_s), "wget", "-q", "-O", "-", url)
-        outcome = await self.execute(source, command, timeout_s + self._patience_s)
+        outcome = await self.execute(source, command, timeout_s + self._timeout_s)
         if outcome.code in TIMED_OUT:
             return Outcome(outcome.code, f"{NO_ANSWER} {self._limit(timeout_s)} s")
         return outcome
 
     @property
-    def _patience_s(self) -> float:
+    def _timeout_s(self) -> float:
         """The time that a command gets beyond its own limit. What it needs to start is nobody's fault."""
-        return PATIENCE_S if self._stage.world == "simulated" else STARTING_S
+        return TIMEOUT_S if self._testbed.world == "simulated" else STARTING_S
 
     def _limit(self, timeout_s: float) -> str:
         """Write a time limit for a program. Real BusyBox takes whole seconds only."""
-        return f"{timeout_s if self._stage.world == 'simulated' else math.ceil(timeout_s):g}"
+        return f"{timeout_s if self._testbed.world == 'simulated' else math.ceil(timeout_s):g}"
 
     async def bits_per_second(self, source: str, to: str, wanted: float) -> tuple[float, str]:
         """Measure the TCP throughput between two containers. If it is 0, also return the reason.
@@ -106,13 +106,13 @@ class Commands:
         It asks for BusyBox's nc, because that one ends when the other end does.
         """
         size = min(int(wanted / 8 * THROUGHPUT_S) + 1, THROUGHPUT_BYTES_MAX)
-        limit_s = 10 * THROUGHPUT_S + PATIENCE_S
+        limit_s = 10 * THROUGHPUT_S + TIMEOUT_S
         serve = f"sleep {limit_s:g} | busybox nc -l -p {THROUGHPUT_PORT} >/dev/null"
         send = f"head -c {size} /dev/zero | busybox nc {to} {THROUGHPUT_PORT}"
         serving = asyncio.ensure_future(self.execute(to, ("sh", "-c", serve), limit_s))
         try:
             while True:
-                await self._stage.sleep_until(self._stage.now() + LISTENING_S)
+                await self._testbed.sleep_until(self._testbed.now() + LISTENING_S)
                 _, start_s = await self._timed(source, "true", limit_s)
                 outcome, took_s = await self._timed(source, send, limit_s)
                 if REFUSED not in outcome.text or serving.done():
@@ -126,9 +126,9 @@ class Commands:
 
     async def _timed(self, name: str, text: str, limit_s: float) -> tuple[Outcome, float]:
         """Run a text in a shell; also return the seconds that it took."""
-        begun = self._stage.now()
+        begun = self._testbed.now()
         outcome = await self.execute(name, ("sh", "-c", text), limit_s)
-        return outcome, self._stage.now() - begun
+        return outcome, self._testbed.now() - begun
 
 
 def last_line(text: str) -> str:

@@ -1,11 +1,11 @@
-"""Plays a scenario on a stage, and records the result.
+"""Plays a scenario on a testbed, and records the result.
 
     set up --> begin --> step, step, step ... --> heal all --> recovered within `recovery`?
                  |          each at its time                              |
                  '-- traffic, checkers: all the time ---------------------'
 
-The director uses only the stage (stage.py), so it works in both worlds. A violated invariant ends the run at
-once, so that the report ends where the problem is. After a failed expectation the run continues.
+The director uses only the testbed (testbed.py), so it works in both worlds. A violated invariant ends the run
+at once, so that the report ends where the problem is. After a failed expectation the run continues.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from shoal.scenario.result import SET_UP, Line, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.start_check import ended_with_errors, never_started
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.traffic import Traffic, Watching
 from shoal.scenario.user import User
 
@@ -53,28 +53,28 @@ class Director:
     def __init__(
         self,
         scenario: model.Scenario,
-        stage: Stage,
+        testbed: Testbed,
         checkers: Sequence[Checker],
         *,
         emit: Emit = ignore,
         late: Callable[[model.AnyStep], float] = lambda _: 0.0,
     ) -> None:
         self._scenario = scenario
-        self._stage = stage
+        self._testbed = testbed
         self._services = ServiceHistory(self._say)
-        self._checkers = CheckerRunner(checkers, self._broke, stage.now, self._services.look)
+        self._checkers = CheckerRunner(checkers, self._broke, testbed.now, self._services.look)
         self._emit = emit
         self._late = late
-        self._living: dict[str, None] = dict.fromkeys(stage.nodes())
-        self._user = User(stage)
-        self._recovery = Recovery(stage, self._user, self._living)
+        self._living: dict[str, None] = dict.fromkeys(testbed.nodes())
+        self._user = User(testbed)
+        self._recovery = Recovery(testbed, self._user, self._living)
         self._tasks = TaskScope(self._crashed)
-        self._traffic = Traffic(stage, self._user, self._tasks, self._lost)
-        self._actions = Actions(stage, self._user, self._living, self._tasks, self._not_returned)
+        self._traffic = Traffic(testbed, self._user, self._tasks, self._lost)
+        self._actions = Actions(testbed, self._user, self._living, self._tasks, self._not_returned)
         self._steps: dict[int, StepResult] = {}
-        self._meter = RecoveryMeter(scenario, stage, self._recovery, self._tasks)
-        self._watching = Watching(stage, self._user, self._say)
-        self._project = ProjectHistory(stage, self._user, self._say)
+        self._meter = RecoveryMeter(scenario, testbed, self._recovery, self._tasks)
+        self._watching = Watching(testbed, self._user, self._say)
+        self._project = ProjectHistory(testbed, self._user, self._say)
         self._verdict = Verdict()
         self._outputs: list[Line] = []
         """What failed commands printed."""
@@ -101,21 +101,23 @@ class Director:
                 task.cancel()
                 await asyncio.wait([task])
             await self._tasks.close()
-        lasted_s = self._stage.now()
+        lasted_s = self._testbed.now()
         faults = await self._actions.faults.effects_of(self._scenario)
         self._add(fault_verdict(self._scenario, faults, is_whole=self._has_played_all))
-        output = await self._stage.output()
-        self._add(self._stage.take_crashes())
+        output = await self._testbed.output()
+        self._add(self._testbed.take_crashes())
         if not self._over.is_set():  # else later steps have started nothing
             self._add(never_started(self._scenario, output))
-        self._add(judged(self._scenario.judge, output, lasted_s, simulated=self._stage.world == "simulated"))
+        self._add(
+            judged(self._scenario.judge, output, lasted_s, simulated=self._testbed.world == "simulated")
+        )
         printed = [*output.lines, *self._outputs]
         # What the judge finds at the end can be the cause of what failed during the run.
         in_order = sorted(self._verdict.findings, key=lambda finding: finding.at)
         findings = tuple(with_printed(finding, printed) for finding in in_order)
         return Result(
             title=self._scenario.title,
-            world=self._stage.world,
+            world=self._testbed.world,
             seed=seed,
             lasted_s=lasted_s,
             steps=tuple(self._steps[number] for number in sorted(self._steps)),
@@ -133,26 +135,26 @@ class Director:
 
     async def _end_at(self, until: float) -> None:
         await self._has_begun.wait()
-        await self._stage.sleep_until(until)
+        await self._testbed.sleep_until(until)
         self._over.set()
 
     async def _play(self, project: StartProject | None) -> None:
-        scenario, stage = self._scenario, self._stage
-        problem = await set_up(scenario, stage, self._user, project)
-        stage.begin()
+        scenario, testbed = self._scenario, self._testbed
+        problem = await set_up(scenario, testbed, self._user, project)
+        testbed.begin()
         self._has_begun.set()
         if problem:
             self._fail("step", SET_UP, problem)
             return
         self._say("the scenario begins")
-        first = await stage.snapshot()
+        first = await testbed.snapshot()
         self._services.look(first)
         await self._project.begin(self._tasks)
-        expectations = Expectations(stage, self._user, self._living, dropped(first))
+        expectations = Expectations(testbed, self._user, self._living, dropped(first))
         if self._checkers.checkers:
             # With a judge, users' programs are under test: the swarm itself is only checked regularly.
-            stage.watch(self._checkers, closely=True, each_change=not scenario.judge)
-            self._tasks.start(self._checkers.run_regularly(stage), "checkers")
+            testbed.watch(self._checkers, closely=True, each_change=not scenario.judge)
+            self._tasks.start(self._checkers.run_regularly(testbed), "checkers")
         for number, spec in enumerate(scenario.traffic):
             self._tasks.start(self._traffic.run(number, spec), f"traffic {number}")
         for name, watch in scenario.watch.items():
@@ -170,7 +172,7 @@ class Director:
         expected: list[asyncio.Task[None]] = []
         expected_now: list[asyncio.Task[None]] = []
         for number, step in enumerate(self._scenario.timeline):
-            await self._stage.sleep_until(step.at + self._late(step))
+            await self._testbed.sleep_until(step.at + self._late(step))
             if isinstance(step, model.ExpectStep):
                 task = self._tasks.start(self._expect(expectations, number, step), f"step {number}")
                 expected.append(task)
@@ -184,22 +186,22 @@ class Director:
             else:
                 await self._act(number, step)
         await _all(expected)
-        await self._stage.sleep_until(max(self._scenario.lasts, last_end(self._scenario.timeline)))
+        await self._testbed.sleep_until(max(self._scenario.lasts, last_end(self._scenario.timeline)))
 
     async def _expect(self, expectations: Expectations, number: int, step: model.ExpectStep) -> None:
-        began = self._stage.now()
+        began = self._testbed.now()
         problem = await expectations.check(step)
         self._record(number, step, began, problem, "")
 
     async def _act(self, number: int, step: model.AnyStep) -> None:
-        began = self._stage.now()
+        began = self._testbed.now()
         self._say(describe(step))
         problem = said = ""
         try:
             said = await self._actions.do(number, step)
         except Problem as error:
             problem, said = str(error), error.output
-            who, at = getattr(step, "container", ""), self._stage.now()
+            who, at = getattr(step, "container", ""), self._testbed.now()
             self._outputs += [Line(at=at, who=who, what=line) for line in said.splitlines()]
         if said and isinstance(step, model.FaultStep | model.LifeStep):
             self._say(said)  # what the fault does not reach, or why a drawn step was not done
@@ -214,7 +216,7 @@ class Director:
             kind=str(type(step).__struct_config__.tag),
             what=what,
             began=began,
-            ended=self._stage.now(),
+            ended=self._testbed.now(),
             problem=problem,
             said=said,
         )
@@ -229,7 +231,7 @@ class Director:
         """End all faults. The swarm must recover in time."""
         await self._actions.end_all()
         self._say("the timeline is over, and no fault is left")
-        recovery_times = await self._recovery.wait(self._stage.now() + self._scenario.recovery)
+        recovery_times = await self._recovery.wait(self._testbed.now() + self._scenario.recovery)
         await _all(self._meter.measuring)
         self._add(await self._traffic.finish())
         missing = await self._project.end()
@@ -240,12 +242,12 @@ class Director:
             self._fail("recovery", "end", f"{late}: {recovery_times.reason}")
         elif not missing:
             self._say("Shoal's swarm has recovered")
-        self._checkers.snapshot(await self._stage.snapshot())
-        checked = self._checkers.verdict(self._scenario.invariants, is_live=self._stage.world == "live")
+        self._checkers.snapshot(await self._testbed.snapshot())
+        checked = self._checkers.verdict(self._scenario.invariants, is_live=self._testbed.world == "live")
         self._add(Verdict(undecided=checked.undecided))  # violations were added when they showed
 
     def _say(self, what: str) -> None:
-        at = self._stage.now()
+        at = self._testbed.now()
         self._story.append(Line(at=at, who="scenario", what=what))
         self._emit(at, what)
 
@@ -258,7 +260,7 @@ class Director:
         self._verdict += verdict
 
     def _fail(self, kind: ScenarioKind, name: str, text: str) -> None:
-        at = self._stage.now()
+        at = self._testbed.now()
         packets, exchanges = self._checkers.packets.lines(), self._checkers.exchanges.lines()
         self._add(Verdict((Finding(kind, text, at, subject=name, packets=packets, exchanges=exchanges),)))
 

@@ -11,7 +11,7 @@ from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.model import ExpectStep
 from shoal.scenario.recovery import MAY_NOT_PING, Convergence
 from shoal.scenario.swarm_user import SwarmUser
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import User
 
 AGAIN_S = 0.1
@@ -27,14 +27,14 @@ class Expectations:
     """
 
     def __init__(
-        self, stage: Stage, user: User, living: Collection[str], drops_before: Mapping[str, int]
+        self, testbed: Testbed, user: User, living: Collection[str], drops_before: Mapping[str, int]
     ) -> None:
         self._drops_before = drops_before
         self._convergence = Convergence()
-        self._stage = stage
+        self._testbed = testbed
         self._user = user
         self._living = living
-        self._swarm = SwarmUser(stage, living)
+        self._swarm = SwarmUser(testbed, living)
         self._undecided: dict[str, None] = {}
 
     def verdict(self) -> Verdict:
@@ -43,12 +43,12 @@ class Expectations:
 
     async def check(self, step: ExpectStep) -> str:
         """Describe what is different from the expectation; "" if it is met. With `within`, try until then."""
-        deadline = self._stage.now() + step.within
+        deadline = self._testbed.now() + step.within
         while True:
             problem = await self._once(step)
-            if not problem or self._stage.now() + AGAIN_S > deadline:
+            if not problem or self._testbed.now() + AGAIN_S > deadline:
                 return problem
-            await self._stage.sleep_until(self._stage.now() + AGAIN_S)
+            await self._testbed.sleep_until(self._testbed.now() + AGAIN_S)
 
     async def _once(self, step: ExpectStep) -> str:
         if step.reachable is not None:
@@ -74,7 +74,7 @@ class Expectations:
         if step.service and (problem := await self._service(step)):
             return problem
         if (step.converged and not step.service) or step.no_drops or step.drops:
-            return self._compare(step, await self._stage.snapshot())
+            return self._compare(step, await self._testbed.snapshot())
         return ""
 
     async def _names(self, step: ExpectStep) -> str:
@@ -122,7 +122,7 @@ class Expectations:
         for name in step.drops:
             if counts.get(name, 0) <= self._drops_before.get(name, 0):
                 return f"no frame was dropped as {name}"
-        for node in self._stage.nodes() if step.no_drops else ():
+        for node in self._testbed.nodes() if step.no_drops else ():
             if node in self._user.ended_nodes or node not in snapshot.nodes:
                 lost = f"{node} was down or did not answer, so its counts are missing"
                 self._undecided[f"no_drops at {step.at:g} s: {lost}"] = None

@@ -20,7 +20,7 @@ from shoal.scenario.descriptions import describe
 from shoal.scenario.fault_effects import FaultEffect, Unit
 from shoal.scenario.faults import CLOCK_ADVICE, sides, skews_only_hosts
 from shoal.scenario.swarm_steps import CreateServiceStep
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import User
 from shoal.scenario.variant import drawn_steps
 
@@ -103,8 +103,8 @@ class _Fault:
 class FaultCounter:
     """Follows the faults of one run. ``living`` has the names of the nodes that run now."""
 
-    def __init__(self, stage: Stage, user: User, living: Collection[str]) -> None:
-        self._stage, self._user, self._living = stage, user, living
+    def __init__(self, testbed: Testbed, user: User, living: Collection[str]) -> None:
+        self._testbed, self._user, self._living = testbed, user, living
         self._faults: dict[int, _Fault] = {}
         self._unread: dict[str, list[_Share]] = {}
         """For each node, the faults whose last counts are unknown, oldest first."""
@@ -138,12 +138,12 @@ class FaultCounter:
         """Let ``do`` kill, pause, restart or start something. Return its refusal, or ""."""
         if isinstance(step, model.StartStep):
             return await do(step)
-        at, ends_node = self._stage.now(), bool(step.node) and not isinstance(step, model.PauseStep)
+        at, ends_node = self._testbed.now(), bool(step.node) and not isinstance(step, model.PauseStep)
         await self._read(step.node)
         for share in self._unread.pop(step.node, ()) if ends_node else ():
             if not self._needs(share.fault.step, step.node):
                 continue
-            share.is_exact &= self._stage.world == "simulated" and isinstance(step, model.KillStep)
+            share.is_exact &= self._testbed.world == "simulated" and isinstance(step, model.KillStep)
             share.fault.notes.append(f"{step.node} lost it when it went down at {at:.1f} s")
         there = sum(placed.node == step.node for placed in self._user.containers.values())
         refusal = await do(step)
@@ -151,7 +151,7 @@ class FaultCounter:
         fault.at, fault.touched = at, lambda: there if step.node else 1
         if refusal:
             fault.warnings.append(refusal)
-        elif step.node and isinstance(step, model.KillStep) and self._stage.world == "live":
+        elif step.node and isinstance(step, model.KillStep) and self._testbed.world == "live":
             fault.notes.append(UNSYNCED)
         return refusal
 
@@ -167,14 +167,14 @@ class FaultCounter:
             if len(self._faults) >= FAULTS_MAX:
                 del self._faults[next(iter(self._faults))]
             hosts = frozenset(placed.node for placed in self._user.containers.values())
-            self._faults[number] = _Fault(number, step, self._stage.now(), hosts)
+            self._faults[number] = _Fault(number, step, self._testbed.now(), hosts)
         return self._faults[number]
 
     async def _read(self, node: str) -> None:
         if not (shares := list(self._unread.get(node, ()))):
             return
         counts: dict[str, list[FaultCount]] = {}
-        for count in await self._stage.fault_counts(node):
+        for count in await self._testbed.fault_counts(node):
             counts.setdefault(count.id, []).append(count)
         for share in reversed(shares):  # an id can be used again, and earlier runs can have used it
             found = counts.get(share.id)
@@ -195,7 +195,7 @@ class FaultCounter:
             if isinstance(fault.step, model.FaultStep) and fault.planes:
                 effect = _of_nodes(fault, fault.step, subject, is_over=fault not in in_force)
             else:
-                effect = _of_others(fault, subject, self._stage.now())
+                effect = _of_others(fault, subject, self._testbed.now())
             effects.append(replace(effect, is_drawn=number in drawn))
         return tuple(effects)
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import User, complaint, ok
 
 NOT_MODIFIED, CONFLICT = 304, 409
@@ -16,16 +16,21 @@ NotReturned = Callable[[model.LifeStep, str], None]
 """Gets a step with `for`, and why its node or container has not come back."""
 
 
-class Lives:
+class Lifecycle:
     """Does the steps `kill`, `start`, `pause` and `restart`.
 
     It keeps ``living`` up to date: the names of the nodes that must be alive.
     """
 
     def __init__(
-        self, stage: Stage, user: User, living: dict[str, None], tasks: TaskScope, not_returned: NotReturned
+        self,
+        testbed: Testbed,
+        user: User,
+        living: dict[str, None],
+        tasks: TaskScope,
+        not_returned: NotReturned,
     ) -> None:
-        self._stage = stage
+        self._testbed = testbed
         self._user = user
         self._living = living
         self._tasks = tasks
@@ -37,7 +42,7 @@ class Lives:
         """Do a step. Return why it was refused, or ""."""
         if not (isinstance(step, model.PauseStep) or (isinstance(step, model.KillStep) and step.lasts)):
             return await self._change(step)
-        until, earlier = self._stage.now() + step.lasts, self._away.get(step.subject)
+        until, earlier = self._testbed.now() + step.lasts, self._away.get(step.subject)
         self._away[step.subject] = step  # before the change: the run can be interrupted during it
         if refusal := await self._change(step):
             self._away.pop(step.subject, None)
@@ -61,15 +66,15 @@ class Lives:
             case model.KillStep():
                 self._living.pop(node, None)
                 self._user.node_ended(node)
-                await self._stage.kill(node)
+                await self._testbed.kill(node)
             case model.StartStep():
-                await self._stage.start(node)
+                await self._testbed.start(node)
                 self._living[node] = None
             case model.RestartStep():
                 self._user.node_ended(node)
-                await self._stage.restart(node)
+                await self._testbed.restart(node)
             case model.PauseStep():
-                await self._stage.pause(node)
+                await self._testbed.pause(node)
         return ""
 
     async def _change_container(self, step: model.LifeStep) -> str:
@@ -100,7 +105,7 @@ class Lives:
     # -- returning --------------------------------------------------------------------------------
 
     async def _return_at(self, step: model.KillStep | model.PauseStep, at: float) -> None:
-        await self._stage.sleep_until(at)
+        await self._testbed.sleep_until(at)
         if self._away.get(step.subject) is step:
             del self._away[step.subject]
             await self._return(step)
@@ -116,7 +121,7 @@ class Lives:
                     model.StartStep(at=step.at, node=step.node, container=step.container)
                 )
         elif step.node:
-            await self._stage.resume(step.node)
+            await self._testbed.resume(step.node)
         elif self._user.containers[step.container].node in self._living:
             outcome = await self._user.ask(step.container, "POST", "/unpause")
             is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from shoal.node.tasks import TaskScope
 from shoal.scenario.result import Outage, ServiceResult
-from shoal.scenario.testbed import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Testbed
 from shoal.scenario.user import User, ok
 
 LOOK_S = 0.25
@@ -58,9 +58,9 @@ def left_behind(service: ServiceResult, restart: str) -> str:
 class ProjectHistory:
     """Asks the hosts of a project regularly. ``say`` gets each change as a line of the story."""
 
-    def __init__(self, stage: Stage, user: User, say: Callable[[str], None]) -> None:
+    def __init__(self, testbed: Testbed, user: User, say: Callable[[str], None]) -> None:
         self.services: dict[str, ServiceResult] = {}
-        self._stage, self._user, self._say = stage, user, say
+        self._testbed, self._user, self._say = testbed, user, say
         self._following: dict[str, asyncio.Task[None]] = {}
 
     async def begin(self, tasks: TaskScope) -> None:
@@ -85,18 +85,18 @@ class ProjectHistory:
 
     async def _follow(self, node: str) -> None:
         while True:
-            await self._stage.sleep_until(self._stage.now() + LOOK_S)
+            await self._testbed.sleep_until(self._testbed.now() + LOOK_S)
             await self._look(node)
 
     async def _look(self, node: str) -> None:
-        asked = self._stage.now()
-        asking = asyncio.ensure_future(self._stage.request(node, "GET", "/containers/json?all=1"))
+        asked = self._testbed.now()
+        asking = asyncio.ensure_future(self._testbed.request(node, "GET", "/containers/json?all=1"))
         try:
             # A frozen host gets no second request, for each one holds a thread.
             await asyncio.wait([asking], timeout=ANSWER_S)
             if not asking.done():
                 self._record(node, Outcome(-1, ""), asked)
-            self._record(node, await asking, self._stage.now())
+            self._record(node, await asking, self._testbed.now())
         finally:
             asking.cancel()
 

@@ -18,7 +18,7 @@ from shoal.scenario.invariants.snapshot import SWARM, SwarmSnapshot
 from shoal.scenario.invariants.tables import Tables
 from shoal.scenario.invariants.views import Members, Views
 from shoal.scenario.step import Step
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import User
 
 PAUSE_S, PAUSE_S_MAX = 0.01, 0.1
@@ -84,8 +84,8 @@ class Recovery:
     ``living`` has the names of the nodes that must be alive; it can change.
     """
 
-    def __init__(self, stage: Stage, user: User, living: Collection[str]) -> None:
-        self._stage = stage
+    def __init__(self, testbed: Testbed, user: User, living: Collection[str]) -> None:
+        self._testbed = testbed
         self._user = user
         self._living = living
         self._convergence = Convergence()
@@ -95,8 +95,8 @@ class Recovery:
         tables = names = None
         pause_s = PAUSE_S
         while True:
-            begun = self._stage.now()
-            snapshot = await self._stage.snapshot()
+            begun = self._testbed.now()
+            snapshot = await self._testbed.snapshot()
             wrong_tables = self._convergence.tables(snapshot, self._living)
             wrong_names = self._convergence.names(snapshot)
             tables = None if wrong_tables else begun if tables is None else tables
@@ -104,9 +104,9 @@ class Recovery:
             reason = wrong_tables or wrong_names or await self._unreachable(snapshot)
             if not reason:
                 return RecoveryTimes(begun, tables, names)
-            if self._stage.now() + pause_s > deadline:
+            if self._testbed.now() + pause_s > deadline:
                 return RecoveryTimes(None, tables, names, reason)
-            await self._stage.sleep_until(self._stage.now() + pause_s)
+            await self._testbed.sleep_until(self._testbed.now() + pause_s)
             pause_s = min(PAUSE_S_MAX, 1.5 * pause_s)
 
     async def _unreachable(self, snapshot: SwarmSnapshot) -> str:

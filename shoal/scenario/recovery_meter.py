@@ -9,7 +9,7 @@ from shoal.scenario import model
 from shoal.scenario.descriptions import describe
 from shoal.scenario.recovery import LASTING, Recovery, end_of
 from shoal.scenario.result import Recovered
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 
 MEASURED_MAX = 20
 """With more faults, recovery from each is not measured: they overlap, and every look takes time."""
@@ -18,8 +18,10 @@ MEASURED_MAX = 20
 class RecoveryMeter:
     """Runs one measurement in the background for each disturbance."""
 
-    def __init__(self, scenario: model.Scenario, stage: Stage, recovery: Recovery, tasks: TaskScope) -> None:
-        self._scenario, self._stage, self._recovery, self._tasks = scenario, stage, recovery, tasks
+    def __init__(
+        self, scenario: model.Scenario, testbed: Testbed, recovery: Recovery, tasks: TaskScope
+    ) -> None:
+        self._scenario, self._testbed, self._recovery, self._tasks = scenario, testbed, recovery, tasks
         self._faults = sum(isinstance(step, LASTING) for step in scenario.timeline)
         self.recoveries: list[Recovered] = []
         self.measuring: list[asyncio.Task[None]] = []
@@ -36,13 +38,13 @@ class RecoveryMeter:
         if isinstance(step, (model.FaultStep, model.PauseStep)):
             return end_of(self._scenario.timeline, number) + began - step.at
         if isinstance(step, (model.StartStep, model.RestartStep)):
-            return self._stage.now()
+            return self._testbed.now()
         return None
 
     async def _measure(self, number: int, step: model.AnyStep, ends: float) -> None:
         """Measure how long the swarm needs to recover after the end of a disturbance."""
-        await self._stage.sleep_until(ends)
-        ended = self._stage.now()
+        await self._testbed.sleep_until(ends)
+        ended = self._testbed.now()
         recovery_times = await self._recovery.wait(ended + self._scenario.recovery)
 
         def after(moment: float | None) -> float | None:

@@ -6,7 +6,8 @@ from typing import Any
 
 import msgspec
 
-from shoal.judge.verdict import Finding, Line, Verdict
+from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Line as Line
 from shoal.scenario.fault_effects import FaultEffect
 
 SET_UP = "set-up"

@@ -14,27 +14,27 @@ from shoal.scenario.containers import ScenarioContainer, ScenarioTraffic
 from shoal.scenario.descriptions import describe
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.set_up import set_up
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.traffic import Traffic
 from shoal.scenario.user import User
 
 
-async def prepare(scenario: model.Scenario, stage: Stage) -> str:
+async def prepare(scenario: model.Scenario, testbed: Testbed) -> str:
     """Create all that a scenario has, and do its steps. Return what went wrong, or ""."""
-    if problem := await set_up(scenario, stage, User(stage)):
+    if problem := await set_up(scenario, testbed, User(testbed)):
         return problem
-    verdict = await do_steps(scenario.timeline, stage)
+    verdict = await do_steps(scenario.timeline, testbed)
     return next(iter([*(one.sentence for one in verdict.findings), *verdict.undecided]), "")
 
 
-async def find_containers(stage: Stage) -> tuple[User, dict[str, None]]:
+async def find_containers(testbed: Testbed) -> tuple[User, dict[str, None]]:
     """Return a user who knows all containers, whoever has made them; and the nodes that answer.
 
     Of containers with the same name, one that runs counts, and then the one on the first node.
     """
-    user, living = User(stage), dict[str, None]()
-    for node in stage.nodes():
-        listed = await stage.request(node, "GET", "/containers/json?all=1")
+    user, living = User(testbed), dict[str, None]()
+    for node in testbed.nodes():
+        listed = await testbed.request(node, "GET", "/containers/json?all=1")
         if listed.code != 200:
             continue
         living[node] = None
@@ -46,7 +46,7 @@ async def find_containers(stage: Stage) -> tuple[User, dict[str, None]]:
 
 
 async def do_steps(
-    steps: Sequence[model.AnyStep], stage: Stage, traffic: Sequence[ScenarioTraffic] = ()
+    steps: Sequence[model.AnyStep], testbed: Testbed, traffic: Sequence[ScenarioTraffic] = ()
 ) -> Verdict:
     """Do steps until one fails, while ``traffic`` flows.
 
@@ -55,27 +55,29 @@ async def do_steps(
     """
     problems: list[str] = []
     bugs: list[BaseException] = []
-    user, living = await find_containers(stage)
+    user, living = await find_containers(testbed)
     tasks = TaskScope(lambda _, error: bugs.append(error))
-    actions = Actions(stage, user, living, tasks, lambda _, text: problems.append(text))
+    actions = Actions(testbed, user, living, tasks, lambda _, text: problems.append(text))
     counts_drops = any(isinstance(step, model.ExpectStep) and (step.drops or step.no_drops) for step in steps)
-    expectations = Expectations(stage, user, living, dropped(await stage.snapshot()) if counts_drops else {})
-    requests = Traffic(stage, user, tasks, lambda what, text: problems.append(f"{what}: {text}"))
+    expectations = Expectations(
+        testbed, user, living, dropped(await testbed.snapshot()) if counts_drops else {}
+    )
+    requests = Traffic(testbed, user, tasks, lambda what, text: problems.append(f"{what}: {text}"))
     for number, spec in enumerate(traffic):
         tasks.start(requests.run(number, spec), f"traffic {number}")
-    begun = stage.now()
+    begun = testbed.now()
     try:
         for number, step in enumerate(steps):
-            await stage.sleep_until(begun + step.at)
+            await testbed.sleep_until(begun + step.at)
             if problem := await _do(number, step, actions, expectations):
-                return Verdict((Finding("step", problem, stage.now()),))
+                return Verdict((Finding("step", problem, testbed.now()),))
         verdict = await requests.finish()
     finally:
         await tasks.close()
         await actions.return_all()
         if bugs:
             raise bugs[0]
-    return Verdict(tuple(Finding("step", problem, stage.now()) for problem in problems[:1])) + verdict
+    return Verdict(tuple(Finding("step", problem, testbed.now()) for problem in problems[:1])) + verdict
 
 
 async def _do(number: int, step: model.AnyStep, actions: Actions, expectations: Expectations) -> str:

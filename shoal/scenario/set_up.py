@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from shoal.scenario.containers import ScenarioContainer
 from shoal.scenario.model import Scenario
 from shoal.scenario.swarm_user import SwarmUser
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import User, complaint, ok
 
 KNOWN_S = 10.0
@@ -24,28 +24,30 @@ StartProject = Callable[[User], Awaitable[str]]
 """Starts the services of a Compose project. Returns what went wrong, or ""."""
 
 
-async def set_up(scenario: Scenario, stage: Stage, user: User, project: StartProject | None = None) -> str:
+async def set_up(
+    scenario: Scenario, testbed: Testbed, user: User, project: StartProject | None = None
+) -> str:
     """Create everything. Return what went wrong, or ""."""
     return (
-        await _create_networks(scenario, stage, user)
+        await _create_networks(scenario, testbed, user)
         or (await project(user) if project else "")
         or await _run_containers(scenario, user)
-        or await _create_services(scenario, stage)
+        or await _create_services(scenario, testbed)
     )
 
 
-async def _create_networks(scenario: Scenario, stage: Stage, user: User) -> str:
+async def _create_networks(scenario: Scenario, testbed: Testbed, user: User) -> str:
     for name, network in scenario.networks.items():
-        everywhere = stage.nodes() if network.driver != "overlay" else stage.nodes()[:1]
+        everywhere = testbed.nodes() if network.driver != "overlay" else testbed.nodes()[:1]
         if network.ingress:  # there is always one
-            await user.remove_network(stage.nodes()[0], INGRESS)
+            await user.remove_network(testbed.nodes()[0], INGRESS)
         for node in network.on or everywhere:
             outcome = await user.create_network(node, name, network)
             if not ok(outcome):
                 return f"network {name} cannot be created on {node}: {complaint(outcome)}"
     # Changes arrive in order: a node that knows the last network knows all of them.
     shared = [name for name, network in scenario.networks.items() if network.driver == "overlay"]
-    if shared and (node := await _node_without(stage, user, shared[-1])):
+    if shared and (node := await _node_without(testbed, user, shared[-1])):
         return f"{node} does not know network {shared[-1]} after {KNOWN_S:g} s"
     return ""
 
@@ -59,19 +61,19 @@ async def _run_containers(scenario: Scenario, user: User) -> str:
     return ""
 
 
-async def _create_services(scenario: Scenario, stage: Stage) -> str:
+async def _create_services(scenario: Scenario, testbed: Testbed) -> str:
     """Create all services, and wait until their tasks run."""
-    swarm = SwarmUser(stage, stage.nodes())
+    swarm = SwarmUser(testbed, testbed.nodes())
     for name, service in scenario.services.items():
         outcome = await swarm.create_service(name, service)
         if not ok(outcome):
             return f"service {name} cannot be created: {complaint(outcome)}"
-    deadline = stage.now() + RUNNING_S
+    deadline = testbed.now() + RUNNING_S
     for name in scenario.services:
         while problem := await swarm.what_lacks(name):
-            if stage.now() > deadline:
+            if testbed.now() > deadline:
                 return f"service {name} does not run after {RUNNING_S:g} s: {problem}"
-            await stage.sleep_until(stage.now() + LOOK_S)
+            await testbed.sleep_until(testbed.now() + LOOK_S)
     return ""
 
 
@@ -93,12 +95,12 @@ def _independent(containers: Mapping[str, ScenarioContainer]) -> Iterator[dict[s
     yield some
 
 
-async def _node_without(stage: Stage, user: User, network: str) -> str:
+async def _node_without(testbed: Testbed, user: User, network: str) -> str:
     """Return a node that does not know a network in time, or ""."""
-    deadline = stage.now() + KNOWN_S
-    for node in stage.nodes():
+    deadline = testbed.now() + KNOWN_S
+    for node in testbed.nodes():
         while not await user.knows_network(node, network):
-            if stage.now() > deadline:
+            if testbed.now() > deadline:
                 return node
-            await stage.sleep_until(stage.now() + POLL_S)
+            await testbed.sleep_until(testbed.now() + POLL_S)
     return ""

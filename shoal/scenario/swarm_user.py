@@ -13,7 +13,7 @@ from shoal.scenario import swarm_steps as steps
 from shoal.scenario.service_body import service_body, update_spec
 from shoal.scenario.service_state import ServiceState, service_state
 from shoal.scenario.services import ScenarioService
-from shoal.scenario.testbed import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Testbed
 from shoal.scenario.user import ok
 
 ANSWER_S = 2.0
@@ -27,8 +27,8 @@ EXISTS = 409
 class SwarmUser:
     """Sends commands to a manager. ``living`` has the names of the nodes that are up; it can change."""
 
-    def __init__(self, stage: Stage, living: Collection[str]) -> None:
-        self._stage = stage
+    def __init__(self, testbed: Testbed, living: Collection[str]) -> None:
+        self._testbed = testbed
         self._living = living
 
     async def do(self, step: steps.SwarmStep) -> Outcome:
@@ -49,14 +49,14 @@ class SwarmUser:
                 path = f"/services/{quote(step.service)}"
                 return await self._change(manager, path, lambda spec: None, "&rollback=previous")
             case steps.RemoveServiceStep():
-                return await self._stage.request(manager, "DELETE", f"/services/{quote(step.service)}")
+                return await self._testbed.request(manager, "DELETE", f"/services/{quote(step.service)}")
             case steps.UpdateNodeStep():
                 return await self._change(
                     manager, f"/nodes/{quote(step.node)}", lambda spec: _update_node(spec, step)
                 )
             case steps.RemoveNodeStep():
                 force = "?force=1" if step.force else ""
-                return await self._stage.request(manager, "DELETE", f"/nodes/{quote(step.node)}{force}")
+                return await self._testbed.request(manager, "DELETE", f"/nodes/{quote(step.node)}{force}")
         raise AssertionError(f"{type(step).__name__} is no command")
 
     async def create_service(self, name: str, spec: ScenarioService, manager: str = "") -> Outcome:
@@ -65,14 +65,14 @@ class SwarmUser:
         secrets = {}
         for secret, text in spec.secrets.items():
             body = {"Name": secret, "Data": b64encode(text.encode()).decode()}
-            outcome = await self._stage.request(manager, "POST", "/secrets/create", body)
+            outcome = await self._testbed.request(manager, "POST", "/secrets/create", body)
             if outcome.code == EXISTS:
-                outcome = await self._stage.request(manager, "GET", f"/secrets/{quote(secret)}")
+                outcome = await self._testbed.request(manager, "GET", f"/secrets/{quote(secret)}")
             if not ok(outcome):
                 return outcome
             secrets[secret] = json.loads(outcome.text)["ID"]
         body = service_body(name, spec, secrets)
-        return await self._stage.request(manager, "POST", "/services/create", body)
+        return await self._testbed.request(manager, "POST", "/services/create", body)
 
     async def look(self, service: str) -> ServiceState | str:
         """Return how a service is; if nobody can tell, the reason."""
@@ -84,7 +84,7 @@ class SwarmUser:
             f"/tasks?filters={_filters(**of_service, **{'_up-to-date': {'true': True}})}",
             "/nodes",
         )
-        answers = [await self._stage.request(manager, "GET", path) for path in paths]
+        answers = [await self._testbed.request(manager, "GET", path) for path in paths]
         if not all(ok(answer) for answer in answers):
             return f"there is no service {service}, or {manager} does not answer"
         services, tasks, up_to_date, nodes = (json.loads(answer.text) for answer in answers)
@@ -103,24 +103,24 @@ class SwarmUser:
         for node in self._living:
             try:
                 async with asyncio.timeout(ANSWER_S):
-                    if ok(await self._stage.request(node, "GET", "/swarm")):
+                    if ok(await self._testbed.request(node, "GET", "/swarm")):
                         return node
             except TimeoutError:
                 continue
-        return self._stage.nodes()[0]
+        return self._testbed.nodes()[0]
 
     async def _change(
         self, manager: str, path: str, change: Callable[[dict[str, Any]], None], option: str = ""
     ) -> Outcome:
         """Read the spec of a service or node, change it, and write it; again if it has changed meanwhile."""
         for _ in range(TRIES):
-            outcome = await self._stage.request(manager, "GET", path)
+            outcome = await self._testbed.request(manager, "GET", path)
             if not ok(outcome):
                 return outcome
             found = json.loads(outcome.text)
             change(found["Spec"])
             version = f"?version={found['Version']['Index']}{option}"
-            outcome = await self._stage.request(manager, "POST", f"{path}/update{version}", found["Spec"])
+            outcome = await self._testbed.request(manager, "POST", f"{path}/update{version}", found["Spec"])
             if OUTDATED not in outcome.text:
                 break
         return outcome

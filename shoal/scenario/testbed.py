@@ -34,8 +34,8 @@ class Outcome:
     text: str
 
 
-class StageObserver(Protocol):
-    """Hears what happens on a stage."""
+class RunObserver(Protocol):
+    """Hears what happens on a testbed."""
 
     def snapshot(self, snapshot: SwarmSnapshot) -> None:
         """Something has changed, or some time has passed."""
@@ -101,7 +101,7 @@ class Hosts(Protocol):
         """Take down one member of the store's cluster for a time. Raises NotHere."""
 
 
-class Stage(Hosts, Protocol):
+class Testbed(Hosts, Protocol):
     """A world in which a scenario is played.
 
     Times are seconds since ``begin``; before it they mean nothing.
@@ -149,7 +149,7 @@ class Stage(Hosts, Protocol):
     def take_crashes(self) -> Verdict:
         """Return the crashes in tasks and callbacks of nodes since the last call."""
 
-    def watch(self, observer: StageObserver, *, closely: bool, each_change: bool = True) -> None:
+    def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
         """Show the observer what happens.
 
         ``closely``: hops and exchanges, if this world can; ``each_change``: a snapshot after each change.

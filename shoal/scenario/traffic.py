@@ -11,7 +11,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.commands import last_line
 from shoal.scenario.containers import ScenarioTraffic, ScenarioWatch
 from shoal.scenario.result import Answer, Sample
-from shoal.scenario.testbed import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Testbed
 from shoal.scenario.user import User
 
 OPEN_MAX = 64
@@ -43,11 +43,13 @@ class Traffic:
     ``lost(traffic, text)`` is called once when more requests get no answer than may.
     """
 
-    def __init__(self, stage: Stage, user: User, tasks: TaskScope, lost: Callable[[str, str], None]) -> None:
+    def __init__(
+        self, testbed: Testbed, user: User, tasks: TaskScope, lost: Callable[[str, str], None]
+    ) -> None:
         self.samples: list[Sample] = []
         self._report = lost
         self._lost: dict[int, int] = {}
-        self._stage = stage
+        self._testbed = testbed
         self._user = user
         self._tasks = tasks
         self._open: dict[int, dict[asyncio.Task[None], None]] = {}
@@ -59,7 +61,7 @@ class Traffic:
 
     async def run(self, number: int, spec: ScenarioTraffic) -> None:
         """Send requests until ``finish``."""
-        begun, count = self._stage.now(), 0
+        begun, count = self._testbed.now(), 0
         waiting = self._open[number] = {}
         if spec.may_lose is not None:
             self._limited[number] = spec
@@ -71,7 +73,7 @@ class Traffic:
                 waiting[task] = None
                 task.add_done_callback(waiting.pop)
             count += 1
-            await self._stage.sleep_until(begun + count * spec.every)
+            await self._testbed.sleep_until(begun + count * spec.every)
 
     async def finish(self) -> Verdict:
         """Send no more, and wait for the requests that `may_lose` counts. Return what is undecided."""
@@ -89,11 +91,11 @@ class Traffic:
         return Verdict(undecided=tuple(undecided))
 
     async def _ask(self, number: int, spec: ScenarioTraffic) -> None:
-        at = self._stage.now()
+        at = self._testbed.now()
         outcome = await self._outcome(spec)
         good = outcome.code == 0
         said = "" if good else last_line(outcome.text)[:SAID_MAX]
-        took_s, status = round(self._stage.now() - at, 9), http_status(said)
+        took_s, status = round(self._testbed.now() - at, 9), http_status(said)
         if len(self.samples) < SAMPLES_MAX:
             self.samples.append(
                 Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said, status=status)
@@ -124,10 +126,10 @@ class Traffic:
 class Watching:
     """Records the answers of all watched commands. ``say`` gets each new answer as a line of the story."""
 
-    def __init__(self, stage: Stage, user: User, say: Callable[[str], None]) -> None:
+    def __init__(self, testbed: Testbed, user: User, say: Callable[[str], None]) -> None:
         self.answers: list[Answer] = []
         """An answer is recorded when it differs from the one before it in this container."""
-        self._stage = stage
+        self._testbed = testbed
         self._user = user
         self._say = say
 
@@ -135,12 +137,12 @@ class Watching:
         """Run one command in one container without end."""
         before = None
         while len(self.answers) < ANSWERS_MAX:
-            at = self._stage.now()
+            at = self._testbed.now()
             outcome = await self._user.execute(container, spec.command, ANSWER_S)
             answer = last_line(outcome.text)[:ANSWER_LENGTH_MAX], outcome.code == 0
             if answer != before:
                 said, ok = before = answer
                 self.answers.append(Answer(watch=name, container=container, at=at, said=said, ok=ok))
                 self._say(f"{name} in {container}: {said}")
-            await self._stage.sleep_until(at + spec.every)
+            await self._testbed.sleep_until(at + spec.every)
         self._say(f"{name} in {container}: not watched any more, after {ANSWERS_MAX:,} changes of answers")

@@ -10,14 +10,14 @@ from shoal.node.model.reference import parse_reference
 from shoal.scenario.commands import Commands, PlacedContainer, last_line
 from shoal.scenario.container_body import container_body
 from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork
-from shoal.scenario.testbed import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Testbed
 
 
 class User(Commands):
     """The user of a scenario. It remembers where each container runs, and which ones should run now."""
 
-    def __init__(self, stage: Stage) -> None:
-        super().__init__(stage)
+    def __init__(self, testbed: Testbed) -> None:
+        super().__init__(testbed)
         self.ended_nodes: set[str] = set()
         """The nodes that were killed or restarted."""
 
@@ -36,30 +36,30 @@ class User(Commands):
             "Options": spec.options,
             "IPAM": {"Config": [block] if block else []},
         }
-        return await self._stage.request(node, "POST", "/networks/create", body)
+        return await self._testbed.request(node, "POST", "/networks/create", body)
 
     async def knows_network(self, node: str, name: str) -> bool:
         """Return whether `docker network inspect` finds a network on a node."""
-        return (await self._stage.request(node, "GET", f"/networks/{quote(name)}")).code == 200
+        return (await self._testbed.request(node, "GET", f"/networks/{quote(name)}")).code == 200
 
     async def remove_network(self, node: str, name: str) -> Outcome:
         """`docker network rm`."""
-        return await self._stage.request(node, "DELETE", f"/networks/{quote(name)}")
+        return await self._testbed.request(node, "DELETE", f"/networks/{quote(name)}")
 
     # -- containers -------------------------------------------------------------------------------
 
     async def run(self, name: str, spec: ScenarioContainer) -> Outcome:
         """`docker run -d --name`."""
         create = spec.on, "POST", f"/containers/create?name={quote(name)}", container_body(spec)
-        outcome = await self._stage.request(*create)
+        outcome = await self._testbed.request(*create)
         if outcome.code == 404 and complaint(outcome).startswith("No such image"):
             image = quote(str(parse_reference(spec.image)))
-            outcome = await self._stage.request(spec.on, "POST", f"/images/create?fromImage={image}")
+            outcome = await self._testbed.request(spec.on, "POST", f"/images/create?fromImage={image}")
             if ok(outcome):
                 error = json.loads(outcome.text.splitlines()[-1]).get("error")
-                outcome = Outcome(-1, error) if error else await self._stage.request(*create)
+                outcome = Outcome(-1, error) if error else await self._testbed.request(*create)
         if outcome.code == 201:
-            outcome = await self._stage.request(spec.on, "POST", f"/containers/{quote(name)}/start")
+            outcome = await self._testbed.request(spec.on, "POST", f"/containers/{quote(name)}/start")
         if ok(outcome):
             self.containers[name] = PlacedContainer(spec.on, spec, list(spec.joins))
         return outcome
@@ -72,7 +72,7 @@ class User(Commands):
     async def remove(self, name: str) -> Outcome:
         """`docker rm -f`."""
         node = self.containers.pop(name).node
-        return await self._stage.request(node, "DELETE", f"/containers/{quote(name)}?force=1")
+        return await self._testbed.request(node, "DELETE", f"/containers/{quote(name)}?force=1")
 
     async def connect(self, name: str, network: str) -> Outcome:
         """`docker network connect`."""
@@ -84,7 +84,7 @@ class User(Commands):
 
     async def _change_network(self, name: str, network: str, verb: str) -> Outcome:
         path = f"/networks/{quote(network)}/{verb}"
-        return await self._stage.request(self.containers[name].node, "POST", path, {"Container": name})
+        return await self._testbed.request(self.containers[name].node, "POST", path, {"Container": name})
 
     async def addresses(self, name: str) -> tuple[str, ...]:
         """Return a container's addresses; none if the container is unknown or its node does not answer."""
@@ -99,7 +99,7 @@ class User(Commands):
     async def ask(self, name: str, method: str, rest: str) -> Outcome:
         """Send a request about a container to its node; ``rest`` is the end of the path."""
         node = self.containers[name].node
-        return await self._stage.request(node, method, f"/containers/{quote(name)}{rest}")
+        return await self._testbed.request(node, method, f"/containers/{quote(name)}{rest}")
 
     def node_ended(self, node: str) -> None:
         """A node was killed or restarted. Only containers with a restart policy for this start again."""

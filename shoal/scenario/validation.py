@@ -36,7 +36,7 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
             yield ("place",), "it places the services of a project: add compose"
         yield from _Names(scenario).problems()
     yield from _times(scenario)
-    yield from _lives(scenario)
+    yield from _lifecycle(scenario)
     yield from _heals(scenario)
     yield from _in_no_world(scenario)
 
@@ -244,7 +244,7 @@ def _times(scenario: Scenario) -> Iterator[Problem]:
         yield ("lasts",), f"the scenario ends before its last step, which is at {before:g} s"
 
 
-def _lives(scenario: Scenario) -> Iterator[Problem]:
+def _lifecycle(scenario: Scenario) -> Iterator[Problem]:
     """Check that only running nodes are killed, and only dead nodes are started."""
     dead: set[str] = set()
     frozen_until: dict[str, float] = {}

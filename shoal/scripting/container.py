@@ -51,8 +51,8 @@ class Container:
         Directly after a ``run``, it first gives the other hosts a moment to hear of the new container.
         A container that does not run reaches nobody. Raises Refused if it has no ping, or may not use it.
         """
-        if self._session.stage.now() < self._session.known_at:
-            self._session.wait_for(self._session.stage.sleep_until(self._session.known_at))
+        if self._session.testbed.now() < self._session.known_at:
+            self._session.wait_for(self._session.testbed.sleep_until(self._session.known_at))
         outcome = self._session.wait_for(self._session.user.ping(self.name, to, timeout_s))
         if outcome.code in NO_PING or MAY_NOT_PING.search(outcome.text):
             raise Refused(f"{self.name} cannot ping: {last_line(outcome.text)}")

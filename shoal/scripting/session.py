@@ -1,4 +1,4 @@
-"""Does what a script wants on a stage, one thing after the other. Each call blocks until it is done."""
+"""Does what a script wants on a testbed, one thing after the other. Each call blocks until it is done."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from shoal.scenario.invariants.catalogue import checkers
 from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
 from shoal.scenario.start_check import failed_starts
-from shoal.scenario.testbed import NotHere, Stage
+from shoal.scenario.testbed import NotHere, Testbed
 from shoal.scenario.user import User, complaint
 from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
 from shoal.scripting.logs import LogLine, Logs, log_lines
@@ -56,19 +56,19 @@ class Refused(Exception):
 
 
 class Session:
-    """Runs steps, requests and coroutines on a stage. ``deeds`` are the last ones, in words."""
+    """Runs steps, requests and coroutines on a testbed. ``deeds`` are the last ones, in words."""
 
-    def __init__(self, stage: Stage, runner: asyncio.Runner, python: str = sys.executable) -> None:
+    def __init__(self, testbed: Testbed, runner: asyncio.Runner, python: str = sys.executable) -> None:
         """``python`` is the interpreter of simulated containers."""
-        self.stage = stage
+        self.testbed = testbed
         self._python = python
-        self.user = User(stage)
+        self.user = User(testbed)
         self.deeds: deque[LogLine] = deque(maxlen=DEEDS_MAX)
         self._runner = runner
         self._steps = 0
         self.known_at = 0.0
         """When the other hosts know the newest container."""
-        self.logs = Logs(lambda: self.wait_for(stage.output(others=True)))
+        self.logs = Logs(lambda: self.wait_for(testbed.output(others=True)))
         self.unchecked: set[str] = set()
         """The user's own programs, until the script has looked how they have ended."""
         self._crashed: BaseException | None = None
@@ -77,9 +77,9 @@ class Session:
         """What could not come back by itself. The next call raises Refused."""
         self._is_closed = False
         self._tasks = TaskScope(self._remember)
-        self._living = dict.fromkeys(stage.nodes())
+        self._living = dict.fromkeys(testbed.nodes())
         """Hosts that run; the actions keep it up to date."""
-        self._actions = Actions(stage, self.user, self._living, self._tasks, self._not_returned)
+        self._actions = Actions(testbed, self.user, self._living, self._tasks, self._not_returned)
 
     def wait_for(self, work: Awaitable[Value], *, ignores_crashes: bool = False) -> Value:
         """Run a coroutine to its end. Raises RuntimeError inside async functions, and after the end.
@@ -109,26 +109,26 @@ class Session:
 
     def sleep(self, seconds: float) -> None:
         """Let time pass."""
-        self.wait_for(self.stage.sleep_until(self.stage.now() + seconds))
+        self.wait_for(self.testbed.sleep_until(self.testbed.now() + seconds))
 
     def poll(self, look: Callable[[], Value | None], timeout_s: float, problem: str) -> Value:
         """Look again and again until there is an answer. Raises TimeoutError, which names the problem."""
-        deadline = self.stage.now() + timeout_s
+        deadline = self.testbed.now() + timeout_s
         while (answer := look()) is None:
-            if self.stage.now() >= deadline:
+            if self.testbed.now() >= deadline:
                 raise TimeoutError(f"{problem} after {timeout_s:g} s")
             self.sleep(POLL_S)
         return answer
 
     def note(self, deed: str, *, is_step: bool = False) -> None:
         """Remember what the script does now. A step comes before what it causes at the same moment."""
-        at = round(self.stage.now(), 6) - (MOMENT_S if is_step else 0.0)
+        at = round(self.testbed.now(), 6) - (MOMENT_S if is_step else 0.0)
         self.deeds.append(LogLine(max(at, self.deeds[-1].at) if self.deeds else at, "", deed))
 
     def journal(self) -> list[LogLine]:
         """Return the lines that are known, with what the script did and what is missing."""
-        printed = self.wait_for(self.stage.output(others=True), ignores_crashes=True)
-        gaps = (LogLine(self.stage.now(), "", str(gap)) for gap in printed.gaps)
+        printed = self.wait_for(self.testbed.output(others=True), ignores_crashes=True)
+        gaps = (LogLine(self.testbed.now(), "", str(gap)) for gap in printed.gaps)
         return sorted([*log_lines(printed.lines), *self.deeds, *gaps], key=lambda line: line.at)
 
     async def faults(self) -> tuple[FaultEffect, ...]:
@@ -143,11 +143,11 @@ class Session:
         """
         look = partial(self.wait_for, ignores_crashes=True)
         broken: list[Finding] = []
-        snapshot = look(self.stage.snapshot())
+        snapshot = look(self.testbed.snapshot())
         if snapshot.members:  # hosts that have formed swarms of their own use other stores
-            CheckerRunner(checkers(), broken.append, self.stage.now).snapshot(snapshot)
-        programs = look(self.stage.output()).programs if self.unchecked else ()
-        self._crashes += self.stage.take_crashes()
+            CheckerRunner(checkers(), broken.append, self.testbed.now).snapshot(snapshot)
+        programs = look(self.testbed.output()).programs if self.unchecked else ()
+        self._crashes += self.testbed.take_crashes()
         faults = look(self.faults())
         # Only a warning: a script can draw its faults at random, and then some are idle.
         for idle in [fault for fault in faults if fault.idle and not fault.unreached][:1]:
@@ -178,14 +178,14 @@ class Session:
             raise ValueError(
                 "expect works only in scenario files: in a script, use for example ping and wait_until"
             )
-        check_hosts([name for _, name in nodes_of(step)], self.stage.nodes())
+        check_hosts([name for _, name in nodes_of(step)], self.testbed.nodes())
         alone = model.Scenario(title="", timeline=(step,))
-        for _, reason in live_only(alone, "use shoal.live()") if self.stage.world == "simulated" else ():
+        for _, reason in live_only(alone, "use shoal.live()") if self.testbed.world == "simulated" else ():
             raise Refused(reason)
         for _, program in all_programs(alone):
             if not Path(program.files).is_dir():
                 raise ValueError(f'there is no folder "{program.files}" in {Path.cwd()}')
-            if self.stage.world == "simulated" and is_python(program):
+            if self.testbed.world == "simulated" and is_python(program):
                 require_jails(self._python)
         if isinstance(step, model.StartStep) and step.node in self._living:
             raise Refused(f"{step.node} runs already")
@@ -199,8 +199,8 @@ class Session:
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""
-        check_hosts([host], self.stage.nodes())
-        outcome = self.wait_for(self.stage.request(host, method, path, body))
+        check_hosts([host], self.testbed.nodes())
+        outcome = self.wait_for(self.testbed.request(host, method, path, body))
         if not 200 <= outcome.code < 300:
             raise Refused(complaint(outcome))
         return json.loads(outcome.text) if outcome.text.strip() else None
@@ -211,7 +211,7 @@ class Session:
             async with asyncio.timeout(SPREAD_S):
                 for host in tuple(self._living):
                     while not await self.user.knows_network(host, network):
-                        await self.stage.sleep_until(self.stage.now() + SPREAD_POLL_S)
+                        await self.testbed.sleep_until(self.testbed.now() + SPREAD_POLL_S)
 
     def heal(self) -> None:
         """End all faults and pauses now."""
@@ -223,11 +223,11 @@ class Session:
 
     def _remember(self, name: str, error: BaseException) -> None:
         self._crashed = error
-        finding = Finding("crash", f"{name} ended with {error!r}", self.stage.now(), subject=name)
+        finding = Finding("crash", f"{name} ended with {error!r}", self.testbed.now(), subject=name)
         self._crashes += Verdict((finding,))
 
     def _not_returned(self, step: model.LifeStep, text: str) -> None:
-        self._refusals.append(Finding("step", text, self.stage.now(), subject=describe(step)))
+        self._refusals.append(Finding("step", text, self.testbed.now(), subject=describe(step)))
 
     async def close(self) -> None:
         """End what still runs in the background."""

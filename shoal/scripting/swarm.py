@@ -29,24 +29,24 @@ class Swarm:
         """Random numbers for your script. They depend on the seed only, so a run can be repeated."""
 
     def __repr__(self) -> str:
-        return f"<Swarm of {len(self.hosts)} {self._session.stage.world} hosts, seed {self.seed}>"
+        return f"<Swarm of {len(self.hosts)} {self._session.testbed.world} hosts, seed {self.seed}>"
 
     @property
     def hosts(self) -> tuple[str, ...]:
         """The names of all hosts, whether they run or not."""
-        return self._session.stage.nodes()
+        return self._session.testbed.nodes()
 
     @property
     def is_simulated(self) -> bool:
         """Whether it runs on virtual time."""
-        return self._session.stage.world == "simulated"
+        return self._session.testbed.world == "simulated"
 
     # -- time -------------------------------------------------------------------------------------
 
     @property
     def now(self) -> float:
         """Seconds since the swarm was ready."""
-        return self._session.stage.now()
+        return self._session.testbed.now()
 
     def sleep(self, seconds: float) -> None:
         """Let time pass. In a simulated world this takes almost none of yours."""

@@ -13,7 +13,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.play import play as play_live
-from shoal.cluster.testbed.testbed import LiveStage
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.load import load
 from shoal.scenario.result import Result
 from shoal.scripting.session import Session, check_no_loop
@@ -22,7 +22,7 @@ from shoal.simulator.latencies import timing_of
 from shoal.simulator.loop import VirtualLoop
 from shoal.simulator.play import FORM_S, replayed
 from shoal.simulator.play import play as play_simulated
-from shoal.simulator.testbed import SimStage
+from shoal.simulator.testbed import SimulatedTestbed
 from shoal.simulator.world import World
 
 
@@ -58,11 +58,11 @@ def simulated(
 
         async def begin() -> tuple[World, Session]:
             world = World(seed, nodes, swarm=formed, timing=timing_of(seed), settings=settings)
-            stage = SimStage(world)
+            testbed = SimulatedTestbed(world)
             await world.__aenter__()
             await world.clock.sleep(FORM_S)
-            stage.begin()
-            return world, Session(stage, runner, str((settings or {}).get("python") or sys.executable))
+            testbed.begin()
+            return world, Session(testbed, runner, str((settings or {}).get("python") or sys.executable))
 
         async def end() -> None:
             await session.close()
@@ -92,16 +92,16 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
     try:
         with asyncio.Runner() as runner:
 
-            async def begin() -> tuple[LiveStage, Session]:
-                stage = await LiveStage(started, observes=False, is_new=not name).__aenter__()
-                stage.begin()
-                return stage, Session(stage, runner)
+            async def begin() -> tuple[LiveTestbed, Session]:
+                testbed = await LiveTestbed(started, observes=False, is_new=not name).__aenter__()
+                testbed.begin()
+                return testbed, Session(testbed, runner)
 
             async def end() -> None:
                 await session.close()
-                await stage.__aexit__(None, None, None)
+                await testbed.__aexit__(None, None, None)
 
-            stage, session = runner.run(begin())
+            testbed, session = runner.run(begin())
             try:
                 yield Swarm(session, seed)
                 session.verdict().require()

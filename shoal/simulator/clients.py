@@ -27,7 +27,7 @@ class EngineClients:
         self._waiting: dict[str, dict[asyncio.Task[Any], None]] = {}
 
     async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        """See Stage.request."""
+        """See Testbed.request."""
         return await self._as_client(node, self._request(node, method, path, body))
 
     async def _request(self, node: str, method: str, path: str, body: object) -> Outcome:
@@ -52,7 +52,7 @@ class EngineClients:
     async def execute(
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = TIMEOUT_S
     ) -> Outcome:
-        """See Stage.execute."""
+        """See Testbed.execute."""
         return await self._as_client(node, self._execute(node, container, command), timeout_s)
 
     async def _execute(self, node: str, container: str, command: tuple[str, ...]) -> Outcome:
@@ -67,7 +67,7 @@ class EngineClients:
         return Outcome(-1 if code is None else code, output.text)
 
     async def logs(self, node: str, container: str, lines: int) -> Outcome:
-        """See Stage.logs."""
+        """See Testbed.logs."""
         return await self._as_client(node, self._logs(node, container, lines))
 
     async def _logs(self, node: str, container: str, lines: int) -> Outcome:

@@ -22,7 +22,7 @@ INSTANT = Latency(0.0, 0.0)
 class Timing:
     """The latencies of one world."""
 
-    fabric: Latency = Latency()  # noqa: RUF009 - a frozen value
+    transport: Latency = Latency()  # noqa: RUF009 - a frozen value
     store: Latency = STORE
     """The round trip of each operation on the swarm's store."""
     news: Latency = INSTANT
@@ -37,7 +37,7 @@ def timing_of(seed: int) -> Timing:
         return Timing()
     rng = random.Random(f"{seed}/timing")
     return Timing(
-        fabric=_drawn(rng, 0.000_02, 0.005),
+        transport=_drawn(rng, 0.000_02, 0.005),
         store=_drawn(rng, 0.000_2, 0.02),
         news=_drawn(rng, 0.000_05, 0.05),
         steps_s=_logarithmic(rng, 0.001, 0.1),

@@ -28,7 +28,7 @@ from shoal.simulator import loop
 from shoal.simulator.kernel.runtime import require_jails
 from shoal.simulator.latencies import timing_of
 from shoal.simulator.messages import MessageLog
-from shoal.simulator.testbed import SimStage
+from shoal.simulator.testbed import SimulatedTestbed
 from shoal.simulator.world import World, WorldListener, random_numbers
 
 FORM_S = 1.0
@@ -41,8 +41,8 @@ ROUNDING_S = 1e-5
 """Times of failures are rounded: a run until a failure includes it."""
 
 
-AtEnd: TypeAlias = Callable[[SimStage], Awaitable[None]]
-Watch: TypeAlias = Callable[[World, SimStage], Coroutine[None, None, None]]
+AtEnd: TypeAlias = Callable[[SimulatedTestbed], Awaitable[None]]
+Watch: TypeAlias = Callable[[World, SimulatedTestbed], Coroutine[None, None, None]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +76,7 @@ def play(
 ) -> Played:
     """Play a scenario to its end, or until a moment. In that case, the result has the messages before it.
 
-    ``at_end`` gets the stage while the world still exists.
+    ``at_end`` gets the testbed while the world still exists.
     Raises NotHere if it needs a live cluster, Unavailable if this machine has no jails for its programs, and
     ConfigError for a wrong setting.
     """
@@ -125,7 +125,7 @@ class _Tracer(WorldListener):
     def __init__(self, world: World) -> None:
         self._log = world.log
         world.listeners.append(self)
-        world.fabric.taps.append(self._datagram_sent)
+        world.transport.taps.append(self._datagram_sent)
 
     def exchange_ended(self, exchange: Exchange) -> None:
         """See WorldListener."""
@@ -145,7 +145,7 @@ class _Tracer(WorldListener):
 async def _play(scenario: Scenario, seed: int, way: _Way) -> Played:
     timing = timing_of(seed)
     world = World(seed, scenario.nodes, timing=timing, settings=scenario.settings)
-    stage = SimStage(world)
+    testbed = SimulatedTestbed(world)
     messages = MessageLog(world) if way.until < math.inf else None
     log = world.log.telemetry("scenario")
 
@@ -158,21 +158,21 @@ async def _play(scenario: Scenario, seed: int, way: _Way) -> Played:
 
     if way.trace:
         _Tracer(world)
-    director = Director(scenario, stage, checkers(scenario.invariants), emit=log_and_emit, late=late)
+    director = Director(scenario, testbed, checkers(scenario.invariants), emit=log_and_emit, late=late)
     async with world:
         await world.clock.sleep(FORM_S)
-        watching = asyncio.create_task(way.watch(world, stage)) if way.watch else None
+        watching = asyncio.create_task(way.watch(world, testbed)) if way.watch else None
         result = await director.play(seed, way.until)
         if watching is not None:
             watching.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await watching
-        start = world.clock.now() - stage.now()
+        start = world.clock.now() - testbed.now()
         if messages is not None:
-            result = _with_messages(result, messages.until(way.until, start), stage.printed())
+            result = _with_messages(result, messages.until(way.until, start), testbed.printed())
         if way.at_end is not None:
-            await way.at_end(stage)
-        printed = tuple(stage.printed())
+            await way.at_end(testbed)
+        printed = tuple(testbed.printed())
         await world.end()
     result = _with_story(result, world, start)
     if result.verdict.findings or way.is_replay:

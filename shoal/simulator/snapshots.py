@@ -68,7 +68,7 @@ class WorldStateReader:
             frozen=tuple(name for name in world.hosts if world.is_frozen(name)),
             faults=tuple(fault for name, run in running for fault in _faults(name, run.agent)),
             keys=swarm.keys,
-            lost_datagrams=world.fabric.unaccounted,
+            lost_datagrams=world.transport.unaccounted,
             lease_s=max(host.config.lease_s for host in world.hosts.values()),
             leases=world.store.leases,
         )
@@ -91,7 +91,7 @@ class WorldStateReader:
             unaccounted=state.unaccounted + unaccounted_by_faults(run),
             has_secrets_of=tuple(_has_secrets_of(agent)),
             leaked_tasks=tuple(leaked_tasks(agent, state.running)),
-            keys=agent.swarm_ledger.view.revisions if agent.swarm_ledger.is_present else None,
+            keys=agent.swarm_cache.view.revisions if agent.swarm_cache.is_present else None,
         )
 
     def _segments(self, name: str, agent: Agent) -> Iterator[TablesSnapshot]:
@@ -161,7 +161,7 @@ def _has_secrets_of(agent: Agent) -> Iterator[str]:
 
 
 def _faults(node: str, agent: Agent) -> Iterator[FaultSnapshot]:
-    for listed in agent.faults.list(agent.seams.clock.now()):
+    for listed in agent.faults.list(agent.deps.clock.now()):
         yield fault_snapshot(node, listed)
 
 

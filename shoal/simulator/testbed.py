@@ -1,4 +1,4 @@
-"""Lets scenarios use a simulated world (Stage in shoal/scenario/testbed.py)."""
+"""Lets scenarios use a simulated world (Testbed in shoal/scenario/testbed.py)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from shoal.scenario.exchanges import Exchange
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.model import DiskStep
 from shoal.scenario.result import Line
-from shoal.scenario.testbed import NotHere, StageObserver
+from shoal.scenario.testbed import NotHere, RunObserver
 from shoal.scenario.transcript import Printed
 from shoal.simulator.clients import EngineClients
 from shoal.simulator.kernel.disk import DiskFault
@@ -36,7 +36,7 @@ class _WatchedWorld(WorldListener):
         self._world = world
         self._state = WorldStateReader(world)
         self._start = 0.0
-        self._observer: StageObserver | None = None
+        self._observer: RunObserver | None = None
         self._closely = self._each_change = False
         self._is_planned = False
         """A snapshot is taken at the end of this round of the loop."""
@@ -46,19 +46,19 @@ class _WatchedWorld(WorldListener):
         world.listeners.append(self)
 
     def begin(self) -> None:
-        """See Stage."""
+        """See Testbed."""
         self._start = self._world.clock.now()
 
     async def snapshot(self) -> SwarmSnapshot:
-        """See Stage."""
+        """See Testbed."""
         return self._state.read(self._world.clock.now() - self._start)
 
     def take_crashes(self) -> Verdict:
-        """See Stage."""
+        """See Testbed."""
         return self._world.log.crashes.take(self._start)
 
-    def watch(self, observer: StageObserver, *, closely: bool, each_change: bool = True) -> None:
-        """See Stage."""
+    def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
+        """See Testbed."""
         self._observer = observer
         self._closely = closely
         self._each_change = each_change
@@ -74,8 +74,8 @@ class _WatchedWorld(WorldListener):
         if (observer := self._observer) is None:
             return
         if len(self._world.hosts) <= SMALL:
-            for ledger in agent.ledgers.values():
-                ledger.listeners.append(lambda _: self._changed())
+            for cache in agent.caches.values():
+                cache.listeners.append(lambda _: self._changed())
         if self._closely:
             agent.switchboard.observers.add(lambda *moved: observer.hop(node, Hop(*moved)))
 
@@ -91,7 +91,7 @@ class _WatchedWorld(WorldListener):
         return list(self._transcript.read(self._start, self._world.clock.now()).lines)
 
     async def output(self, *, others: bool = False) -> Printed:
-        """See Stage. Nobody else uses a simulated world."""
+        """See Testbed. Nobody else uses a simulated world."""
         return self._transcript.read(self._start, self._world.clock.now())
 
     def _changed(self) -> None:
@@ -100,12 +100,12 @@ class _WatchedWorld(WorldListener):
             self._is_planned = True
             self._world.loop.call_soon(self._show, self._observer, context=NO_NODE.context)
 
-    def _show(self, observer: StageObserver) -> None:
+    def _show(self, observer: RunObserver) -> None:
         self._is_planned = False
         observer.snapshot(self._state.read(self._world.clock.now() - self._start))
 
 
-class SimStage(_WatchedWorld, EngineClients):
+class SimulatedTestbed(_WatchedWorld, EngineClients):
     """Controls the nodes of a simulated world."""
 
     world = "simulated"
@@ -115,47 +115,47 @@ class SimStage(_WatchedWorld, EngineClients):
         EngineClients.__init__(self, world)
 
     def now(self) -> float:
-        """See Stage."""
+        """See Testbed."""
         return round(self._world.clock.now() - self._start, 9)
 
     async def sleep_until(self, at: float) -> None:
-        """See Stage."""
+        """See Testbed."""
         await self._world.clock.sleep(max(0.0, at + self._start - self._world.clock.now()))
 
     def nodes(self) -> tuple[str, ...]:
-        """See Stage."""
+        """See Testbed."""
         return tuple(self._world.hosts)
 
     async def kill(self, node: str) -> None:
-        """See Stage."""
+        """See Testbed."""
         await self._world.kill(node)
         self._transcript.node_ended(node, self._world.clock.now())
         self.hang_up(node)
         self._changed()
 
     async def start(self, node: str) -> None:
-        """See Stage."""
+        """See Testbed."""
         await self._world.start(node)
 
     async def restart(self, node: str) -> None:
-        """See Stage."""
+        """See Testbed."""
         await self._world.stop(node)
         self.hang_up(node)
         self._changed()
         await self._world.start(node)
 
     async def pause(self, node: str) -> None:
-        """See Stage."""
+        """See Testbed."""
         self._world.freeze(node)
         self._changed()
 
     async def resume(self, node: str) -> None:
-        """See Stage. If the node was killed in the meantime, nothing happens."""
+        """See Testbed. If the node was killed in the meantime, nothing happens."""
         self._world.thaw(node)
         self._changed()
 
     async def inject(self, node: str, injection: Injection) -> str:
-        """See Stage."""
+        """See Testbed."""
         agent, warning = self._world.hosts[node].agent, ""
         if agent is not None:
             fault = agent.faults.inject(injection, self._world.clock.now())
@@ -164,7 +164,7 @@ class SimStage(_WatchedWorld, EngineClients):
         return warning
 
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
-        """See Stage."""
+        """See Testbed."""
         now = self._world.clock.now()
         for host in self._world.hosts.values():
             if not ids:
@@ -175,12 +175,12 @@ class SimStage(_WatchedWorld, EngineClients):
         self._changed()
 
     async def fault_counts(self, node: str) -> Sequence[FaultCount]:
-        """See Stage."""
+        """See Testbed."""
         agent = self._world.hosts[node].agent
         return () if agent is None else agent.faults.counts(self._world.clock.now())
 
     async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
-        """See Stage."""
+        """See Testbed."""
         disk = self._world.hosts[node].disk
         fault = DiskFault(step.container, step.delay, step.full)
         disk.faults[fault] = None
@@ -188,5 +188,5 @@ class SimStage(_WatchedWorld, EngineClients):
         return lambda: fault.hits
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
-        """See Stage."""
+        """See Testbed."""
         raise NotHere("the simulated store has no members that can be lost")

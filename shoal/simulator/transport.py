@@ -53,7 +53,7 @@ class Latency:
 
 
 @dataclass(slots=True, eq=False)
-class FabricNode:
+class TransportNode:
     """One node on the fabric.
 
     It handles what arrives in ``context``, which marks its tasks (task_owner.py).
@@ -98,7 +98,7 @@ class Order:
         return arrives
 
 
-class Fabric:
+class Transport:
     """Connects the simulated nodes by their underlay addresses."""
 
     def __init__(self, clock: Clock, rng: random.Random, latency: Latency | None = None) -> None:
@@ -113,20 +113,20 @@ class Fabric:
         self._clock = clock
         self._rng = rng
         self._latency = latency or Latency()
-        self._nodes: dict[str, FabricNode] = {}
+        self._nodes: dict[str, TransportNode] = {}
         self.order = Order(clock)
 
-    def underlay(self, address: str) -> FabricUnderlay:
+    def underlay(self, address: str) -> SimulatedUnderlay:
         """Return the Underlay of the node with this address."""
-        return FabricUnderlay(self, address)
+        return SimulatedUnderlay(self, address)
 
-    def control(self, address: str) -> FabricControl:
+    def control(self, address: str) -> SimulatedControl:
         """Return the Control of the node with this address."""
-        return FabricControl(self, address)
+        return SimulatedControl(self, address)
 
     def connect(self, address: str, context: Context) -> None:
         """Add a node. It handles what arrives in this context."""
-        self._nodes[address] = FabricNode(context)
+        self._nodes[address] = TransportNode(context)
 
     def disconnect(self, address: str) -> None:
         """Remove a node. Datagrams that wait for it are lost."""
@@ -135,7 +135,7 @@ class Fabric:
             self.nobody_there += len(node.waiting)
             node.lost.set()
 
-    def _node(self, address: str) -> FabricNode:
+    def _node(self, address: str) -> TransportNode:
         if address not in self._nodes:
             self.connect(address, copy_context())
         return self._nodes[address]
@@ -191,13 +191,13 @@ class Fabric:
         else:
             self._deliver(node, channel, source, datagram)
 
-    def _deliver(self, node: FabricNode, channel: Channel, source: str, datagram: bytes) -> None:
+    def _deliver(self, node: TransportNode, channel: Channel, source: str, datagram: bytes) -> None:
         assert node.receive is not None
         self.arrived += 1
         node.context.run(node.receive, channel, source, datagram)
 
     def _buffer(
-        self, node: FabricNode, channel: Channel, source: str, destination: str, datagram: bytes
+        self, node: TransportNode, channel: Channel, source: str, destination: str, datagram: bytes
     ) -> None:
         taken = node.waiting_bytes.get(channel, 0) + len(datagram) + DATAGRAM_OVERHEAD_BYTES
         if taken > SOCKET_BUFFER_BYTES:
@@ -215,7 +215,7 @@ class Fabric:
 
     # -- calls ------------------------------------------------------------------------------------
 
-    async def call(self, address: str, timeout_s: float) -> FabricNode:
+    async def call(self, address: str, timeout_s: float) -> TransportNode:
         """Wait for the time that a request takes, and return the node.
 
         Raises Unreachable if it does not answer.
@@ -228,11 +228,11 @@ class Fabric:
         return node
 
 
-class FabricUnderlay:
+class SimulatedUnderlay:
     """Connects one node to the fabric (Underlay in node/interfaces.py), and counts its datagrams."""
 
-    def __init__(self, fabric: Fabric, address: str) -> None:
-        self._fabric = fabric
+    def __init__(self, transport: Transport, address: str) -> None:
+        self._transport = transport
         self._address = address
         self._gone = False
         self.sent = 0
@@ -246,7 +246,7 @@ class FabricUnderlay:
         """See node/interfaces.py."""
         if self._gone:
             return False
-        taken = self._fabric.carry(channel, self._address, destination, bytes(datagram))
+        taken = self._transport.carry(channel, self._address, destination, bytes(datagram))
         self.sent += taken
         return taken
 
@@ -257,26 +257,26 @@ class FabricUnderlay:
             self.arrived += 1
             receive(channel, source, datagram)
 
-        self._fabric.attach_receiver(self._address, count)
+        self._transport.attach_receiver(self._address, count)
 
 
-class FabricControl:
+class SimulatedControl:
     """Makes the calls of one node (Control in node/interfaces.py). An address is "underlay address:port"."""
 
-    def __init__(self, fabric: Fabric, address: str) -> None:
-        self._fabric = fabric
+    def __init__(self, transport: Transport, address: str) -> None:
+        self._transport = transport
         self._address = address
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
         """See node/interfaces.py."""
-        node = await self._fabric.call(_host(address), timeout_s)
+        node = await self._transport.call(_host(address), timeout_s)
         assert node.answers is not None
         node.context.run(node.answers.probed, sender)
-        return 2 * self._fabric.delay_s()
+        return 2 * self._transport.delay_s()
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
         """See node/interfaces.py."""
-        node = await self._fabric.call(_host(address), timeout_s)
+        node = await self._transport.call(_host(address), timeout_s)
         assert node.answers is not None
         return node.context.run(node.answers.announced, sender, revision)
 
@@ -284,7 +284,7 @@ class FabricControl:
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
         """See node/interfaces.py."""
-        node = await self._fabric.call(_host(address), timeout_s)
+        node = await self._transport.call(_host(address), timeout_s)
         assert node.answers is not None
         pieces = node.context.run(node.answers.log_asked, sender, wanted)
         async with aclosing(pieces):
@@ -293,14 +293,14 @@ class FabricControl:
 
     def serve(self, answers: ControlHandler) -> None:
         """See node/interfaces.py."""
-        self._fabric.attach_answers(self._address, answers)
+        self._transport.attach_answers(self._address, answers)
 
 
 def _host(address: str) -> str:
     return address.rpartition(":")[0] or address
 
 
-async def _while_there(node: FabricNode, answer: Awaitable[Answer]) -> Answer:
+async def _while_there(node: TransportNode, answer: Awaitable[Answer]) -> Answer:
     """Wait for a further answer of a node. Raises Unreachable if the node goes down meanwhile."""
     waiting = asyncio.ensure_future(answer)
     lost = asyncio.ensure_future(node.lost.wait())

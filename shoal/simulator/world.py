@@ -25,7 +25,7 @@ from shoal.kvstore.memory import MemoryCluster, MemoryStore
 from shoal.node.agent import Agent
 from shoal.node.api.http import Request, Response
 from shoal.node.config import Neighbor, NodeConfig
-from shoal.node.dependencies import Interceptors, Seams
+from shoal.node.dependencies import Dependencies, Interceptors
 from shoal.node.interfaces import NoOutside, Outside
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.tasks import bug_fields
@@ -41,7 +41,7 @@ from shoal.simulator.shared_views import SharedViews
 from shoal.simulator.store import DelayedStore
 from shoal.simulator.swarm_stores import GIVEN, AllStores, SimulatedStores
 from shoal.simulator.task_owner import TaskOwner, new_owner, owner_of
-from shoal.simulator.transport import Fabric, FabricUnderlay
+from shoal.simulator.transport import SimulatedUnderlay, Transport
 
 Result = TypeVar("Result")
 
@@ -84,7 +84,7 @@ class Run:
     owner: TaskOwner
     session: MemoryStore
     """Its session with the swarm's store."""
-    underlay: FabricUnderlay
+    underlay: SimulatedUnderlay
     stores: SimulatedStores
 
 
@@ -112,8 +112,8 @@ class Host:
 class World:
     """Starts, stops and freezes the agents of a simulated swarm.
 
-    Use it as an async context manager inside shoal.simulator.loop.run. ``settings`` are settings of every node as
-    text. Raises ConfigError for a wrong setting.
+    Use it as an async context manager inside shoal.simulator.loop.run. ``settings`` are settings of every
+    node as text. Raises ConfigError for a wrong setting.
     """
 
     def __init__(
@@ -134,7 +134,7 @@ class World:
         self.clock = VirtualClock(loop)
         self.log = EventLog(self.clock.now)
         loop.set_exception_handler(partial(_report_bug, self.log))
-        self.fabric = Fabric(self.clock, random_numbers(seed, "fabric"), self.timing.fabric)
+        self.transport = Transport(self.clock, random_numbers(seed, "fabric"), self.timing.transport)
         self.plugins = SimulatedPlugins(self.clock)
         self.store = MemoryCluster(self.clock.now)
         self.stores = AllStores(self.clock.now, self.store)
@@ -186,14 +186,14 @@ class World:
         assert host.run is None, f"{name} is up already"
         host.starts += 1
         owner = new_owner(name)
-        self.fabric.connect(host.config.underlay_address, owner.context)
+        self.transport.connect(host.config.underlay_address, owner.context)
         session = self.store.session(name)
-        underlay = self.fabric.underlay(host.config.underlay_address)
+        underlay = self.transport.underlay(host.config.underlay_address)
         stores = _swarm_stores(self, host, owner)
-        seams = self._seams(host, owner, session, underlay, stores)
+        deps = self._dependencies(host, owner, session, underlay, stores)
         rng = random_numbers(self.seed, f"{name}/{host.starts}")
-        agent = Agent(host.config, seams, rng)
-        self.fabric.order.follow(agent.faults)
+        agent = Agent(host.config, deps, rng)
+        self.transport.order.follow(agent.faults)
         host.run = Run(agent, owner, session, underlay, stores)
         for listener in self.listeners:
             listener.agent_created(name, agent)
@@ -213,14 +213,14 @@ class World:
         for listener in self.listeners:
             listener.exchange_ended(exchange)
 
-    def _seams(
+    def _dependencies(
         self,
         host: Host,
         owner: TaskOwner,
         session: MemoryStore,
-        underlay: FabricUnderlay,
+        underlay: SimulatedUnderlay,
         stores: SimulatedStores,
-    ) -> Seams:
+    ) -> Dependencies:
         name = host.config.name
 
         def aborted(container: str, reason: str) -> None:
@@ -228,11 +228,11 @@ class World:
                 listener.program_aborted(container, reason)
 
         with_python = partial(VirtualTimeRuntime, disk=host.disk, python=host.config.python, aborted=aborted)
-        return Seams(
+        return Dependencies(
             outside=host.outside,
             clock=NodeClock(self.loop, owner),
             underlay=underlay,
-            control=self.fabric.control(host.config.underlay_address),
+            control=self.transport.control(host.config.underlay_address),
             store=stores.delayed(session) if host.config.store else None,
             own=host.own.session(name),
             telemetry=self.log.telemetry(name),
@@ -256,7 +256,7 @@ class World:
         self.thaw(name)
         host.run = None
         await self._start_task(run.owner, run.agent.stop())
-        self.fabric.disconnect(host.config.underlay_address)
+        self.transport.disconnect(host.config.underlay_address)
 
     async def kill(self, name: str) -> None:
         """End the agent of a node as SIGKILL does: it informs nobody, and releases nothing."""
@@ -266,7 +266,7 @@ class World:
         run.underlay.fall_silent()
         self.thaw(name)
         host.run = None
-        self.fabric.disconnect(host.config.underlay_address)
+        self.transport.disconnect(host.config.underlay_address)
         await self._start_task(run.owner, run.agent.stop(graceful=False))
         host.disk.power_failed(random_numbers(self.seed, f"{name}/{host.starts}/disk"))
 
@@ -275,13 +275,13 @@ class World:
     def freeze(self, name: str) -> None:
         """Freeze a node as SIGSTOP does: nothing runs, its socket buffers fill, its lease expires."""
         self.loop.freeze(self.running(name).owner)
-        self.fabric.freeze(self.hosts[name].config.underlay_address)
+        self.transport.freeze(self.hosts[name].config.underlay_address)
 
     def thaw(self, name: str) -> None:
         """Continue a frozen node as SIGCONT does: it reads its sockets, and timers that are due fire."""
         if self.is_frozen(name):
             self.loop.thaw(self.running(name).owner)
-            self.fabric.thaw(self.hosts[name].config.underlay_address)
+            self.transport.thaw(self.hosts[name].config.underlay_address)
 
     def is_frozen(self, name: str) -> bool:
         """Return whether a node is frozen. A node that is down is not."""

@@ -23,7 +23,7 @@ from shoal.scenario.fork import forks_of
 from shoal.scenario.model import ExpectStep, Scenario
 from shoal.scenario.recovery import last_end
 from shoal.scenario.result import Result
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.simulator.play import play_watched
 from shoal.simulator.world import World
 from shoal.web.journal import Journal
@@ -57,7 +57,7 @@ def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]
     lasts_s = max(scenario.lasts, last_end(scenario.timeline), *(step.at for step in scenario.timeline))
     tick_s = max(TICK_S, (lasts_s + scenario.recovery) * scenario.nodes / ANSWERS_MAX)
 
-    async def watch(world: World, stage: Stage) -> None:
+    async def watch(world: World, testbed: Testbed) -> None:
         onlooker = _Onlooker(world, recording.journal)
         try:
             while True:
@@ -65,7 +65,7 @@ def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]
                 await world.clock.sleep(tick_s)
         finally:
             onlooker.look(is_last=True)
-            recording.origin = world.clock.now() - stage.now()
+            recording.origin = world.clock.now() - testbed.now()
 
     return recording, play_watched(scenario, seed, watch)
 
@@ -104,7 +104,7 @@ class _Onlooker:
 
 @contextlib.asynccontextmanager
 async def recorded_live(
-    recording: Recording, scenario: Scenario, name: str, stage: Stage
+    recording: Recording, scenario: Scenario, name: str, testbed: Testbed
 ) -> AsyncIterator[None]:
     """Record a live cluster during the context. Packets are left alone where their speed is measured."""
     from shoal.web.collector import Gatherer  # gRPC is slow to import
@@ -115,7 +115,7 @@ async def recorded_live(
     try:
         yield
     finally:
-        recording.origin = gatherer.now - stage.now()
+        recording.origin = gatherer.now - testbed.now()
         gathering.cancel()
         await asyncio.wait([gathering])
         recording.journal.set("unseen", "all", None)

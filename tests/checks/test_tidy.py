@@ -33,10 +33,10 @@ ALLOWED: dict[str, str] = {
     "node/edge/grpc/client.py: NodeClient has methods": "one for each call in proto/",
     "node/stack/sandbox.py: Sandbox has methods": "one for each way to open a socket",
     "shoal/cluster/testbed/play.py: play has parameters": "four of them are optional callbacks",
-    "shoal/simulator/kernel/runtime.py: VirtualTimeRuntime.__init__ has parameters": "four as for every runtime",
+    "shoal/simulator/kernel/runtime.py: VirtualTimeRuntime.__init__ has parameters": "as every runtime",
     "shoal/simulator/shim/sockets.py: Socket has methods": "those of socket.socket",
     "shoal/simulator/shim/descriptors.py: stream has parameters": "those of io.open",
-    "tests/node/api/memory_containers.py: MemoryContainers has methods": "the twin of one protocol with 13 verbs",
+    "tests/node/api/memory_containers.py: MemoryContainers has methods": "its protocol has 13",
 }
 """Why a complaint may stand, by the complaint without figures: "node/x.py: Class.method has lines"."""
 

@@ -61,9 +61,9 @@ class Bench:
 
     def counts(self) -> Counter[str]:
         """The counts of the last fault, on all nodes."""
-        stage, total = self.swarm._session.stage, Counter[str]()
+        testbed, total = self.swarm._session.testbed, Counter[str]()
         for node in self.swarm.hosts:
-            for one in self.swarm.wait_for(stage.fault_counts(node)):
+            for one in self.swarm.wait_for(testbed.fault_counts(node)):
                 if one.id == self._fault:
                     total.update(hits=one.hits, matched=one.matched, own_hits=one.own_hits)
         return total

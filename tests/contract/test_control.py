@@ -15,7 +15,7 @@ from shoal.node.chaos.control import Unanswered
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.control import GrpcControl
 from shoal.node.interfaces import Control, Unreachable
-from shoal.simulator.transport import Fabric
+from shoal.simulator.transport import Transport
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import serving
 
@@ -68,14 +68,14 @@ class Pair:
 
 
 @asynccontextmanager
-async def fabric_pair() -> AsyncIterator[Pair]:
+async def transport_pair() -> AsyncIterator[Pair]:
     """Two nodes on the simulated fabric."""
-    fabric = Fabric(SystemClock(), random.Random(1))
+    transport = Transport(SystemClock(), random.Random(1))
 
     async def stop() -> None:
-        fabric.disconnect("10.99.0.2")
+        transport.disconnect("10.99.0.2")
 
-    yield Pair(fabric.control("10.99.0.1"), fabric.control("10.99.0.2"), "10.99.0.2:2377", stop)
+    yield Pair(transport.control("10.99.0.1"), transport.control("10.99.0.2"), "10.99.0.2:2377", stop)
 
 
 @asynccontextmanager
@@ -89,7 +89,7 @@ async def grpc_pair() -> AsyncIterator[Pair]:
         await asking.close()
 
 
-@pytest.fixture(params=[fabric_pair, grpc_pair], ids=["fabric", "grpc"])
+@pytest.fixture(params=[transport_pair, grpc_pair], ids=["fabric", "grpc"])
 async def pair(request: pytest.FixtureRequest) -> AsyncIterator[Pair]:
     """A pair of each kind."""
     opened: AbstractAsyncContextManager[Pair] = request.param()

@@ -22,7 +22,7 @@ from shoal.kvstore.store import (
 )
 from tests.support.store_benches import Bench
 
-PATIENCE_S = 10.0
+TIMEOUT_S = 10.0
 
 
 async def put(store: Store, key: str, value: bytes = b"", lease: int = 0) -> int:
@@ -172,7 +172,7 @@ async def test_a_lease_takes_its_keys_along_when_it_ends(bench: Bench) -> None:
     item = await bench.other.get("leased")
     assert item is not None
     assert item.lease == lease
-    async with asyncio.timeout(PATIENCE_S), bench.other.watch("", revision + 1) as batches:
+    async with asyncio.timeout(TIMEOUT_S), bench.other.watch("", revision + 1) as batches:
         assert await anext(batches) == Batch(revision + 1, (Event("leased", None),))
     assert await bench.other.get("leased") is None
     with pytest.raises(LeaseExpired, match=f"{lease:x}"):

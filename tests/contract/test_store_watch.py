@@ -15,7 +15,7 @@ from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Delete, Event, KeyValue, Put, Store, Transaction
 from tests.support.store_benches import Bench
 
-PATIENCE_S = 10.0
+TIMEOUT_S = 10.0
 Item = TypeVar("Item")
 
 
@@ -26,7 +26,7 @@ async def commit(store: Store, *operations: Put | Delete) -> int:
 
 async def take(source: AsyncIterator[Item], count: int) -> list[Item]:
     """The next few things that come."""
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         return [await anext(source) for _ in range(count)]
 
 

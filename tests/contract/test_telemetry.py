@@ -24,7 +24,7 @@ from shoal.node.model.telemetry import TelemetryEvent
 from shoal.simulator.event_log import EventLog
 from tests.support.real_broker import running_broker, subscribed
 from tests.support.rpc_nodes import Told
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 Heard = list[tuple[str, dict[str, str]]]
 
@@ -76,7 +76,7 @@ async def mqtt_bench(kind: str, directory: Path) -> AsyncIterator[Bench]:
 
             async def hear(count: int) -> Heard:
                 heard: Heard = []
-                async with asyncio.timeout(PATIENCE_S):
+                async with asyncio.timeout(TIMEOUT_S):
                     while len(heard) < count:
                         message = await anext(reader.messages)
                         assert isinstance(message.payload, bytes)

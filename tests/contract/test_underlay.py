@@ -13,9 +13,9 @@ import pytest
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
 from shoal.node.interfaces import Channel, Underlay
-from shoal.simulator.transport import Fabric
+from shoal.simulator.transport import Transport
 from tests.support.addresses import free_port, some_address
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 
 @dataclass(frozen=True)
@@ -40,18 +40,18 @@ class Inbox:
 
     async def until(self, count: int) -> list[tuple[Channel, str, bytes]]:
         """Everything, once there are so many."""
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while len(self.arrived) < count:
                 self._more.clear()
                 await self._more.wait()
         return self.arrived
 
 
-def fabric_nodes() -> list[Node]:
+def transport_nodes() -> list[Node]:
     """Two nodes on the simulated fabric."""
-    fabric = Fabric(SystemClock(), random.Random(1))
+    transport = Transport(SystemClock(), random.Random(1))
     return [
-        Node(address, fabric.underlay(address), lambda address=address: fabric.disconnect(address))  # type: ignore[misc]
+        Node(address, transport.underlay(address), lambda address=address: transport.disconnect(address))  # type: ignore[misc]
         for address in ("10.99.0.1", "10.99.0.2")
     ]
 
@@ -67,7 +67,7 @@ def udp_nodes() -> list[Node]:
     return nodes
 
 
-@pytest.fixture(params=[fabric_nodes, udp_nodes], ids=["fabric", "udp"])
+@pytest.fixture(params=[transport_nodes, udp_nodes], ids=["fabric", "udp"])
 async def nodes(request: pytest.FixtureRequest) -> Iterator[list[Node]]:
     """Two nodes of each kind."""
     opened = request.param()

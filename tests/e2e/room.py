@@ -17,7 +17,7 @@ from pathlib import Path
 
 from tests.support.waiting import wait_until
 
-PATIENCE_S = 30.0
+TIMEOUT_S = 30.0
 PROGRAMS = Path(sys.executable).parent
 
 
@@ -38,12 +38,12 @@ class Program:
 
     def end(self) -> str:
         """Wait for its end; its last line."""
-        self.process.wait(PATIENCE_S)
+        self.process.wait(TIMEOUT_S)
         return self.log.read_text().strip().splitlines()[-1]
 
     def all(self) -> str:
         """Wait for its end; everything that it said."""
-        self.process.wait(PATIENCE_S)
+        self.process.wait(TIMEOUT_S)
         return self.log.read_text()
 
 

@@ -1,4 +1,4 @@
-"""`shoal chaos` between real containers holds on every path. tests/node/chaos/test_paths.py has all of them."""
+"""`shoal chaos` between real containers holds on every path. tests/node/chaos/test_paths.py has them all."""
 
 from __future__ import annotations
 

@@ -151,13 +151,13 @@ def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: D
 @pytest.mark.exhaustive
 def test_a_fabric_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Cluster) -> None:
     grows("direct")
-    fabric = existing(NAME).fabric_process
-    assert send_signal(fabric, signal.SIGSTOP)  # as on a machine that is overloaded
+    fast_path = existing(NAME).fabric_process
+    assert send_signal(fast_path, signal.SIGSTOP)  # as on a machine that is overloaded
     try:
         told = shoal("chaos", "partition", "node-1", "node-2", "--plane", "data", "--name", NAME)
         listed = shoal("chaos", "list", "--json", "--name", NAME)
     finally:
-        assert send_signal(fabric, signal.SIGCONT)
+        assert send_signal(fast_path, signal.SIGCONT)
     assert (told.returncode, told.stdout) == (1, "")
     assert "node-1: the kernel still forwards packets past this fault" in told.stderr
     assert (listed.returncode, json.loads(listed.stdout), listed.stderr) == (0, [], ""), "the nodes answer"

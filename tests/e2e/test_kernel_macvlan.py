@@ -20,7 +20,7 @@ import pytest
 from shoal.kvstore.memory import MemoryCluster
 from shoal.node.agent import Agent
 from shoal.node.config import CABLE_PORT, NodeConfig
-from shoal.node.dependencies import Seams
+from shoal.node.dependencies import Dependencies
 from shoal.node.drivers.machine import LAN_VNI
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
@@ -28,7 +28,7 @@ from shoal.node.interfaces import Channel
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.simulator.event_log import EventLog
-from shoal.simulator.transport import Fabric
+from shoal.simulator.transport import Transport
 from shoal.simulator.world import World
 from tests.e2e.test_kernel_vxlan import finish_checksums, ip
 from tests.node.stack.kernel_peer import KernelPeer
@@ -155,16 +155,16 @@ async def node(directory: Path) -> AsyncIterator[Agent]:
     """A node whose underlay is the veth, with one container on its LAN."""
     clock = SystemClock()
     underlay = UdpUnderlay(OUR_UNDERLAY, {Channel.DATA: 4789, Channel.CABLE: CABLE_PORT})
-    seams = Seams(
+    deps = Dependencies(
         clock=clock,
         underlay=underlay,
-        control=Fabric(clock, random.Random(1)).control(OUR_UNDERLAY),
+        control=Transport(clock, random.Random(1)).control(OUR_UNDERLAY),
         store=None,
         own=MemoryCluster(clock.now).session("node-1"),
         telemetry=EventLog(clock.now).telemetry("node-1"),
     )
     config = NodeConfig(name="node-1", directory=directory, underlay_address=OUR_UNDERLAY)
-    agent = Agent(config, seams, random.Random(2))
+    agent = Agent(config, deps, random.Random(2))
     try:
         await agent.start()
         pool = Subnet(subnet="192.168.65.0/24", range="192.168.65.64/27", given=True)

@@ -23,7 +23,7 @@ import pytest
 from shoal.kvstore.memory import MemoryCluster
 from shoal.node.agent import Agent
 from shoal.node.config import NodeConfig
-from shoal.node.dependencies import Seams
+from shoal.node.dependencies import Dependencies
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
 from shoal.node.interfaces import Channel
@@ -32,7 +32,7 @@ from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
 from shoal.node.stack.echo import EchoReply
 from shoal.node.wire import icmp, ipv4
 from shoal.simulator.event_log import EventLog
-from shoal.simulator.transport import Fabric
+from shoal.simulator.transport import Transport
 from tests.node.stack.kernel_peer import KernelPeer
 
 OUR_UNDERLAY, KERNEL_UNDERLAY = "10.231.0.1", "10.231.0.2"
@@ -93,15 +93,15 @@ async def container(tmp_path: Path) -> AsyncIterator[Agent]:
         store=("memory",),
         static_peers={"app": (KERNEL_UNDERLAY,)},
     )
-    seams = Seams(
+    deps = Dependencies(
         clock=clock,
         underlay=underlay,
-        control=Fabric(clock, random.Random(1)).control(OUR_UNDERLAY),
+        control=Transport(clock, random.Random(1)).control(OUR_UNDERLAY),
         store=MemoryCluster(clock.now).session("node-1"),
         own=MemoryCluster(clock.now).session("node-1"),
         telemetry=EventLog(clock.now).telemetry("node-1"),
     )
-    agent = Agent(config, seams, random.Random(2))
+    agent = Agent(config, deps, random.Random(2))
     try:
         await agent.start()
         subnet = Subnet(subnet="10.0.1.0/24", given=True)

@@ -1,6 +1,7 @@
 """Every example and every incident on a real cluster, as the command plays them: the story is the same.
 
-What the simulated world makes of them is in tests/shoal/scenario/test_examples.py and tests/shoal/scenario/incidents.
+What the simulated world makes of them is in tests/shoal/scenario/test_examples.py and
+tests/shoal/scenario/incidents.
 """
 
 from __future__ import annotations

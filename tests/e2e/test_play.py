@@ -16,7 +16,7 @@ from shoal.cluster.engine_client import Engine
 from shoal.cluster.processes import is_stopped, send_signal
 from shoal.cluster.record import Cluster, NodeEntry, cluster_names, existing
 from shoal.cluster.testbed import play as live
-from shoal.cluster.testbed.testbed import LiveStage
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Loss
 from shoal.scenario.load import load, parse
@@ -146,9 +146,9 @@ async def test_a_stage_is_left_as_it_was_however_often_somebody_cancels_that(clu
     frozen = asyncio.Event()
 
     async def play_on() -> None:
-        async with LiveStage(cluster.name) as stage:
-            await stage.inject("node-1", Injection(Loss(0.5), Scope(), 50.0, id="step-1"))
-            await stage.pause("node-2")
+        async with LiveTestbed(cluster.name) as testbed:
+            await testbed.inject("node-1", Injection(Loss(0.5), Scope(), 50.0, id="step-1"))
+            await testbed.pause("node-2")
             frozen.set()
             await asyncio.Event().wait()
 

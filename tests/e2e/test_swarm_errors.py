@@ -32,7 +32,7 @@ STANDING = (
     "service create -d --name host --publish mode=host,target=80,published=8081 nginx",
     "service create -d --name s --secret pw --config cf nginx",
 )
-PATIENCE_S = 25
+TIMEOUT_S = 25
 
 Places = dict[str, Overheard]
 
@@ -74,7 +74,7 @@ def test_a_mistake_is_answered_as_docker_answers_it(
         cwd=place.place.parent,
         env={"DOCKER_HOST": f"unix://{place.place}", "PATH": os.environ["PATH"], "HOME": "/nonexistent"},
         capture_output=True,
-        timeout=PATIENCE_S,
+        timeout=TIMEOUT_S,
         check=False,
         text=True,
     )

@@ -28,7 +28,7 @@ from tests.support.real_broker import RealBroker
 from tests.support.waiting import wait_until
 
 ROOT = Path(__file__).parents[2]
-PATIENCE_S = 15.0
+TIMEOUT_S = 15.0
 NAME = "watched"
 
 Message = tuple[str, dict[str, Any]]
@@ -55,7 +55,7 @@ class Stranger:
 
     def until(self, wanted: Callable[[str, dict[str, Any]], bool]) -> Message:
         """The next message that is wanted."""
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + TIMEOUT_S
         seen: list[str] = []
         while time.monotonic() < deadline:
             line, newline, rest = self._rest.partition(b"\n")
@@ -171,7 +171,7 @@ def test_the_command_shows_what_happened_of_late(watched: Cluster) -> None:
     one = engine("node-2")
     identity = one.create("alpine", ["true"], network="none", name="late")
     one.call("DELETE", f"/containers/{identity}")
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + TIMEOUT_S
     while "container.destroy" not in (text := shoal("events", "node-2", "--name", NAME)):
         assert time.monotonic() < deadline, text
     created, destroyed = (line for line in text.splitlines() if "name=late" in line)

@@ -24,7 +24,7 @@ from tests.support.real_etcd import free_ports, running_etcd
 pytestmark = pytest.mark.slow
 
 CALL_TIMEOUT_S = 0.3
-PATIENCE_S = 15.0
+TIMEOUT_S = 15.0
 
 
 @pytest.fixture
@@ -167,7 +167,7 @@ async def test_a_frozen_etcd_is_noticed_by_a_watch(etcd: EtcdProcess, store: Etc
         assert now() - start < 5
     etcd.resume()
     # gRPC gives the connection up at the same moment as the watch. A write on it has an unknown outcome.
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while True:
             with suppress(StoreUnavailable):
                 await store.get("a")
@@ -215,7 +215,7 @@ async def test_a_write_refused_for_lack_of_space_is_unknown_and_the_documented_c
         launch, "command_line", lambda *given: [*usual(*given), "--quota-backend-bytes=2000000"]
     )
     async with running_etcd(tmp_path) as etcd:
-        store = EtcdStore([etcd.member.endpoint], call_timeout_s=PATIENCE_S)
+        store = EtcdStore([etcd.member.endpoint], call_timeout_s=TIMEOUT_S)
         try:
             with pytest.raises(OutcomeUnknown, match=r"is full: .*space exceeded; compact .*NOSPACE"):  # noqa: PT012
                 for _ in range(10_000):
@@ -282,7 +282,7 @@ async def test_every_acknowledged_write_is_seen_once_while_etcd_is_killed_again_
             await writer.write()
 
     async with (
-        asyncio.timeout(PATIENCE_S),
+        asyncio.timeout(TIMEOUT_S),
         aclosing(follow(store, "/", sleep=asyncio.sleep, random=Random(1))) as news,
     ):
         first = await anext(news)
@@ -318,7 +318,7 @@ async def test_an_etcd_that_comes_back_empty_is_listed_anew(etcd: EtcdProcess, s
     for turn in range(5):
         await store.commit(put(f"a/{turn}"))
     async with (
-        asyncio.timeout(PATIENCE_S),
+        asyncio.timeout(TIMEOUT_S),
         aclosing(follow(store, "a/", sleep=asyncio.sleep, random=Random(1))) as news,
     ):
         before = await anext(news)

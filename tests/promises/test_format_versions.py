@@ -96,7 +96,7 @@ def test_a_node_does_not_start_on_a_newer_store(place, change):
 
 def test_a_newer_record_of_the_swarm_is_named_and_not_overwritten():
     async def scenario(world):
-        store = world.agent("node-1").swarm_ledger.store
+        store = world.agent("node-1").swarm_cache.store
         items = (await store.list("/shoal/v1/")).items
         assert {json.loads(one.value)[MARK] for one in items if one.value.startswith(b"{")} == {1}
         (node,) = (one for one in items if one.key == "/shoal/v1/nodes/node-1")

@@ -18,7 +18,7 @@ import aiomqtt
 
 from shoal.node.edge.telemetry.mqtt_client import check_there, client
 from tests.support.addresses import free_port, some_address
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 KINDS = ("amqtt", "mosquitto")
 START_S = 15.0
@@ -101,7 +101,7 @@ async def subscribed(address: str, *topics: str) -> AsyncIterator[aiomqtt.Client
 
 async def first(subscriber: aiomqtt.Client, suffix: str, words: bytes = b"") -> bytes:
     """The payload of the next message whose topic ends so, and that holds these bytes."""
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         async for message in subscriber.messages:
             assert isinstance(message.payload, bytes)
             if message.topic.value.endswith(suffix) and words in message.payload:

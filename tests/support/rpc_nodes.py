@@ -29,7 +29,7 @@ from shoal.node.observe.captures import Captures
 from shoal.node.rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
 from shoal.node.rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
 from shoal.node.rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
-from shoal.node.state.store_cache import Ledger
+from shoal.node.state.store_cache import StoreCache
 
 NAME = "node-1"
 STATUS = NodeStatus(name=NAME, id="x" * 25, role="manager", started="2026-01-01T00:00:00Z")
@@ -74,9 +74,9 @@ class Shown:
     def captures(self) -> Captures:
         """Real ones, of a switchboard that the test moves frames through."""
         clock = SystemClock()
-        ledger = Ledger("node's own", MemoryCluster(clock.now).session(NAME), clock, random.Random(1))
+        cache = StoreCache("node's own", MemoryCluster(clock.now).session(NAME), clock, random.Random(1))
         config = NodeConfig(name=NAME, directory=Path("nowhere"), underlay_address="127.0.0.2")
-        return Captures(config, self.switchboard, ContainerRecords(ledger), [ledger], clock)
+        return Captures(config, self.switchboard, ContainerRecords(cache), [cache], clock)
 
     async def checker_state(self) -> CheckerState:
         if self.unreadable is not None:

@@ -22,7 +22,7 @@ from typing import Any
 
 import msgspec
 
-from ...chaos.fast_path_policy import NONE, Undisturbed
+from ...chaos.fast_path_policy import NONE, FastPathPolicy
 from ...datapath.counters import Counters
 from ...stack.interface import TrafficCounter
 from ..keeper import messages
@@ -43,7 +43,7 @@ DESTINATIONS_MAX = 4096
 """Of one node. When the table is full, all are forgotten, and found again."""
 
 
-class FabricConnection:
+class FastPathConnection:
     """The connection to the fabric, with the namespaces in which the node's keeper lives."""
 
     def __init__(self, connection: socket.socket, greeting: dict[str, Any], opened: list[int]) -> None:
@@ -53,7 +53,7 @@ class FabricConnection:
         self.socket = connection
 
     @classmethod
-    async def open(cls, cluster: Path, node: str) -> FabricConnection:
+    async def open(cls, cluster: Path, node: str) -> FastPathConnection:
         """Connect a node, named by its underlay address. Raises OSError with what the system forbids."""
         connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:
@@ -102,8 +102,8 @@ class DirectTraffic:
 
     def __init__(
         self,
-        fabric: FabricConnection,
-        undisturbed: Undisturbed,
+        fast_path: FastPathConnection,
+        policy: FastPathPolicy,
         wires: Wires,
         counters: Counters,
         use_hardware: Callable[[End, bool], None],
@@ -112,8 +112,8 @@ class DirectTraffic:
         """Needs the running event loop."""
         self._use_hardware = use_hardware
         self._lost = lost
-        self._fabric = fabric
-        self._undisturbed = undisturbed
+        self._fast_path = fast_path
+        self._fast_path_policy = policy
         self._wires = wires
         self._counters = counters
         self._direct: set[int] = set()
@@ -124,11 +124,11 @@ class DirectTraffic:
         self._loop = asyncio.get_running_loop()
         self._gathering: asyncio.TimerHandle | None = None
         self._counting = self._loop.call_later(COUNT_S, self._count_again)
-        fabric.socket.setblocking(False)
+        fast_path.socket.setblocking(False)
         self._poll = select.poll()
-        self._poll.register(fabric.socket, select.POLLIN)
-        self._loop.add_reader(fabric.socket.fileno(), self._hear)
-        undisturbed.listeners.append(self.state_now)
+        self._poll.register(fast_path.socket, select.POLLIN)
+        self._loop.add_reader(fast_path.socket.fileno(), self._hear)
+        policy.listeners.append(self.state_now)
         wires.noticed = self._state_soon
 
     def _state_soon(self) -> None:
@@ -140,7 +140,7 @@ class DirectTraffic:
         if self._gathering is not None:
             self._gathering.cancel()
             self._gathering = None
-        permission = self._permitted = self._undisturbed.permission()
+        permission = self._permitted = self._fast_path_policy.permission()
         own = {number: end for number, end in self._wires.ends.items() if end.port in permission.ports}
         ports = {number: permission.ports[end.port] for number, end in own.items()}
         if len(self._wires.destinations) > DESTINATIONS_MAX:
@@ -151,7 +151,7 @@ class DirectTraffic:
                 del self._wires.destinations[number, mac]
             elif number not in own or mac[0] & 1:
                 continue  # somebody looks on, or it is a group
-            elif node := self._undisturbed.destination(own[number].port, mac):
+            elif node := self._fast_path_policy.destination(own[number].port, mac):
                 wanted.append(Wanted(number, mac.hex(":"), node))
             else:  # nobody is there: a program that invents addresses must not fill the table
                 del self._wires.destinations[number, mac]
@@ -163,7 +163,7 @@ class DirectTraffic:
             wanted=tuple(wanted),
         )
         try:
-            messages.send(self._fabric.socket, msgspec.to_builtins(statement, str_keys=True), ())
+            messages.send(self._fast_path.socket, msgspec.to_builtins(statement, str_keys=True), ())
         except OSError as error:
             self._lose(f"it takes no messages: {error.strerror}")
 
@@ -175,7 +175,7 @@ class DirectTraffic:
             return
         self._awaited = self._asked
         if self._giving_up is None and not self._wait(BLOCK_S):  # a fabric that is late blocks only once
-            self._undisturbed.set_bypassed(True)
+            self._fast_path_policy.set_bypassed(True)
             self._giving_up = self._loop.call_later(ANSWER_S, self._give_up)
 
     def _wait(self, seconds: float) -> bool:
@@ -195,11 +195,11 @@ class DirectTraffic:
         if self._giving_up is not None:
             self._giving_up.cancel()
             self._giving_up = None
-            self._undisturbed.set_bypassed(False)
+            self._fast_path_policy.set_bypassed(False)
 
     def _hear(self) -> None:
         try:
-            message, _ = messages.receive(self._fabric.socket)
+            message, _ = messages.receive(self._fast_path.socket)
         except BlockingIOError:
             return
         except OSError:
@@ -232,7 +232,7 @@ class DirectTraffic:
         if self._wires.destinations:
             self.count()
         # Nobody tells that a network has come to another node. Containers that only receive need this.
-        if self._wires.ends and self._undisturbed.permission().exceeds(self._permitted):
+        if self._wires.ends and self._fast_path_policy.permission().exceeds(self._permitted):
             self._state_soon()
 
     def count(self) -> None:
@@ -240,7 +240,7 @@ class DirectTraffic:
 
         The kernel counts all that passes an interface. What the node has not carried itself went past it.
         """
-        for name, row in self._fabric.totals():
+        for name, row in self._fast_path.totals():
             end = self._wires.ends.get(self._wires.numbers.get(name, 0))
             if end is None:
                 continue
@@ -252,7 +252,7 @@ class DirectTraffic:
     @property
     def is_closed(self) -> bool:
         """Whether there is no fabric any more: all traffic goes through the switchboard."""
-        return self._fabric.socket.fileno() < 0
+        return self._fast_path.socket.fileno() < 0
 
     def close(self) -> None:
         """Leave the fabric."""
@@ -264,6 +264,6 @@ class DirectTraffic:
             self._gathering.cancel()
         self._wires.noticed = None
         with suppress(ValueError):
-            self._undisturbed.listeners.remove(self.state_now)
-        self._loop.remove_reader(self._fabric.socket.fileno())
-        self._fabric.close()
+            self._fast_path_policy.listeners.remove(self.state_now)
+        self._loop.remove_reader(self._fast_path.socket.fileno())
+        self._fast_path.close()

@@ -172,7 +172,7 @@ class Door:
 
     def __init__(self, door: socket.socket) -> None:
         self._door = door
-        self._fabric: Fabric | None = None
+        self._fast_path: Fabric | None = None
         self._obstacle = ""
         self._poll = select.poll()
         self._poll.register(self._door, select.POLLIN)
@@ -189,8 +189,8 @@ class Door:
             elif not self._answer(self._connections[ready]):
                 connection = self._connections.pop(ready)
                 self._poll.unregister(connection)
-                if self._fabric is not None:
-                    self._fabric.leave(connection)
+                if self._fast_path is not None:
+                    self._fast_path.leave(connection)
                 connection.close()
 
     def _answer(self, connection: socket.socket) -> bool:
@@ -199,7 +199,7 @@ class Door:
             message, _ = messages.receive(connection)
             if message is None:
                 return False
-            if self._fabric is None and "freeze" in message:
+            if self._fast_path is None and "freeze" in message:
                 messages.send(connection, {}, ())  # no node has real containers
             else:
                 self._made().answer(connection, message)
@@ -211,16 +211,16 @@ class Door:
 
     def _made(self) -> Fabric:
         """The fabric. Raises OSError if this system forbids it."""
-        if self._fabric is None and not self._obstacle:
+        if self._fast_path is None and not self._obstacle:
             try:
                 ids = user_ids.find()
                 _enter_namespaces(ids.maps)
-                self._fabric = Fabric(ids.lacking)
+                self._fast_path = Fabric(ids.lacking)
             except OSError as error:
                 self._obstacle = error.strerror or str(error)
-        if self._fabric is None:
+        if self._fast_path is None:
             raise OSError(self._obstacle)
-        return self._fabric
+        return self._fast_path
 
 
 def listen(directory: Path) -> socket.socket:

@@ -64,7 +64,7 @@ class Workspace:
     def _begin(
         self, what: str, files: Sequence[int], **fields: Any
     ) -> asyncio.Task[tuple[dict[str, Any], list[int]]]:
-        request = asyncio.create_task(self._keeper.ask(what, files, patience_s=None, **fields))
+        request = asyncio.create_task(self._keeper.ask(what, files, timeout_s=None, **fields))
         self._requests.add(request)
         for file in files:
             asyncio.get_running_loop().call_soon(os.close, file)  # by then, the request has a copy
@@ -147,7 +147,7 @@ class Workspace:
             await asyncio.gather(*self._requests, return_exceptions=True)  # who asked has heard of errors
             for folder in list(self.store.root.glob("work-*")):
                 if self.lock(folder, is_exclusive=True) and not self._keeper.is_closed:
-                    await self._keeper.ask("delete", patience_s=None, directory=str(folder))
+                    await self._keeper.ask("delete", timeout_s=None, directory=str(folder))
         finally:
             for opened in self._locks.values():
                 os.close(opened)

@@ -15,7 +15,7 @@ from ..keeper import messages
 from . import start as keeper_start
 
 if TYPE_CHECKING:  # who only deletes files needs no packets
-    from ..fast_path.client import DirectTraffic, FabricConnection
+    from ..fast_path.client import DirectTraffic, FastPathConnection
     from ..veth.wire import Wires
 
 ANSWER_S = 60.0
@@ -65,13 +65,13 @@ class KeeperClient:
         return cls(*await keeper_start.start(directory))
 
     @classmethod
-    async def join(cls, directory: Path, fabric: FabricConnection) -> KeeperClient | None:
+    async def join(cls, directory: Path, fast_path: FastPathConnection) -> KeeperClient | None:
         """Start a keeper in the namespaces of the fabric; None if it cannot live there."""
-        connection = await keeper_start.join(directory, fabric)
-        return None if connection is None else cls(connection, fabric.lacking)
+        connection = await keeper_start.join(directory, fast_path)
+        return None if connection is None else cls(connection, fast_path.lacking)
 
     async def ask(
-        self, what: str, files: Sequence[int] = (), patience_s: float | None = ANSWER_S, **fields: Any
+        self, what: str, files: Sequence[int] = (), timeout_s: float | None = ANSWER_S, **fields: Any
     ) -> tuple[dict[str, Any], list[int]]:
         """Ask for something; returns the answer, and the open files that come with it. Raises KeeperError."""
         self._number += 1
@@ -80,7 +80,7 @@ class KeeperClient:
         self._waiting[number] = future
         self._send({"do": what, "number": number, **fields}, files)
         try:
-            async with asyncio.timeout(patience_s):
+            async with asyncio.timeout(timeout_s):
                 answer, opened = await future
         except TimeoutError:
             raise KeeperError(f"no answer within {ANSWER_S:g} s") from None

@@ -29,7 +29,7 @@ from ..keeper.control_groups import PLACE, UNIT
 from ..keeper.user_ids import UserIds
 
 if TYPE_CHECKING:
-    from ..fast_path.client import FabricConnection
+    from ..fast_path.client import FastPathConnection
 
 START_S = 10.0
 GREETING_BYTES_MAX = 65_536
@@ -75,10 +75,10 @@ def explained(failure: Failure, kernel: Path, crun_error: str = "") -> str:
     return namespaces.why_forbidden(failure.words, crun_error, str(kernel))
 
 
-async def join(directory: Path, fabric: FabricConnection) -> socket.socket | None:
+async def join(directory: Path, fast_path: FastPathConnection) -> socket.socket | None:
     """Start a keeper in the fabric's namespaces; None if it cannot live there."""
-    place = {"user": fabric.user, "network": fabric.network, "node": fabric.number}
-    found = await _start_by_python(directory, place, (fabric.user, fabric.network))
+    place = {"user": fast_path.user, "network": fast_path.network, "node": fast_path.number}
+    found = await _start_by_python(directory, place, (fast_path.user, fast_path.network))
     return found if isinstance(found, socket.socket) else None
 
 

@@ -7,11 +7,11 @@ import socket
 from collections.abc import Callable
 from pathlib import Path
 
-from ...chaos.fast_path_policy import Undisturbed
+from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
 from ...errors import Unavailable
 from ...interfaces import Clock
-from ..fast_path.client import DirectTraffic, FabricConnection
+from ..fast_path.client import DirectTraffic, FastPathConnection
 from ..fast_path.process import SOCKET
 from ..veth.wire import End, Wires
 from .connection import KeeperClient, KeeperError
@@ -21,26 +21,26 @@ async def start_keeper(
     directory: Path,
     clock: Clock,
     counters: Counters,
-    undisturbed: Undisturbed | None,
-    no_fabric: Callable[[str], None],
+    policy: FastPathPolicy | None,
+    no_fast_path: Callable[[str], None],
 ) -> KeeperClient:
     """Start a keeper in the fabric of the cluster, or else in namespaces of its own. Raises Unavailable.
 
-    ``no_fabric`` is told why, and also if the fabric ends later. Without ``undisturbed`` none is used.
+    ``no_fast_path`` is told why, and also if the fabric ends later. Without ``policy`` none is used.
     """
-    if undisturbed is not None and (directory.parent / SOCKET).exists():
+    if policy is not None and (directory.parent / SOCKET).exists():
         try:
-            fabric = await FabricConnection.open(directory.parent, undisturbed.address)
+            fast_path = await FastPathConnection.open(directory.parent, policy.address)
         except OSError as error:
-            no_fabric(str(error))
+            no_fast_path(str(error))
         else:
-            if (keeper := await KeeperClient.join(directory, fabric)) is not None:
+            if (keeper := await KeeperClient.join(directory, fast_path)) is not None:
                 wires = await _connect(keeper, clock, counters)
-                use_hardware, lost = _abilities(keeper, no_fabric)
-                keeper.direct = DirectTraffic(fabric, undisturbed, wires, counters, use_hardware, lost)
+                use_hardware, lost = _abilities(keeper, no_fast_path)
+                keeper.direct = DirectTraffic(fast_path, policy, wires, counters, use_hardware, lost)
                 return keeper
-            fabric.close()
-            no_fabric("its namespaces cannot be entered")
+            fast_path.close()
+            no_fast_path("its namespaces cannot be entered")
     keeper = await KeeperClient.start(directory)
     await _connect(keeper, clock, counters)
     return keeper
@@ -59,7 +59,7 @@ async def _connect(keeper: KeeperClient, clock: Clock, counters: Counters) -> Wi
 
 
 def _abilities(
-    keeper: KeeperClient, no_fabric: Callable[[str], None]
+    keeper: KeeperClient, no_fast_path: Callable[[str], None]
 ) -> tuple[Callable[[End, bool], None], Callable[[str], None]]:
     """What direct traffic needs of the keeper: see DirectTraffic."""
 
@@ -69,6 +69,6 @@ def _abilities(
     def lost(reason: str) -> None:
         with contextlib.suppress(KeeperError):  # then its interfaces have gone, too
             keeper.tell("end_direct_traffic")
-        no_fabric(reason)
+        no_fast_path(reason)
 
     return use_hardware, lost

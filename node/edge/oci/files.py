@@ -104,7 +104,7 @@ class KernelFiles:
         read, write = os.pipe()
         os.set_blocking(read, False)
         packing = asyncio.get_running_loop().create_task(
-            keeper.ask("archive", [write], patience_s=None, path=path, packs=True, **place)
+            keeper.ask("archive", [write], timeout_s=None, path=path, packs=True, **place)
         )
         try:
             await asyncio.sleep(0)  # the task has sent the pipe
@@ -122,7 +122,7 @@ class KernelFiles:
         read, write = os.pipe()
         os.set_blocking(write, False)
         unpacking = asyncio.get_running_loop().create_task(
-            keeper.ask("archive", [read], patience_s=None, path=path, packs=False, **place)
+            keeper.ask("archive", [read], timeout_s=None, path=path, packs=False, **place)
         )
         try:
             await asyncio.sleep(0)

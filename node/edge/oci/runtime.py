@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from ...chaos.fast_path_policy import Undisturbed
+from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
 from ...errors import Failed, InvalidParameter, NodeError, Unavailable
 from ...interfaces import Clock
@@ -59,14 +59,14 @@ class CrunRuntime:
         cache: Path,
         python: Path | None,
         crashed: Callable[[], None] = lambda: None,
-        no_fabric: Callable[[str], None] = lambda reason: None,
+        no_fast_path: Callable[[str], None] = lambda reason: None,
     ) -> None:
         """``directory`` is the node's, ``cache`` holds images, ``python`` is the one of the image python.
 
         ``crashed`` is called when the keeper has ended by itself, and all containers with it.
-        ``no_fabric`` is told why all traffic goes through the switchboard.
+        ``no_fast_path`` is told why all traffic goes through the switchboard.
         """
-        self._no_fabric = no_fabric
+        self._no_fast_path = no_fast_path
         self._crashed = crashed
         self._directory = directory
         self._cache = cache
@@ -81,13 +81,22 @@ class CrunRuntime:
         self._bind_sources = BindSources(directory, Path.home())
 
     def bind(
-        self, clock: Clock, rng: random.Random, counters: Counters, undisturbed: Undisturbed | None = None
+        self,
+        clock: Clock,
+        rng: random.Random,
+        counters: Counters,
+        fast_path_policy: FastPathPolicy | None = None,
     ) -> CrunRuntime:
         """Use the clock and counters of a node; returns the runtime.
 
-        Without ``undisturbed``, all traffic goes through the switchboard.
+        Without ``fast_path_policy``, all traffic goes through the switchboard.
         """
-        self._clock, self._rng, self._counters, self._undisturbed = clock, rng, counters, undisturbed
+        self._clock, self._rng, self._counters, self._fast_path_policy = (
+            clock,
+            rng,
+            counters,
+            fast_path_policy,
+        )
         return self
 
     def forbid(self, reason: str) -> None:
@@ -103,7 +112,7 @@ class CrunRuntime:
                 raise self._failure
             try:
                 self._keeper = await start_keeper(
-                    self._directory, self._clock, self._counters, self._undisturbed, self._no_fabric
+                    self._directory, self._clock, self._counters, self._fast_path_policy, self._no_fast_path
                 )
                 found, _ = await self._keeper.ask("controllers")
                 self._machine = replace(self._machine, controllers=tuple(found["controllers"]))

@@ -44,7 +44,7 @@ _REFUSED = frozenset(
 Address = tuple[str, int]
 
 
-class Departures:
+class SendBatcher:
     """Holds the datagrams of one flow that wait for the end of the wake-up.
 
     ``refused_late`` is called for each that the kernel refuses then.

@@ -29,7 +29,7 @@ from contextlib import suppress
 
 from ...errors import Unavailable
 from ...interfaces import Channel
-from .send_batching import Departures, send
+from .send_batching import SendBatcher, send
 from .sender_check import Senders
 
 SENDERS = 8
@@ -71,7 +71,7 @@ class UdpUnderlay:
         self._senders: list[socket.socket] = []
         self._believed = Senders()
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._departures: Departures | None = None
+        self._batcher: SendBatcher | None = None
         self.refused_late: Callable[[], None] = lambda: None
         """Called for each datagram that send() has taken, but then the kernel refused it. Set it first."""
         try:
@@ -90,15 +90,15 @@ class UdpUnderlay:
     def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
         """See node/interfaces.py."""
         sender, address = self._senders[flow_hash % SENDERS], (destination, self._udp_ports[channel])
-        if self._departures is None:
+        if self._batcher is None:
             return send(sender, address, datagram)
-        return self._departures.send(sender, address, datagram)
+        return self._batcher.send(sender, address, datagram)
 
     def listen(self, receive: Receive) -> None:
         """See node/interfaces.py. Needs the running event loop; once only."""
         assert self._loop is None, "an underlay has one listener"
         self._loop = asyncio.get_running_loop()
-        self._departures = Departures(self._loop, self.refused_late)
+        self._batcher = SendBatcher(self._loop, self.refused_late)
         self._forget()
         for channel, receiver in self._receivers.items():
             arrivals = Arrivals(self._loop, channel, receiver, self._believed, receive)
@@ -115,9 +115,9 @@ class UdpUnderlay:
         if self._loop is not None:
             for receiver in self._receivers.values():
                 self._loop.remove_reader(receiver.fileno())
-            if self._departures is not None:
-                self._departures.flush()
-            self._loop = self._departures = None
+            if self._batcher is not None:
+                self._batcher.flush()
+            self._loop = self._batcher = None
         for each in (*self._receivers.values(), *self._senders):
             each.close()
 

@@ -50,7 +50,7 @@ class Watchers:
                 agent.metrics.read(), underlay_overruns=underlay.overrun, telemetry_lost=lost
             )
 
-        agent.tasks.start(metrics.watch(agent.metrics.read, agent.seams.clock, agent.telemetry), "watch")
+        agent.tasks.start(metrics.watch(agent.metrics.read, agent.deps.clock, agent.telemetry), "watch")
         config = agent.config
         if self._mqtt is not None:
             self._mqtt.reporter.introduce(config)

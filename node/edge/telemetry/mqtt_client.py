@@ -16,12 +16,12 @@ def client(broker: str, **options: Any) -> aiomqtt.Client:
     return aiomqtt.Client(host, int(port), **options)
 
 
-async def check_there(broker: str, patience_s: float) -> None:
+async def check_there(broker: str, timeout_s: float) -> None:
     """Raise OSError or TimeoutError if the broker cannot be reached.
 
     aiomqtt connects in a thread that nothing can stop early, so it is used only when the broker answers.
     """
-    async with asyncio.timeout(patience_s):
+    async with asyncio.timeout(timeout_s):
         if broker.startswith("/"):
             _, writer = await asyncio.open_unix_connection(broker)
         else:

@@ -19,7 +19,7 @@ from ...config import AUTHORITIES, CERTIFICATE, KEY
 from ...errors import Unavailable
 from .credentials import Credentials
 
-PATIENCE_S = 2.0
+TIMEOUT_S = 2.0
 NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG", "HTTP_REQUEST")
 """Errors of OpenSSL when the answer is not TLS."""
 
@@ -38,7 +38,7 @@ async def refusal(address: str, credentials: Credentials | None, now: float, ser
         assert credentials is not None
         return f"the files in {credentials.directory} are of no use: {credentials.trouble(now) or error}"
     try:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             reader, writer = await asyncio.open_connection(
                 host, int(port), ssl=context, server_hostname=server_name or host
             )

@@ -21,7 +21,7 @@ from .update_rules import with_failure
 
 DELAY_S = 5.0
 """Before a replacement runs, if the service does not say otherwise."""
-PATIENCE_S = 60.0
+TIMEOUT_S = 60.0
 """A replacement runs after this time, even if the old task has not stopped."""
 REJECTED = "task rejected by constraint enforcer"
 NOT_MET = "assigned node no longer meets constraints"
@@ -134,4 +134,4 @@ def _may_run(plan: ServicePlan, slot: Slot, task: TaskRecord) -> bool:
         return False
     older = plan.slots[slot][: plan.slots[slot].index(task)]
     stopping = (other for other in older if not other.is_wanted)
-    return all(map(plan.is_gone, stopping)) or plan.is_over(moment(task.created) + PATIENCE_S - plan.now)
+    return all(map(plan.is_gone, stopping)) or plan.is_over(moment(task.created) + TIMEOUT_S - plan.now)

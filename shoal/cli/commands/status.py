@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from rich.console import Group
     from rich.table import Table
 
-PATIENCE_S = 1.0
+TIMEOUT_S = 1.0
 GAP = 2
 """Blanks between columns, so that the tables fit into a terminal of 80."""
 OPEN = "Open on your machine:"
@@ -57,7 +57,7 @@ def gather(name: str) -> dict[str, Any]:
 def _managers(entries: list[NodeEntry], nodes: list[dict[str, Any]]) -> list[Engine]:
     """The Engine APIs of managers that answered just now."""
     return [
-        Engine(entry.config.socket_path, PATIENCE_S)
+        Engine(entry.config.socket_path, TIMEOUT_S)
         for entry, node in zip(entries, nodes, strict=True)
         if node["containers"] is not None and node["role"] == "manager"
     ]
@@ -74,7 +74,7 @@ def _node(entry: NodeEntry) -> dict[str, Any]:
         state = "paused"
     elif state == "ready":
         try:
-            info = Engine(config.socket_path, PATIENCE_S).call("GET", "/info")
+            info = Engine(config.socket_path, TIMEOUT_S).call("GET", "/info")
             containers, swarm = info["ContainersRunning"], info["Swarm"]
             role = "manager" if swarm["ControlAvailable"] else "worker" if swarm["NodeID"] else "alone"
         except EngineError:

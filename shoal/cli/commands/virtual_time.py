@@ -16,7 +16,7 @@ from shoal.suggestions import suggested
 
 STEP_S = 60.0
 """Virtual seconds between two reports of progress."""
-PATIENCE_S = 600.0
+TIMEOUT_S = 600.0
 """Real seconds that the simulation may take for a command."""
 
 
@@ -42,7 +42,7 @@ def wait(seconds: float, name: str, as_json: bool) -> None:
         if seconds > STEP_S:
             live_line(f"{left_s:.0f} s are left" if left_s > STEP_S else "")
         step = repr(min(left_s, STEP_S))
-        now_s = send_command(cluster, timeout_s=PATIENCE_S, command="wait", seconds=step)["now_s"]
+        now_s = send_command(cluster, timeout_s=TIMEOUT_S, command="wait", seconds=step)["now_s"]
         left_s -= STEP_S
     if as_json:
         print_json({"now_s": now_s})
@@ -63,7 +63,7 @@ def save(moment: str, name: str, as_json: bool) -> None:
     """
     if moment == START:
         raise click.UsageError(f'"{START}" is the first moment of the cluster: choose another name')
-    now_s = send_command(simulated(name), timeout_s=PATIENCE_S, command="save", moment=moment)["now_s"]
+    now_s = send_command(simulated(name), timeout_s=TIMEOUT_S, command="save", moment=moment)["now_s"]
     if as_json:
         print_json({"moment": moment, "now_s": now_s})
         return
@@ -91,7 +91,7 @@ def rewind(moment: str | None, name: str, as_json: bool) -> None:
     if moment not in known:
         raise ClusterError(f'no moment has the name "{moment}": choose from {", ".join(known)}')
     click.echo(f'Playing everything up to "{moment}" again ...', err=True)
-    now_s = send_command(cluster, timeout_s=PATIENCE_S, command="rewind", moment=moment)["now_s"]
+    now_s = send_command(cluster, timeout_s=TIMEOUT_S, command="rewind", moment=moment)["now_s"]
     if as_json:
         print_json({"moment": moment, "now_s": now_s})
         return

@@ -25,7 +25,7 @@ from shoal.node.datapath.drops import EXPLANATIONS
 
 NODES = ("node-1", "node-2", "node-3")
 PARTITION_S = 3.0
-LEASE_PATIENCE_S = 8.0
+LEASE_TIMEOUT_S = 8.0
 ADDRESSES = "/shoal/v1/addresses/"
 
 
@@ -244,7 +244,7 @@ def loss_of_a_host(tour: Tour) -> None:
         tables = call_node(cluster.node("node-1"), lambda client: client.tables("app"))
         return all(row.vtep != victim for segment in tables for row in segment.forwarding)
 
-    took = tour.until(forgotten, LEASE_PATIENCE_S)
+    took = tour.until(forgotten, LEASE_TIMEOUT_S)
     tour.check(
         "the other hosts have removed its containers from their tables",
         took is not None,
@@ -260,7 +260,7 @@ def loss_of_a_host(tour: Tour) -> None:
     def runs_again() -> bool:
         return tour.engine("node-1").execute("web-1", ["ping", "-c", "1", "-W", "1", "always"])[0] == 0
 
-    took = tour.until(runs_again, LEASE_PATIENCE_S)
+    took = tour.until(runs_again, LEASE_TIMEOUT_S)
     tour.check("the container with --restart always runs again", took is not None, f"after {took or 0:.1f} s")
     states = tour.engine("node-3").call("GET", "/containers/json", timeout_s=None, all=1)
     for container in states:

@@ -7,7 +7,7 @@ from shoal.cli.tour.ports import read_page
 
 PORT = 18081
 REPLICAS = 3
-PATIENCE_S = 15.0
+TIMEOUT_S = 15.0
 
 
 def service_on_all_hosts(tour: Tour) -> None:
@@ -36,6 +36,6 @@ def service_on_all_hosts(tour: Tour) -> None:
             tour.show(first)
         return len(servers) == REPLICAS
 
-    took = tour.until(all_have_answered, PATIENCE_S)
+    took = tour.until(all_have_answered, TIMEOUT_S)
     tour.check("tasks on three hosts have answered at the address of node-2", took is not None)
     engine.call("DELETE", "/services/hello")

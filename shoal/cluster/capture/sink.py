@@ -6,7 +6,7 @@ import asyncio
 import os
 import stat
 
-PATIENCE_S = 2.0
+TIMEOUT_S = 2.0
 """At the end of the capture, wait this long for a slow reader."""
 
 
@@ -62,4 +62,4 @@ class Sink:
 
     async def _given_up(self) -> None:
         await self.ending.wait()
-        await asyncio.sleep(PATIENCE_S)
+        await asyncio.sleep(TIMEOUT_S)

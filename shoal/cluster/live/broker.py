@@ -1,8 +1,8 @@
 """Runs the MQTT broker of a cluster (amqtt) in its own process.
 
-`python -m shoal.cluster.live.broker ADDRESS` serves until a signal ends it. ADDRESS is host:port, or the path of a
-socket that only its owner can open. The broker keeps nothing on disk. It has a low priority, because it only
-carries telemetry.
+`python -m shoal.cluster.live.broker ADDRESS` serves until a signal ends it. ADDRESS is host:port, or the path
+of a socket that only its owner can open. The broker keeps nothing on disk. It has a low priority, because it
+only carries telemetry.
 """
 
 from __future__ import annotations

@@ -18,7 +18,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.cluster.live.etcd_binary import EtcdFailed, find_binary
+from shoal.cluster.live.etcd_binary import EtcdFailed as EtcdFailed
+from shoal.cluster.live.etcd_binary import find_binary as find_binary
 from shoal.cluster.processes import port_problem
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
 

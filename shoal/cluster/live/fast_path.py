@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from shoal.cluster import processes
-from shoal.node.edge.fast_path.client import FabricConnection
+from shoal.node.edge.fast_path.client import FastPathConnection
 from shoal.node.edge.fast_path.process import SOCKET, listen, serve
 from shoal.node.edge.keeper import messages
 
@@ -36,7 +36,7 @@ def try_out(folder: Path) -> str:
     """Make a fabric in an empty folder, and end it; return what this machine lacks for it, or ""."""
     pid = fork(folder, lambda: None)
     try:
-        asyncio.run(FabricConnection.open(folder, "doctor")).close()
+        asyncio.run(FastPathConnection.open(folder, "doctor")).close()
     except OSError as error:
         return str(error)
     finally:

@@ -25,7 +25,7 @@ from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 from shoal.scenario.load import parse
 from shoal.scenario.sequence import prepare
 from shoal.simulator.loop import SteppedLoop
-from shoal.simulator.testbed import SimStage
+from shoal.simulator.testbed import SimulatedTestbed
 from shoal.simulator.world import World
 
 FORM_S = 1.0
@@ -83,10 +83,10 @@ class Simulation:
             host.config = replace(host.config, role="manager" if number < beginning.managers else "worker")
             host.outside = Unpublished(host.config.lan_address)
             host.has_python = not beginning.is_sealed
-        self.stage = SimStage(world)
+        self.testbed = SimulatedTestbed(world)
         await world.__aenter__()
         await world.clock.sleep(FORM_S)
-        if beginning.set_up and (problem := await prepare(parse(beginning.set_up), self.stage)):
+        if beginning.set_up and (problem := await prepare(parse(beginning.set_up), self.testbed)):
             await world.end()
             raise Failed(problem)
 
@@ -185,5 +185,5 @@ class Simulation:
             for conversation, task, _ in self.conversations.values():
                 if conversation.agent is agent:
                     task.cancel()
-        await getattr(self.stage, "start" if agent is None else change.verb)(node)
+        await getattr(self.testbed, "start" if agent is None else change.verb)(node)
         self._settled_at = self.now + COMMAND_S

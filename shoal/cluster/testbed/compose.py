@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from shoal.cluster.testbed.testbed import LiveStage
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.commands import last_line
 from shoal.scenario.project import NAME, Project
 from shoal.scenario.testbed import NotHere
@@ -126,21 +126,21 @@ class RunningProject:
     def __init__(
         self,
         project: Project,
-        stage: LiveStage,
+        testbed: LiveTestbed,
         tell: Callable[[str], None],
         warn: Callable[[str], None] = lambda _: None,
     ) -> None:
-        self._project, self._stage, self._tell, self._warn = project, stage, tell, warn
+        self._project, self._testbed, self._tell, self._warn = project, testbed, tell, warn
         self._file = json.dumps(project.file())  # it can hold passwords, so it goes through a pipe
         self._command = (*_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain")
         self._used: list[str] = []
-        stage.project = NAME
+        testbed.project = NAME
 
     def _environment(self, node: str) -> dict[str, str]:
         own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
         return {
             **own,
-            "DOCKER_HOST": f"unix://{self._stage.configs[node].socket_path}",
+            "DOCKER_HOST": f"unix://{self._testbed.configs[node].socket_path}",
             "DOCKER_BUILDKIT": "0",
         }
 
@@ -199,7 +199,7 @@ class RunningProject:
         self._tell(f"Starting {service} on {node}")
         await self._do(node, "up", "--detach", "--no-deps", "--quiet-pull", service)
         for number, (name, container) in enumerate(self._project.containers_of(service).items(), start=1):
-            renamed = await self._stage.request(
+            renamed = await self._testbed.request(
                 node, "POST", f"/containers/{NAME}-{service}-{number}/rename?name={name}"
             )
             if not ok(renamed):
@@ -208,12 +208,12 @@ class RunningProject:
 
     async def _wait(self, user: User, service: str, *, ends: bool) -> None:
         for name in self._project.containers_of(service):
-            begun = changed = self._stage.now()
+            begun = changed = self._testbed.now()
             started, told = "", False
             while True:
                 if not ok(answer := await user.ask(name, "GET", "/json")):
                     raise _Failed(complaint(answer))
-                shown, now = json.loads(answer.text), self._stage.now()
+                shown, now = json.loads(answer.text), self._testbed.now()
                 state, restarts = shown["State"], shown["RestartCount"]
                 if state["StartedAt"] != started:
                     started, changed = state["StartedAt"], now

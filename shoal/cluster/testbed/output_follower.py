@@ -1,8 +1,8 @@
 """Follows what the containers of a live cluster print, through a journal on each node.
 
-node/edge/telemetry/output_journal.py writes the journals. Output that still waits in a pipe would end with its node. So
-before a node is killed or frozen, its programs are stopped, and it empties their pipes. If a node ends in any
-other way, the logs of its running containers have a gap.
+node/edge/telemetry/output_journal.py writes the journals. Output that still waits in a pipe would end with
+its node. So before a node is killed or frozen, its programs are stopped, and it empties their pipes. If a
+node ends in any other way, the logs of its running containers have a gap.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model import capture
 from shoal.node.model.capture import CaptureFilter
-from shoal.scenario.testbed import StageObserver
+from shoal.scenario.testbed import RunObserver
 
 AGAIN_S = 0.5
 """Between two attempts to observe a node that does not answer."""
@@ -45,7 +45,7 @@ class PacketObservers:
         self._hosts = hosts
         self._tasks: list[asyncio.Task[None]] = []
 
-    def start(self, observer: StageObserver) -> None:
+    def start(self, observer: RunObserver) -> None:
         """Begin to observe all nodes."""
         self._tasks += [asyncio.ensure_future(self._observe(node, observer)) for node in self._hosts.nodes()]
 
@@ -55,7 +55,7 @@ class PacketObservers:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _observe(self, node: str, observer: StageObserver) -> None:
+    async def _observe(self, node: str, observer: RunObserver) -> None:
         while True:
             client = dict(self._hosts.reachable()).get(node)
             if client is not None:

@@ -12,7 +12,7 @@ from pathlib import Path
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, Tell, read_model
-from shoal.cluster.testbed.testbed import LiveStage, impossible, refusal
+from shoal.cluster.testbed.testbed import LiveTestbed, impossible, refusal
 from shoal.scenario.chaos import drawn
 from shoal.scenario.director import Director, Emit, ignore
 from shoal.scenario.invariants.catalogue import checkers
@@ -21,7 +21,7 @@ from shoal.scenario.project import Project
 from shoal.scenario.result import Result
 from shoal.scenario.testbed import NotHere
 
-Beside = Callable[[str, LiveStage], AbstractAsyncContextManager[None]]
+Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
 """Gets the name of the cluster. The scenario is played within its context."""
 
 
@@ -33,7 +33,7 @@ def play(
     emit: Emit = ignore,
     progress: lifecycle.Progress = lambda _: None,
     tell: Tell | None = None,
-    beside: Beside = lambda _name, _stage: nullcontext(),
+    beside: Beside = lambda _name, _testbed: nullcontext(),
 ) -> Result:
     """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
 
@@ -93,16 +93,16 @@ async def _play(
             asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
     async with (
-        LiveStage(name, observes=not measures, is_new=name == _own_name()) as stage,
-        beside(name, stage),
+        LiveTestbed(name, observes=not measures, is_new=name == _own_name()) as testbed,
+        beside(name, testbed),
     ):
         start = None
         if scenario.compose:
             output = ComposeOutput(tell)
             project = Project(read_model(Path(scenario.compose), output.warn), scenario.place)
-            running = RunningProject(project, stage, output.tell, output.warn)
-            stage.undo_first.append(running.down)
+            running = RunningProject(project, testbed, output.tell, output.warn)
+            testbed.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
-        return await Director(scenario, stage, checkers(scenario.invariants), emit=emit).play(
+        return await Director(scenario, testbed, checkers(scenario.invariants), emit=emit).play(
             seed, project=start
         )

@@ -1,7 +1,7 @@
-"""Plays scenarios on a live cluster: the Stage of shoal/scenario/testbed.py for real processes.
+"""Plays scenarios on a live cluster: the Testbed of shoal/scenario/testbed.py for real processes.
 
-At the end the cluster is as before: the stage heals its own faults, removes its networks and containers, and
-starts the nodes that it killed.
+At the end the cluster is as before: the testbed heals its own faults, removes its networks and containers,
+and starts the nodes that it killed.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from shoal.scenario import model
 from shoal.scenario.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.swarm_steps import RemoveNodeStep
-from shoal.scenario.testbed import NotHere, Outcome, StageObserver
+from shoal.scenario.testbed import NotHere, Outcome, RunObserver
 from shoal.scenario.transcript import Printed
 from shoal.suggestions import suggested
 
@@ -84,7 +84,7 @@ class _FollowedNodes(LiveNodes):
             raise
 
 
-class LiveStage(_FollowedNodes):
+class LiveTestbed(_FollowedNodes):
     """A live cluster on which a scenario plays. It is an async context manager, which cleans up at the end.
 
     Raises ClusterError.
@@ -103,7 +103,7 @@ class LiveStage(_FollowedNodes):
     ) -> None:
         """With ``observes``, packets are recorded to explain failures. This makes nodes slower.
 
-        With ``keeps``, nothing is undone at the end. Without ``follows``, the stage has no ``output``.
+        With ``keeps``, nothing is undone at the end. Without ``follows``, the testbed has no ``output``.
         ``is_new``: the cluster was started for this run, so crashes at its start count, too.
         """
         cluster = live(name, "real time")
@@ -126,7 +126,7 @@ class LiveStage(_FollowedNodes):
         self.undo_first: list[Callable[[], Awaitable[list[str]]]] = []
         """They undo what others have made, once all nodes run again, and return their problems."""
 
-    async def __aenter__(self) -> LiveStage:
+    async def __aenter__(self) -> LiveTestbed:
         if self._follows:
             await self._output.start()
         return self
@@ -144,11 +144,11 @@ class LiveStage(_FollowedNodes):
             raise ClusterError(f"the cluster is not as it was before: {problems[0]}")
 
     def begin(self) -> None:
-        """See Stage."""
+        """See Testbed."""
         self._start = time.monotonic()
 
     def now(self) -> float:
-        """See Stage."""
+        """See Testbed."""
         return time.monotonic() - self._start
 
     def since_start(self, monotonic: float) -> float:
@@ -156,13 +156,13 @@ class LiveStage(_FollowedNodes):
         return monotonic - self._start
 
     async def sleep_until(self, at: float) -> None:
-        """See Stage."""
+        """See Testbed."""
         await asyncio.sleep(max(0.0, at - self.now()))
 
     # -- what a user does -------------------------------------------------------------------------
 
     async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        """See Stage."""
+        """See Testbed."""
         return await self._changes.send(node, method, path, body)
 
     async def _send(self, node: str, method: str, path: str, body: object) -> Outcome:
@@ -171,18 +171,18 @@ class LiveStage(_FollowedNodes):
     async def execute(
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
     ) -> Outcome:
-        """See Stage."""
+        """See Testbed."""
         execute = self._engines[node].execute
         return await self._answer(lambda: execute(quote(container), list(command), timeout_s))
 
     async def logs(self, node: str, container: str, lines: int) -> Outcome:
-        """See Stage."""
+        """See Testbed."""
         read = self._engines[node].logs
         return await self._answer(lambda: (0, read(quote(container), tail=lines, timestamps=1)))
 
     async def output(self, *, others: bool = False) -> Printed:
-        """See Stage."""
-        assert self._follows, "this stage does not follow containers"
+        """See Testbed."""
+        assert self._follows, "this testbed does not follow containers"
         made = self._changes.made()
 
         def is_own(container: Named) -> bool:
@@ -200,22 +200,22 @@ class LiveStage(_FollowedNodes):
         return Outcome(-1 if code is None else code, text)
 
     async def disturb_disk(self, node: str, step: model.DiskStep) -> Callable[[], int]:
-        """See Stage."""
+        """See Testbed."""
         raise NotHere(DISK)
 
     # -- looking ----------------------------------------------------------------------------------
 
     async def snapshot(self) -> SwarmSnapshot:
-        """See Stage."""
+        """See Testbed."""
         self._crashes.follow()
         return await self._state.read(self.now(), dict(self.reachable()))
 
     def take_crashes(self) -> Verdict:
-        """See Stage."""
+        """See Testbed."""
         return self._crashes.take(self._start)
 
-    def watch(self, observer: StageObserver, *, closely: bool, each_change: bool = True) -> None:
-        """See Stage. A live cluster reports packets only. For its state, take snapshots."""
+    def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
+        """See Testbed. A live cluster reports packets only. For its state, take snapshots."""
         if closely and self._observes:
             self._observers.start(observer)
 
@@ -240,10 +240,10 @@ class LiveStage(_FollowedNodes):
                 await self._store.close()
 
 
-async def _spread(stage: LiveStage) -> None:
+async def _spread(testbed: LiveTestbed) -> None:
     """Wait until all nodes know what was removed."""
     for _ in range(SPREAD_TRIES):
-        snapshot = await stage.snapshot()
+        snapshot = await testbed.snapshot()
         if all(node.revision >= snapshot.revision for node in snapshot.nodes.values()):
             return
         await asyncio.sleep(POLL_S)

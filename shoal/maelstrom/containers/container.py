@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.testbed import LiveStage
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.container_body import container_body
 from shoal.scenario.containers import ScenarioContainer
 from shoal.scenario.testbed import Outcome
@@ -27,13 +27,13 @@ POLL_S = 0.05
 class Requests:
     """Sends requests to hosts. An interrupted run waits for the answers, and so leaves nothing behind."""
 
-    def __init__(self, stage: LiveStage) -> None:
-        self._stage = stage
+    def __init__(self, testbed: LiveTestbed) -> None:
+        self._testbed = testbed
         self._running: dict[asyncio.Task[Outcome], None] = {}
 
     async def send(self, host: str, method: str, path: str, body: object = None) -> Outcome:
         """Send a request."""
-        task = asyncio.create_task(self._stage.request(host, method, path, body))
+        task = asyncio.create_task(self._testbed.request(host, method, path, body))
         self._running[task] = None
         task.add_done_callback(self._running.pop)
         return await asyncio.shield(task)

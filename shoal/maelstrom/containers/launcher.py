@@ -17,7 +17,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 from shoal.cluster.record import ClusterError, live
-from shoal.cluster.testbed.testbed import LiveStage
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.maelstrom.containers import carrier
 from shoal.maelstrom.containers.channel import Channel
 from shoal.maelstrom.containers.container import CARRIER_AT, NETWORK, Container, Requests
@@ -100,16 +100,16 @@ class ContainerLauncher:
     """See Launcher. ``open`` comes first."""
 
     def __init__(
-        self, stage: LiveStage, cluster: str, hosts: Mapping[str, str], choice: Choice, root: Path
+        self, testbed: LiveTestbed, cluster: str, hosts: Mapping[str, str], choice: Choice, root: Path
     ) -> None:
         """``hosts`` has the host of each node, and of the clients. ``root`` is an empty folder."""
         self.command = command_in_container(choice)
-        self._requests = Requests(stage)
+        self._requests = Requests(testbed)
         self._cluster = cluster
         self._files = str(Path(choice.command[0]).resolve().parent)
         self._root = root
         self._nodes = [name for name in hosts if name != carrier.CLIENTS]
-        self.faults = PacketFaults(stage, {node: hosts[node] for node in self._nodes})
+        self.faults = PacketFaults(testbed, {node: hosts[node] for node in self._nodes})
         self._containers = {name: Container(self._requests, host, name) for name, host in hosts.items()}
         self._created: set[str] = set()
         self._clients = Channel(root / carrier.CLIENTS, self._hear_network)
@@ -140,7 +140,7 @@ class ContainerLauncher:
         return program
 
     def close(self) -> None:
-        """See Launcher. The stage removes the containers."""
+        """See Launcher. The testbed removes the containers."""
         for channel in self._channels:
             channel.close()
 
@@ -182,8 +182,8 @@ async def containers_of(
     """
     names = (carrier.CLIENTS, *nodes)
     hosts = dict(zip(names, itertools.cycle(hosts_of(cluster)), strict=False))
-    async with LiveStage(cluster, observes=False, follows=False) as stage:
-        launcher = ContainerLauncher(stage, cluster, hosts, choice, root)
+    async with LiveTestbed(cluster, observes=False, follows=False) as testbed:
+        launcher = ContainerLauncher(testbed, cluster, hosts, choice, root)
         try:
             await launcher.open()
             yield launcher

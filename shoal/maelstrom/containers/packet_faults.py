@@ -7,7 +7,7 @@ import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.testbed import LiveStage
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.maelstrom.network import Link
 from shoal.node.chaos.faults import FAULT_S_MAX, Direction, Injection, IpProtocol, Scope
 from shoal.node.chaos.kinds import Duplicate, Kind, Loss, Partition, Plane
@@ -20,9 +20,9 @@ MESSAGES = (IpProtocol.UDP, IpProtocol.TCP)
 class PacketFaults:
     """It is Wires (faults.py). Every method raises ClusterError."""
 
-    def __init__(self, stage: LiveStage, hosts: Mapping[str, str]) -> None:
+    def __init__(self, testbed: LiveTestbed, hosts: Mapping[str, str]) -> None:
         """``hosts`` has the host of each node."""
-        self._stage = stage
+        self._testbed = testbed
         self._hosts = hosts
         self._numbers = itertools.count(1)
         self._active: dict[str, tuple[str, ...]] = {}
@@ -65,12 +65,12 @@ class PacketFaults:
             try:
                 for host, kind, scope in faults:
                     identity = f"maelstrom-{next(self._numbers)}"
-                    await self._stage.inject(host, Injection(kind, scope, FAULT_S_MAX, identity))
+                    await self._testbed.inject(host, Injection(kind, scope, FAULT_S_MAX, identity))
                     self._active[name] += (identity,)
             except NodeError as error:
                 raise ClusterError(f"a fault cannot begin: {error}") from None
             if old:
-                await self._stage.heal(old)
+                await self._testbed.heal(old)
 
 
 def _between(sources: Sequence[str], destinations: Sequence[str]) -> Scope:

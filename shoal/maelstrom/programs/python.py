@@ -44,7 +44,7 @@ class PythonLauncher:
             now=self._clock.now(),
             wall=self._clock.wall(),
         )
-        running = jails.server.start(description, jails.limits.patience_s)
+        running = jails.server.start(description, jails.limits.timeout_s)
         return VirtualPython(self._clock, start, output, running, self._inodes[start.name])
 
     def close(self) -> None:

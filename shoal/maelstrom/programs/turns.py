@@ -52,17 +52,17 @@ class Broken(Exception):
 class TurnLauncher:
     """See Launcher."""
 
-    def __init__(self, clock: Clock, node: str, execute: Execute, patience_s: float) -> None:
+    def __init__(self, clock: Clock, node: str, execute: Execute, timeout_s: float) -> None:
         """``node`` is the path of Node.js; "": the program has its shim inside."""
         self._clock = clock
         self._execute = execute
-        self._patience_s = patience_s
+        self._timeout_s = timeout_s
         self._prefix = (node, "--require", str(JAVASCRIPT_SHIM)) if node else ()
 
     async def start(self, start: Start, output: Output) -> Program:
         """See Launcher. The first word of the command is the program's file."""
         start = replace(start, command=(*self._prefix, *start.command))
-        return TurnProgram(self._clock, start, output, self._execute, self._patience_s)
+        return TurnProgram(self._clock, start, output, self._execute, self._timeout_s)
 
     def close(self) -> None:
         """See Launcher."""
@@ -72,13 +72,13 @@ class TurnProgram:
     """See Program."""
 
     def __init__(
-        self, clock: Clock, start: Start, output: Output, execute: Execute, patience_s: float
+        self, clock: Clock, start: Start, output: Output, execute: Execute, timeout_s: float
     ) -> None:
-        self._patience_s = patience_s
+        self._timeout_s = timeout_s
         self._clock = clock
         self._output = output
         self._connection, theirs = socket.socketpair()
-        self._connection.settimeout(patience_s)
+        self._connection.settimeout(timeout_s)
         self._errors = tempfile.TemporaryFile("a+b")  # noqa: SIM115 - closed with the program
         identity = int.from_bytes(hashlib.sha256(start.seed.encode()).digest()[:2]) + 2
         description = {
@@ -160,7 +160,7 @@ class TurnProgram:
 
     def _wait_for_end(self) -> str:
         """The program speaks no more. Return how it has ended."""
-        by_itself = has_ended(self._process, self._patience_s)
+        by_itself = has_ended(self._process, self._timeout_s)
         code = self._end()
         return ending(code) if by_itself else "has stopped speaking to the simulation, and still runs"
 
@@ -173,7 +173,7 @@ class TurnProgram:
                 lines, self._given = self._given, []
                 news = [self._clock.now(), [line.decode() for line in lines]]
                 self._connection.sendall(msgspec.json.encode(news) + b"\n")
-            searched, until = 0, time.monotonic() + self._patience_s
+            searched, until = 0, time.monotonic() + self._timeout_s
             while (end := self._received.find(b"\n", searched)) < 0:
                 searched = len(self._received)
                 piece = self._connection.recv(PIECE_BYTES)
@@ -188,7 +188,7 @@ class TurnProgram:
             del self._received[: end + 1]
             turn = msgspec.json.decode(message, type=Turn)
         except TimeoutError:
-            raise Broken(f"has computed for {self._patience_s:.0f} s without waiting for anything") from None
+            raise Broken(f"has computed for {self._timeout_s:.0f} s without waiting for anything") from None
         except ConnectionError:
             raise Broken(self._wait_for_end()) from None
         except msgspec.DecodeError as error:

@@ -105,10 +105,10 @@ class AgreementChecker(Checker):
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker. Nodes with faults, and nodes without a connection to the store, are not checked."""
-        return self.lasting(snapshot.at, self.problems(snapshot, undisturbed(snapshot)))
+        return self.lasting(snapshot.at, self.problems(snapshot, fault_free(snapshot)))
 
 
-def undisturbed(snapshot: SwarmSnapshot) -> list[NodeSnapshot]:
+def fault_free(snapshot: SwarmSnapshot) -> list[NodeSnapshot]:
     """Return the nodes that are connected to the store and have no faults."""
     return [node for node in without_faults(snapshot) if node.connected]
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from shoal.judge.verdict import Finding
 from shoal.node.state import keys
 from shoal.node.state.transactions import AUXILIARY_HOLDER, GATEWAY_HOLDER
-from shoal.scenario.invariants.checker import SETTLE_S, Checker, undisturbed
+from shoal.scenario.invariants.checker import SETTLE_S, Checker, fault_free
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 
 PER_NETWORK = (keys.ENDPOINTS, keys.ADDRESSES, keys.LAST_ADDRESS)
@@ -61,7 +61,7 @@ def _keys(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
 
 
 def _ports(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
-    for node in undisturbed(snapshot):
+    for node in fault_free(snapshot):
         for protocol, port in sorted({*node.ports} - {*node.published}):
             yield (
                 f"port {node.name} {port}",

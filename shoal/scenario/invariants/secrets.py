@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding
 from shoal.node.model.service import RANK
-from shoal.scenario.invariants.checker import SETTLE_S, Checker, undisturbed
+from shoal.scenario.invariants.checker import SETTLE_S, Checker, fault_free
 from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
 
 
@@ -25,7 +25,7 @@ class Secrets(Checker):
         needed = {
             (secret, task.node) for task in snapshot.tasks if is_living(task) for secret in task.secrets
         }
-        can_change = any(node.name in snapshot.managers for node in undisturbed(snapshot))
+        can_change = any(node.name in snapshot.managers for node in fault_free(snapshot))
         for secret, readers in snapshot.secret_readers.items() if can_change else ():
             for node in {*readers} - {*snapshot.managers}:
                 if (secret, node) not in needed:
@@ -33,7 +33,7 @@ class Secrets(Checker):
                         f"{node} can read secret {secret}, and has no task that needs it"
                     )
         tasks = {task.id: task for task in snapshot.tasks}
-        for holder in undisturbed(snapshot):
+        for holder in fault_free(snapshot):
             for identity in holder.has_secrets_of:
                 task = tasks.get(identity)
                 if task is None or RANK[task.state] > RANK["running"]:

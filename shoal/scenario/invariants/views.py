@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from shoal.judge.verdict import Finding
-from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker, Checker, undisturbed, without_faults
+from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker, Checker, fault_free, without_faults
 from shoal.scenario.invariants.snapshot import EndpointSnapshot, NodeSnapshot, SwarmSnapshot
 
 
@@ -21,7 +21,7 @@ class Members(AgreementChecker):
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Checker."""
         self.within_s = snapshot.lease_s + SETTLE_S
-        problems = self.problems(snapshot, undisturbed(snapshot))
+        problems = self.problems(snapshot, fault_free(snapshot))
         if snapshot.leases is not None and snapshot.leases > len(snapshot.members):
             problems["leases"] = f"the store has {snapshot.leases} leases for {len(snapshot.members)} members"
         return self.lasting(snapshot.at, problems)
@@ -108,7 +108,7 @@ class Held(Checker):
         for endpoint in snapshot.endpoints:
             recorded.setdefault(endpoint.node, {})[endpoint.id] = endpoint
         problems: dict[str, str] = {}
-        for node in undisturbed(snapshot):
+        for node in fault_free(snapshot):
             records = recorded.get(node.name, {})
             in_use = {endpoint.id: endpoint for endpoint in node.endpoints}
             for endpoint in in_use.values():

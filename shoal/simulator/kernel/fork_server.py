@@ -1,4 +1,4 @@
-"""Starts users' programs as processes: a warm Python forks one for each (shoal/simulator/shim/fork_server.py)."""
+"""Starts users' programs as processes, each forked by a fork server (../shim/fork_server.py)."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class Description(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Execution(msgspec.Struct, frozen=True, kw_only=True):
-    """A program of any language, which runs in a jail without the shim (shoal/simulator/shim/executable.py)."""
+    """A program of any language, which runs in a jail without the shim (../shim/executable.py)."""
 
     command: Sequence[str]
     """It begins with an absolute path in the jail."""
@@ -154,9 +154,9 @@ class ForkServer:
         """For the files of all programs. It has a limited size, and ends with the warm Python."""
 
     def start(
-        self, description: Description | Execution, patience_s: float, files: Sequence[int] = ()
+        self, description: Description | Execution, timeout_s: float, files: Sequence[int] = ()
     ) -> ProgramProcess:
-        """Start a program. Its connection waits up to ``patience_s`` seconds for each message. Raises Failed.
+        """Start a program. Its connection waits up to ``timeout_s`` seconds for each message. Raises Failed.
 
         ``files`` are the open files for the numbers of an Execution.
         """
@@ -173,7 +173,7 @@ class ForkServer:
             for end in (ours, theirs):
                 end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
             # Not by settimeout, which would make each receive a poll and a read.
-            microseconds = 0 if self._debugs else round(patience_s * 1_000_000)  # 0: for ever
+            microseconds = 0 if self._debugs else round(timeout_s * 1_000_000)  # 0: for ever
             patience = struct.pack("ll", *divmod(microseconds, 1_000_000))
             ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, patience)
             ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, patience)

@@ -28,7 +28,7 @@ from shoal.simulator.kernel.fork_server import Description, fork_server
 from shoal.simulator.kernel.guest import Guest
 from shoal.simulator.kernel.private_files import is_program_folder
 
-PATIENCE_S = 20.0
+TIMEOUT_S = 20.0
 """How long a program may compute without waiting, in real seconds."""
 IMAGE = "python"
 NOT_STARTED_CODE = 126
@@ -118,7 +118,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
             is_terminal=process.tty,
             is_disk_full=disk_fault().is_full,
         )
-        guest = Guest(process, server.start(description, PATIENCE_S), self._disk.inodes, disk_fault)
+        guest = Guest(process, server.start(description, TIMEOUT_S), self._disk.inodes, disk_fault)
         code = await guest.run()
         if guest.aborted and not _is_exec(process):  # whoever runs a command sees its exit code
             self._aborted(self._containers[files].id, guest.aborted)

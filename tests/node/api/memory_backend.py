@@ -22,7 +22,7 @@ from shoal.node.services.service_logs import ServiceLogs
 from shoal.node.services.services import Services
 from shoal.node.services.shared_files import SharedFiles
 from shoal.node.services.task_list import Tasks
-from shoal.node.state.store_cache import Ledger
+from shoal.node.state.store_cache import StoreCache
 from shoal.node.swarm import node_changes
 from tests.node.api.memory import MemoryNetworks, Node
 from tests.node.api.memory_containers import MemoryContainers, MemoryExecs, MemoryPrograms
@@ -55,11 +55,11 @@ class MemorySwarm:
     def facts(self) -> SwarmFacts:
         return self._node.swarm
 
-    def managing(self) -> Ledger:
+    def managing(self) -> StoreCache:
         """An empty store: tests/node/services has a whole swarm."""
         self.nodes()
         store = MemoryCluster(self._node.clock.now).session("memory")
-        return Ledger("swarm's", store, self._node.clock, Random(1))
+        return StoreCache("swarm's", store, self._node.clock, Random(1))
 
     def nodes(self) -> Sequence[NodeSeen]:
         if not self._node.swarm.manager:
@@ -101,7 +101,7 @@ async def _no_log(_task: TaskRecord, _spec: LogSpec) -> AsyncGenerator[Output, N
 def memory_backend(node: Node) -> Backend:
     """All parts over one state."""
     networks, volumes, content = MemoryNetworks(node), MemoryVolumes(node), NoContent()
-    own = Ledger("node's own", MemoryCluster(node.clock.now).session("own"), node.clock, Random(1))
+    own = StoreCache("node's own", MemoryCluster(node.clock.now).session("own"), node.clock, Random(1))
     images = Images(own, content, node.events)
     transfers = Transfers(images, content)
     containers, programs = MemoryContainers(node, networks, images, volumes), MemoryPrograms(node)

@@ -12,10 +12,10 @@ from shoal.kvstore.memory import MemoryCluster
 from shoal.node.agent import Agent
 from shoal.node.api.app import App
 from shoal.node.config import NodeConfig
-from shoal.node.dependencies import Seams
+from shoal.node.dependencies import Dependencies
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.http.engine_server import HttpServer
-from shoal.simulator.transport import Fabric
+from shoal.simulator.transport import Transport
 from tests.node.api.memory import Node
 from tests.node.api.memory_backend import memory_backend
 
@@ -68,18 +68,18 @@ async def memory_app() -> AsyncIterator[App]:
 async def agent_app(directory: Path) -> AsyncIterator[App]:
     """A whole node without a swarm, on real time."""
     clock = SystemClock()
-    fabric, own = Fabric(clock, random.Random(1)), MemoryCluster(clock.now)
+    transport, own = Transport(clock, random.Random(1)), MemoryCluster(clock.now)
     address = "10.99.0.1"
     config = NodeConfig(name="node-1", directory=directory, underlay_address=address, seed=1)
-    seams = Seams(
+    deps = Dependencies(
         clock=clock,
-        underlay=fabric.underlay(address),
-        control=fabric.control(address),
+        underlay=transport.underlay(address),
+        control=transport.control(address),
         store=None,
         own=own.session("node-1"),
         telemetry=Silence(),
     )
-    agent = Agent(config, seams, random.Random(1))
+    agent = Agent(config, deps, random.Random(1))
     await agent.start()
     try:
         yield agent.app

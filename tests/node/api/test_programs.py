@@ -12,7 +12,7 @@ from shoal.node.api.http import Hijack
 from tests.node.api.asking import answer, ask, created, hijack, refused, running, stream
 from tests.node.api.memory import Node
 from tests.node.api.test_session import Wire
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 ATTACH = "attach?stream=1&stdin=1&stdout=1&stderr=1"
 
@@ -24,7 +24,7 @@ async def said(got: Hijack, typed: bytes = b"") -> bytes:
         wire.type(data)
     wire.type(b"")
     try:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             await got.talk(wire)
     finally:
         got.close()

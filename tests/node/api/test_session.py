@@ -10,7 +10,7 @@ import pytest
 from shoal.node.api.session import DETACH_DEFAULT, DetachKeys, Manner, converse, parse_keys
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.output import STDERR, STDOUT, Output
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 BOTH = (STDOUT, STDERR)
 
@@ -79,7 +79,7 @@ class Talk:
         self.task = asyncio.ensure_future(converse(self.wire, self.screen, manner))
 
     async def ends(self) -> None:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             await self.task
 
 

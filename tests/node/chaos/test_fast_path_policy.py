@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from shoal.node.chaos.fast_path_policy import NONE, Permission, Undisturbed
+from shoal.node.chaos.fast_path_policy import NONE, FastPathPolicy, Permission
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Delay, Partition, Plane
 from shoal.node.interfaces import Clock, Timer
@@ -29,38 +29,38 @@ class BusyClock(VirtualClock):
         return super().call_at(when - self.busy_s, callback)
 
 
-async def swarm(world: World, clock: Clock | None = None) -> tuple[Undisturbed, list[str], str]:
+async def swarm(world: World, clock: Clock | None = None) -> tuple[FastPathPolicy, list[str], str]:
     """A container on each of three nodes; returns node-1's view, all addresses, and the segment's name."""
     await world.agent("node-1").controller.create(NetworkSpec(name="app", driver="overlay", attachable=True))
     for node in NODES:
         await start(world, node, f"on-{node}", "app")
     agent = world.agent("node-1")
     addresses = [world.agent(node).config.underlay_address for node in NODES]
-    undisturbed = Undisturbed(
+    policy = FastPathPolicy(
         agent.switchboard,
         agent.faults,
         agent.container_faults,
-        clock or agent.seams.clock,
+        clock or agent.deps.clock,
         agent.address_book,
         addresses[0],
     )
     (vtep,) = (one.vtep for one in agent.switchboard.segments.values() if one.name == "app")
     assert vtep is not None
-    return undisturbed, addresses, f"vni {vtep.vni}"
+    return policy, addresses, f"vni {vtep.vni}"
 
 
 def test_a_fault_concerns_only_the_nodes_that_it_names_and_ends_by_itself() -> None:
     async def scenario(world: World) -> None:
-        undisturbed, (one, two, three), app = await swarm(world)
+        policy, (one, two, three), app = await swarm(world)
         heard: list[tuple[str, ...]] = []
-        undisturbed.listeners.append(lambda: heard.append(undisturbed.permission().nodes[app]))
-        faults, clock = world.agent("node-1").faults, world.agent("node-1").seams.clock
+        policy.listeners.append(lambda: heard.append(policy.permission().nodes[app]))
+        faults, clock = world.agent("node-1").faults, world.agent("node-1").deps.clock
         scope = Scope(peers=("node-2",), planes=(Plane.DATA,))
         faults.inject(Injection(Partition(), scope, 5.0), clock.now())
         await world.clock.sleep(6.0)
         assert heard == [(one, three), (one, two, three)]
         control = faults.inject(Injection(Partition(), Scope(planes=(Plane.CONTROL,)), 5.0), clock.now())
-        assert undisturbed.permission().nodes[app] == (one, two, three)
+        assert policy.permission().nodes[app] == (one, two, three)
         faults.heal([control.id], clock.now())
 
     play(scenario, nodes=3)
@@ -69,14 +69,14 @@ def test_a_fault_concerns_only_the_nodes_that_it_names_and_ends_by_itself() -> N
 def test_a_fault_that_ends_while_a_listener_waits_is_not_forgotten() -> None:
     async def scenario(world: World) -> None:
         clock = BusyClock(asyncio.get_running_loop())
-        undisturbed, addresses, app = await swarm(world, clock)
+        policy, addresses, app = await swarm(world, clock)
         heard: list[tuple[str, ...]] = []
 
         def wait_long() -> None:
-            heard.append(undisturbed.permission().nodes[app])
+            heard.append(policy.permission().nodes[app])
             clock.busy_s += 3.0
 
-        undisturbed.listeners.append(wait_long)
+        policy.listeners.append(wait_long)
         scope = Scope(planes=(Plane.DATA,))
         world.agent("node-1").faults.inject(Injection(Partition(), scope, 1.0), clock.now())
         await world.clock.sleep(5.0)
@@ -95,9 +95,9 @@ def test_only_a_further_node_makes_a_permission_exceed_an_earlier_one() -> None:
 
 def test_whoever_looks_on_sees_all_frames_of_the_node() -> None:
     async def scenario(world: World) -> None:
-        undisturbed, _, _ = await swarm(world)
+        policy, _, _ = await swarm(world)
         heard: list[bool] = []
-        undisturbed.listeners.append(lambda: heard.append(undisturbed.permission() == NONE))
+        policy.listeners.append(lambda: heard.append(policy.permission() == NONE))
         observers = world.agent("node-1").switchboard.observers
         stops = [observers.add(lambda *_: None) for _ in range(2)]
         for stop in stops:
@@ -109,16 +109,14 @@ def test_whoever_looks_on_sees_all_frames_of_the_node() -> None:
 
 def test_a_fault_of_one_container_brings_its_frames_back_and_follows_its_name() -> None:
     async def scenario(world: World) -> None:
-        undisturbed, _, _ = await swarm(world)
-        faults, clock = world.agent("node-1").faults, world.agent("node-1").seams.clock
+        policy, _, _ = await swarm(world)
+        faults, clock = world.agent("node-1").faults, world.agent("node-1").deps.clock
         await start(world, "node-1", "other", "app")
         containers = world.agent("node-1").containers
         ids = {containers.find(name).id[:12]: name for name in ("on-node-1", "other")}
         heard: list[set[str]] = []
-        undisturbed.listeners.append(
-            lambda: heard.append(
-                {ids[port[:12]] for port in undisturbed.permission().ports if port[:12] in ids}
-            )
+        policy.listeners.append(
+            lambda: heard.append({ids[port[:12]] for port in policy.permission().ports if port[:12] in ids})
         )
         scope = Scope(planes=(Plane.CONTAINERS,), containers=("on-node-1", "later"))
         fault = faults.inject(Injection(Delay(0.1), scope, 5.0), clock.now())
@@ -131,7 +129,7 @@ def test_a_fault_of_one_container_brings_its_frames_back_and_follows_its_name() 
 
 def test_containers_that_may_not_talk_to_each_other_are_left_to_the_switchboard() -> None:
     async def scenario(world: World) -> None:
-        undisturbed, _, _ = await swarm(world)
+        policy, _, _ = await swarm(world)
         agent = world.agent("node-1")
         options = {"com.docker.network.bridge.enable_icc": "false"}
         await agent.controller.create(NetworkSpec(name="apart", driver="bridge", options=options))
@@ -139,6 +137,6 @@ def test_containers_that_may_not_talk_to_each_other_are_left_to_the_switchboard(
         (apart,) = (one for one in agent.switchboard.segments.values() if one.name == "apart")
         isolated = {port.name for port in apart.bridge.ports.values() if port.isolated}
         assert isolated
-        assert not isolated & set(undisturbed.permission().ports)
+        assert not isolated & set(policy.permission().ports)
 
     play(scenario, nodes=3)

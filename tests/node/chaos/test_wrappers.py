@@ -17,7 +17,7 @@ from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
 from shoal.node.interfaces import Channel, Unreachable
 from shoal.simulator.loop import VirtualClock, run
-from shoal.simulator.transport import Fabric
+from shoal.simulator.transport import Transport
 
 ADDRESSES = {"node-1": "10.99.0.1", "node-2": "10.99.0.2", "node-3": "10.99.0.3"}
 NAMES = {address: name for name, address in ADDRESSES.items()}
@@ -30,7 +30,7 @@ class Node:
 
     name: str
     clock: VirtualClock
-    fabric: Fabric
+    transport: Transport
     table: FaultTable = field(default_factory=lambda: FaultTable(random.Random(1)))
     lost: int = 0
     inbox: list[tuple[Channel, str, bytes]] = field(default_factory=list)
@@ -40,14 +40,14 @@ class Node:
     def __post_init__(self) -> None:
         address = ADDRESSES[self.name]
         self.underlay = FaultyUnderlay(
-            self.fabric.underlay(address),
+            self.transport.underlay(address),
             self.table,
             self.clock,
             Names(),
             self.lose,
             lambda *_: self.lose(),
         )
-        self.control = FaultyControl(self.fabric.control(address), self.table, self.clock, name_of)
+        self.control = FaultyControl(self.transport.control(address), self.table, self.clock, name_of)
         self.underlay.listen(lambda channel, source, datagram: self.inbox.append((channel, source, datagram)))
         self.control.serve(self)
 
@@ -92,8 +92,8 @@ def nodes_on_virtual_time(test: Callable[[dict[str, Node]], Coroutine[Any, Any, 
 
     async def with_nodes() -> None:
         clock = VirtualClock(asyncio.get_running_loop())
-        fabric = Fabric(clock, random.Random(1))
-        await test({name: Node(name, clock, fabric) for name in ADDRESSES})
+        transport = Transport(clock, random.Random(1))
+        await test({name: Node(name, clock, transport) for name in ADDRESSES})
 
     def synchronous() -> None:
         run(with_nodes())

@@ -1,4 +1,4 @@
-"""Small things that a real engine does, and that a comparison with one has taught (tests/tools/differential)."""
+"""Small things that a real engine does, found by comparing with one (tests/tools/differential)."""
 
 from __future__ import annotations
 

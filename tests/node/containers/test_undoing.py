@@ -39,7 +39,7 @@ def own_places(agent: Agent) -> list[str]:
     """Endpoints of a node that are in use or recorded, apart from its own place in the ingress network."""
     (running,) = agent.balancers.running.values()
     its_own = {attachment.endpoint.id for attachment in running.attachments.values()}
-    recorded = {endpoint.id for endpoint in agent.ledgers["local"].view.all_endpoints()}
+    recorded = {endpoint.id for endpoint in agent.caches["local"].view.all_endpoints()}
     return sorted((recorded | {*agent.endpoints.in_use}) - its_own)
 
 

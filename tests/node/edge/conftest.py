@@ -14,7 +14,7 @@ from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.edge.grpc.control import GrpcControl
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import Bench, Shown, serving
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 
 @pytest.fixture
@@ -25,7 +25,7 @@ async def bench() -> AsyncIterator[Bench]:
     address = f"{host}:{port}"
     async with (
         serving(host, port, control, faults, shown) as server,
-        NodeClient(address, timeout_s=PATIENCE_S) as client,
+        NodeClient(address, timeout_s=TIMEOUT_S) as client,
     ):
         yield Bench(address, server, control, faults, shown, client)
     await control.close()

@@ -18,7 +18,7 @@ import pytest
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import InvalidParameter
 from tests.support.addresses import free_port, some_address
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 pytestmark = pytest.mark.slow
 
@@ -85,12 +85,12 @@ async def start(place: Place, started: list[asyncio.subprocess.Process]) -> asyn
 
 async def ready(process: asyncio.subprocess.Process) -> str:
     assert process.stdout is not None
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         return (await process.stdout.readline()).decode().strip()
 
 
 async def ended(process: asyncio.subprocess.Process) -> tuple[int | None, str]:
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         _, said = await process.communicate()
     return process.returncode, said.decode().strip()
 

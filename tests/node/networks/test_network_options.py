@@ -1,6 +1,7 @@
 """Every option that a network's driver knows is checked, has its effect, or is refused.
 
-What is refused, and in which words, is what engine 28 says; tests/tools/differential/scripts/options.txt asks one.
+What is refused, and in which words, is what engine 28 says; tests/tools/differential/scripts/options.txt asks
+one.
 """
 
 from __future__ import annotations

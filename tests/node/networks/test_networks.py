@@ -322,7 +322,7 @@ def test_a_change_while_the_store_is_away_is_refused_in_time_and_locals_go_on() 
         await settle(world, 3.0)
         await overlay(world, "more")
         assert await reaches(world, "node-2", "web-2", first)
-        assert sorted(world.agent("node-1").swarm_ledger.view.members) == ["node-1", "node-2", "node-3"]
+        assert sorted(world.agent("node-1").swarm_cache.view.members) == ["node-1", "node-2", "node-3"]
 
     play(scenario)
 

@@ -48,8 +48,8 @@ def tables(world: World) -> dict[str, Any]:
     agent = world.agent("node-1")
     kept = {}
     its_own: set[str] = set()  # the node's place in the ingress network, new in each of its lives
-    for scope, ledger in agent.ledgers.items():
-        view = ledger.view
+    for scope, cache in agent.caches.items():
+        view = cache.view
         its_own |= {e.id for e in view.all_endpoints() if e.container == INGRESS_SANDBOX}
         kept[scope] = (
             {network.name for network in view.networks.values()},

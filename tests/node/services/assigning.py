@@ -26,7 +26,7 @@ def play(scenario: Callable[[World], Awaitable[None]]) -> None:
 
     async def led(world: World) -> None:
         put = Put(keys.LEADER, encode(LeaderRecord(node="the test")))
-        await ledger(world).change(lambda view: Transaction((), (put,)))
+        await cache(world).change(lambda view: Transaction((), (put,)))
         await scenario(world)
 
     simulated.play(led)
@@ -36,7 +36,7 @@ async def write(world: World, task: TaskRecord, **changes: Any) -> TaskRecord:
     """Write a task's record, as the leader does."""
     task = msgspec.structs.replace(task, **changes)
     put = Put(keys.TASKS + task.id, encode(task))
-    await ledger(world).change(lambda view: Transaction((), (put,)))
+    await cache(world).change(lambda view: Transaction((), (put,)))
     return task
 
 
@@ -63,17 +63,17 @@ async def assign(world: World, node: str, spec: TaskContainerSpec = SLEEPS, **fi
 async def delete(world: World, task: TaskRecord) -> None:
     """Delete a task's record, as the leader does with old ones."""
     gone = Delete(keys.TASKS + task.id), Delete(keys.TASK_STATUS + task.id)
-    await ledger(world).change(lambda view: Transaction((), gone))
+    await cache(world).change(lambda view: Transaction((), gone))
 
 
-def ledger(world: World) -> Any:
+def cache(world: World) -> Any:
     """The store of the swarm, as the leader sees it."""
-    return world.agent(LEADER).swarm_ledger
+    return world.agent(LEADER).swarm_cache
 
 
 def status(world: World, task: TaskRecord) -> TaskStatus:
     """How far a task is, as the leader knows it."""
-    services = ledger(world).view.services
+    services = cache(world).view.services
     found: TaskStatus = services.status(services.tasks[task.id])
     return found
 
@@ -81,7 +81,7 @@ def status(world: World, task: TaskRecord) -> TaskStatus:
 async def becomes(world: World, task: TaskRecord, state: str, seconds: float = 20.0) -> TaskStatus:
     """Wait until a task is so far."""
     async with asyncio.timeout(seconds):
-        await ledger(world).until(lambda view: status(world, task).state == state)
+        await cache(world).until(lambda view: status(world, task).state == state)
     return status(world, task)
 
 

@@ -12,7 +12,7 @@ from shoal.node.model.member import NodeSpec
 from shoal.node.model.service import LeaderRecord, TaskRecord
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.node.state.store_cache import Ledger
+from shoal.node.state.store_cache import StoreCache
 from shoal.simulator.world import World
 from tests.node.services.asking import ask, wish
 from tests.shoal.simulator.breaking import fault
@@ -22,15 +22,15 @@ DOWN_AFTER_S = 3.0 + 15.0
 """The lease, and the setting node_down_after_s."""
 
 
-def ledger(world: World, node: str) -> Ledger:
-    found = world.agent(node).swarm_ledger
+def cache(world: World, node: str) -> StoreCache:
+    found = world.agent(node).swarm_cache
     assert found is not None
     return found
 
 
 def leader(world: World, node: str = "node-2") -> str:
     """The name of the leading manager."""
-    view = ledger(world, node).view
+    view = cache(world, node).view
     names = {record.id: record.name for record in view.nodes.values()}
     return names[view.services.leader.node] if view.services.leader is not None else ""
 
@@ -54,7 +54,7 @@ async def update(world: World, service: str, node: str = "node-1", **environment
 
 def running(world: World, node: str = "node-2") -> list[TaskRecord]:
     """The tasks of all services that run on living nodes, by slot."""
-    view = ledger(world, node).view
+    view = cache(world, node).view
     alive, services = {member.id for member in view.members.values()}, view.services
     tasks = [task for task in services.tasks.values() if services.status(task).state == "running"]
     tasks = [task for task in tasks if task.node in alive]
@@ -179,7 +179,7 @@ def test_a_service_with_which_the_leader_cannot_deal_does_not_stop_the_others() 
         [task] = running(world)
         at_the_end_of_time = replace(task, created="9999-12-31T23:59:59.9999Z")
         put = Put(keys.TASKS + task.id, encode(at_the_end_of_time))
-        await ledger(world, "node-1").change(lambda view: Transaction((), (put,)))
+        await cache(world, "node-1").change(lambda view: Transaction((), (put,)))
         await update(world, other["ID"], VERSION="2")
         await create(world, 2)
         await settle(world)
@@ -192,7 +192,7 @@ def test_a_service_with_which_the_leader_cannot_deal_does_not_stop_the_others() 
 def test_without_a_leader_nothing_is_decided() -> None:
     async def scenario(world: World) -> None:
         put = Put(keys.LEADER, encode(LeaderRecord(node="somebody else")))
-        await ledger(world, "node-1").change(lambda view: Transaction((), (put,)))
+        await cache(world, "node-1").change(lambda view: Transaction((), (put,)))
         await create(world, 2)
         await settle(world, 10.0)
         assert running(world) == []

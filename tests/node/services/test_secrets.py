@@ -47,7 +47,7 @@ def service(secret: str, config: str = "", **more: Any) -> dict[str, Any]:
 
 def readers(world: World, secret: str) -> list[str]:
     """The names of the nodes that have a key for a secret."""
-    view = world.agent("node-1").swarm_ledger.view
+    view = world.agent("node-1").swarm_cache.view
     names = {node.id: node.name for node in view.nodes.values()}
     return sorted(names[node] for node in view.services.secret_keys.get(secret, {}))
 
@@ -142,7 +142,7 @@ def test_a_task_says_that_nobody_can_read_its_secret() -> None:
         now = rfc3339(world.clock.wall())
         lost = SecretRecord(id="lost", name="pw", created=now, updated=now, sealed=b"sealed by who is gone")
         put = Put(keys.SECRETS + lost.id, encode(lost))
-        await world.agent("node-1").swarm_ledger.change(lambda view: Transaction((), (put,)))
+        await world.agent("node-1").swarm_cache.change(lambda view: Transaction((), (put,)))
         await create(world, "web", **service("lost"))
         await settle(world, 10)
         [task] = await ask(world, "GET", "/tasks")

@@ -29,9 +29,9 @@ from tests.node.services.assigning import (
     SLEEPS,
     assign,
     becomes,
+    cache,
     containers,
     delete,
-    ledger,
     play,
     status,
     write,
@@ -148,7 +148,7 @@ def test_a_task_runs_when_its_health_check_has_succeeded_and_fails_with_it() -> 
         breaks = await agent.execs.create("web.1.t1", ExecSpec(command=("touch", "/broken")))
         await agent.execs.start(breaks, console_size=(0, 0))
         async with asyncio.timeout(20):
-            await ledger(world).until(lambda view: status(world, task).leaving)
+            await cache(world).until(lambda view: status(world, task).leaving)
         assert (status(world, task).state, status(world, task).since) == ("running", began)
         told = await becomes(world, task, "failed")
         assert told.error == "task: non-zero exit (137): dockerexec: unhealthy container"
@@ -184,7 +184,7 @@ def test_a_task_is_in_the_networks_of_its_service() -> None:
             world, "node-2", template=template, endpoint=ServiceEndpointSpec(ports=ports), slot=0
         )
         await becomes(world, task, "running")
-        view = ledger(world).view
+        view = cache(world).view
         own = [one for one in view.endpoints_on("node-2").values() if one.task]
         assert [(view.networks[one.network].name, one.task, one.interface) for one in own] == [
             ("ingress", "t1", "eth0"),

@@ -12,7 +12,7 @@ from shoal.kvstore.memory import MemoryCluster
 from shoal.kvstore.store import Compare, Put, Transaction
 from shoal.node.errors import Unavailable
 from shoal.node.state import keys
-from shoal.node.state.store_cache import CHANGE_TIMEOUT_S, Ledger
+from shoal.node.state.store_cache import CHANGE_TIMEOUT_S, StoreCache
 from shoal.node.state.view import View
 from shoal.simulator import loop
 from shoal.simulator.loop import VirtualClock
@@ -29,7 +29,7 @@ class Bench:
         self.answers = asyncio.Event()
         self.answers.set()
         self.session = self.cluster.session("node-1", latency=self._latency)
-        self.ledger = Ledger("swarm's", self.session, self.clock, random.Random(1))
+        self.cache = StoreCache("swarm's", self.session, self.clock, random.Random(1))
 
     async def _latency(self) -> None:
         await self.answers.wait()
@@ -42,7 +42,7 @@ def put(view: View) -> Transaction:
 def play(scenario: Callable[[Bench], Awaitable[None]]) -> None:
     async def main() -> None:
         bench = Bench()
-        following = asyncio.ensure_future(bench.ledger.follow())
+        following = asyncio.ensure_future(bench.cache.follow())
         await asyncio.sleep(0.1)
         await scenario(bench)
         following.cancel()
@@ -55,7 +55,7 @@ def test_a_store_that_does_not_answer_leaves_it_open_what_became_of_the_change()
         bench.answers.clear()
         begun = bench.clock.now()
         with pytest.raises(Unavailable, match="did not confirm the change, so it may have happened or not"):
-            await bench.ledger.change(put)
+            await bench.cache.change(put)
         assert bench.clock.now() - begun == pytest.approx(CHANGE_TIMEOUT_S)
 
     play(scenario)
@@ -65,14 +65,14 @@ def test_a_store_that_is_away_changed_nothing() -> None:
     async def scenario(bench: Bench) -> None:
         bench.session.cut()
         with pytest.raises(Unavailable, match="cannot be reached, so nothing was changed"):
-            await bench.ledger.change(put)
+            await bench.cache.change(put)
 
     play(scenario)
 
 
 def test_a_change_that_was_made_and_not_heard_of_is_told_as_that() -> None:
     async def scenario(bench: Bench) -> None:
-        other = Ledger("swarm's", bench.cluster.session("deaf"), bench.clock, random.Random(1))
+        other = StoreCache("swarm's", bench.cluster.session("deaf"), bench.clock, random.Random(1))
         with pytest.raises(Unavailable, match=r"the change was made \(revision \d+ .* its watch is stalled"):
             await other.change(put)
 
@@ -81,8 +81,8 @@ def test_a_change_that_was_made_and_not_heard_of_is_told_as_that() -> None:
 
 def test_a_change_that_somebody_else_forestalled_and_no_news_of_it_changed_nothing() -> None:
     async def scenario(bench: Bench) -> None:
-        await bench.ledger.change(put)
-        other = Ledger("swarm's", bench.cluster.session("deaf"), bench.clock, random.Random(1))
+        await bench.cache.change(put)
+        other = StoreCache("swarm's", bench.cluster.session("deaf"), bench.clock, random.Random(1))
 
         def plan(view: View) -> Transaction:
             return Transaction((Compare(KEY, view.modified(KEY)),), (Put(KEY, b"2"),))
@@ -96,9 +96,9 @@ def test_a_change_that_somebody_else_forestalled_and_no_news_of_it_changed_nothi
 def test_a_bug_in_a_listener_is_reported_and_the_watch_goes_on() -> None:
     async def scenario(bench: Bench) -> None:
         bugs: list[BaseException] = []
-        bench.ledger.report = lambda _, error: bugs.append(error)
-        bench.ledger.listeners.append(lambda _: 1 / 0)
-        assert await bench.ledger.change(put) < await bench.ledger.change(put)
+        bench.cache.report = lambda _, error: bugs.append(error)
+        bench.cache.listeners.append(lambda _: 1 / 0)
+        assert await bench.cache.change(put) < await bench.cache.change(put)
         assert [type(bug) for bug in bugs] == [ZeroDivisionError] * 2
 
     play(scenario)

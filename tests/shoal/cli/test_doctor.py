@@ -94,7 +94,7 @@ def test_the_remedy_is_that_of_the_distribution(machine, monkeypatch):
 )
 def test_it_says_why_traffic_is_slow(monkeypatch, obstacle, is_wsl, words):
     monkeypatch.setattr(System, "current", lambda: System("ubuntu", "noble", is_wsl=is_wsl))
-    monkeypatch.setattr(doctor.fabric, "try_out", lambda folder: obstacle)
+    monkeypatch.setattr(doctor.fast_path, "try_out", lambda folder: obstacle)
     assert words in doctor.CHECKS["traffic"]().text
 
 

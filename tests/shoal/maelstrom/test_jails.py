@@ -14,7 +14,7 @@ from shoal.maelstrom.settings import Limits
 from tests.shoal.maelstrom.runs import PROGRAMS, run
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
-SMALL = Limits(memory_bytes=300 << 20, processes=32, patience_s=5.0)
+SMALL = Limits(memory_bytes=300 << 20, processes=32, timeout_s=5.0)
 
 SPY = """#!/bin/bash
 test -e {file} && found+=" file"

@@ -33,9 +33,9 @@ def sandbox(world: World, node: str, name: str) -> Sandbox:
 
 def members(world: World, node: str) -> list[str]:
     """Whom a node counts as alive."""
-    ledger = world.agent(node).swarm_ledger
-    assert ledger is not None
-    return list(ledger.view.members)
+    cache = world.agent(node).swarm_cache
+    assert cache is not None
+    return list(cache.view.members)
 
 
 async def two(world: World) -> tuple[str, str]:

@@ -9,7 +9,7 @@ Tables = dict[str, object]
 
 def tables(agent: Agent) -> Tables:
     """What must be as it was when something has failed, or was undone."""
-    views = {scope: ledger.view for scope, ledger in agent.ledgers.items()}
+    views = {scope: cache.view for scope, cache in agent.caches.items()}
     bodies = agent.instances.by_id
     host = agent.host
     return {

@@ -31,7 +31,7 @@ lasts: 9s
 judge:
   - {printed: number 3, at_most: 0}
 """
-PATIENCE_S = 60
+TIMEOUT_S = 60
 
 
 def talk(command: list[str], typed: list[str]) -> str:
@@ -39,7 +39,7 @@ def talk(command: list[str], typed: list[str]) -> str:
     ours, theirs = pty.openpty()
     person = subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs, start_new_session=True)
     os.close(theirs)
-    shown, answered, end = b"", 0, time.monotonic() + PATIENCE_S
+    shown, answered, end = b"", 0, time.monotonic() + TIMEOUT_S
     try:
         while time.monotonic() < end:
             if not select.select([ours], [], [], 0.2)[0]:
@@ -49,7 +49,7 @@ def talk(command: list[str], typed: list[str]) -> str:
                 answered = len(shown)
                 os.write(ours, typed.pop(0).encode() + b"\n")
     except OSError:  # nobody has the terminal any more
-        assert person.wait(PATIENCE_S) == 1, shown.decode()
+        assert person.wait(TIMEOUT_S) == 1, shown.decode()
     finally:
         person.kill()
         person.wait()

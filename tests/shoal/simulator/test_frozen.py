@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shoal.node.interfaces import Channel, Unreachable
-from shoal.simulator.testbed import SimStage
+from shoal.simulator.testbed import SimulatedTestbed
 from shoal.simulator.transport import DATAGRAM_OVERHEAD_BYTES, SOCKET_BUFFER_BYTES
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import address_of, overlay, play, reaches, settle, start
@@ -22,7 +22,7 @@ def test_nothing_goes_on_in_a_frozen_node_and_then_all_of_it_does() -> None:
     async def scenario(world: World) -> None:
         await two(world)
         rung: list[float] = []
-        clock = world.agent("node-2").seams.clock
+        clock = world.agent("node-2").deps.clock
 
         async def ticking() -> None:
             while True:
@@ -46,7 +46,7 @@ def test_nothing_goes_on_in_a_frozen_node_and_then_all_of_it_does() -> None:
 
 def test_its_timers_that_are_cancelled_do_not_ring_when_it_goes_on() -> None:
     async def scenario(world: World) -> None:
-        clock = world.agent("node-1").seams.clock
+        clock = world.agent("node-1").deps.clock
         rung: list[str] = []
         timer = clock.call_at(clock.now() + 1.0, lambda: rung.append("cancelled"))
         clock.call_at(clock.now() + 0.5, lambda: (timer.cancel(), rung.append("cancels"))[0])
@@ -65,9 +65,9 @@ def test_the_swarm_gives_a_frozen_node_up_and_takes_it_back() -> None:
         world.freeze("node-2")
         assert not await reaches(world, "node-1", "c-1", second)
         await settle(world, LEASE_S)
-        ledger = world.agent("node-1").swarm_ledger
-        assert ledger is not None
-        assert "node-2" not in ledger.view.members
+        cache = world.agent("node-1").swarm_cache
+        assert cache is not None
+        assert "node-2" not in cache.view.members
         world.thaw("node-2")
         await settle(world, 3.0)
         assert await reaches(world, "node-1", "c-1", second)
@@ -81,19 +81,19 @@ def test_datagrams_wait_in_its_socket_until_that_is_full() -> None:
     async def scenario(world: World) -> None:
         address = world.hosts["node-2"].config.underlay_address
         room = SOCKET_BUFFER_BYTES // (1000 + DATAGRAM_OVERHEAD_BYTES)
-        wire = world.fabric.underlay("10.99.9.9")
+        wire = world.transport.underlay("10.99.9.9")
         world.freeze("node-2")
         before = world.agent("node-2").counters.received
         for _ in range(room + 5):
             wire.send(Channel.DATA, address, 0, bytes(1000))
         await settle(world, 1.0)
         assert world.agent("node-2").counters.received == before
-        assert world.fabric.buffer_full == {address: 5}
-        assert world.fabric.unaccounted == 0
+        assert world.transport.buffer_full == {address: 5}
+        assert world.transport.unaccounted == 0
         world.thaw("node-2")
         await settle(world, 0.1)
         assert world.agent("node-2").counters.received >= before + room
-        assert world.fabric.unaccounted == 0
+        assert world.transport.unaccounted == 0
 
     play(scenario, nodes=2)
 
@@ -101,7 +101,7 @@ def test_datagrams_wait_in_its_socket_until_that_is_full() -> None:
 def test_calls_to_it_time_out() -> None:
     async def scenario(world: World) -> None:
         address = world.hosts["node-2"].config.underlay_address
-        control = world.fabric.control("10.99.9.9")
+        control = world.transport.control("10.99.9.9")
         assert await control.probe(address, sender="x", timeout_s=0.5) < 0.1
         world.freeze("node-2")
         begun = world.clock.now()
@@ -129,14 +129,14 @@ def test_a_frozen_node_can_be_killed_and_started() -> None:
 def test_whoever_waits_for_a_node_that_goes_down_is_told() -> None:
     async def scenario(world: World) -> None:
         await two(world)
-        stage = SimStage(world)
-        asked = world.loop.create_task(stage.execute("node-2", "c-2", ("sleep", "5")))
+        testbed = SimulatedTestbed(world)
+        asked = world.loop.create_task(testbed.execute("node-2", "c-2", ("sleep", "5")))
         await settle(world, 1.0)
-        await stage.restart("node-2")
+        await testbed.restart("node-2")
         assert (await asked).code == -1
-        await stage.kill("node-2")
-        assert (await stage.request("node-2", "GET", "/info")).text == "node-2 is down"
-        await stage.start("node-2")
-        assert (await stage.request("node-2", "GET", "/info")).code == 200
+        await testbed.kill("node-2")
+        assert (await testbed.request("node-2", "GET", "/info")).text == "node-2 is down"
+        await testbed.start("node-2")
+        assert (await testbed.request("node-2", "GET", "/info")).code == 200
 
     play(scenario, nodes=2)

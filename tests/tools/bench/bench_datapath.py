@@ -25,7 +25,7 @@ from shoal.node.edge.grpc.messages import caught_message
 from shoal.node.interfaces import Channel
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.observe.captures import Captures
-from shoal.node.state.store_cache import Ledger
+from shoal.node.state.store_cache import StoreCache
 from shoal.node.wire import ethernet, icmp, ipv4
 
 FRAMES = 100_000
@@ -76,10 +76,10 @@ def per_second(act: Callable[[bytes], object], data: bytes) -> float:
 async def captured(boards: tuple[Switchboard, ...]) -> tuple[Callable[[], None], Callable[[], None]]:
     """Capture everything there; what reads all that has come, and what ends it."""
     clock, rng = SystemClock(), random.Random(1)
-    ledger = Ledger("own", MemoryCluster(clock.now).session("bench"), clock, rng)
+    cache = StoreCache("own", MemoryCluster(clock.now).session("bench"), clock, rng)
     config = NodeConfig(name="node-1", directory=Path("nowhere"))
     captures = [
-        await Captures(config, board, ContainerRecords(ledger), [ledger], clock).begin(CaptureFilter())
+        await Captures(config, board, ContainerRecords(cache), [cache], clock).begin(CaptureFilter())
         for board in boards
     ]
 

@@ -21,14 +21,14 @@ from shoal.kvstore.memory import MemoryCluster
 from shoal.node.agent import Agent
 from shoal.node.config import NodeConfig
 from shoal.node.datapath.segment import Port, Segment
-from shoal.node.dependencies import Seams
+from shoal.node.dependencies import Dependencies
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
 from shoal.node.edge.telemetry.event_log import LogTelemetry
 from shoal.node.edge.telemetry.exporters import Watchers
 from shoal.node.edge.telemetry.log_output import LogOutput
 from shoal.node.interfaces import Channel
-from shoal.simulator.transport import Fabric
+from shoal.simulator.transport import Transport
 from tests.support.addresses import free_port, some_address
 from tests.support.real_broker import running_broker
 from tests.tools.bench.bench_datapath import ONE, TWO, frame
@@ -86,12 +86,12 @@ async def play(directory: Path, broker: str) -> float:
             address, {channel: free_port(address, socket.SOCK_DGRAM) for channel in Channel}
         )
         parts.callback(underlay.close)
-        fabric = Fabric(clock, random.Random(1))
+        transport = Transport(clock, random.Random(1))
         own = MemoryCluster(clock.now).session("node-1")
         watchers = Watchers(config, clock, log, output)
         parts.push_async_callback(watchers.close)
-        seams = Seams(clock, underlay, fabric.control(address), None, own, watchers)
-        agent = Agent(config, seams, random.Random(1))
+        deps = Dependencies(clock, underlay, transport.control(address), None, own, watchers)
+        agent = Agent(config, deps, random.Random(1))
         parts.push_async_callback(agent.stop)
         await agent.start()
         if not broker:

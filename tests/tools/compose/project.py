@@ -15,7 +15,7 @@ from tests.tools.differential.hosts import Host
 COMMAND_S_MAX = 120
 BUILD_S_MAX = 600
 """A first build installs about 150 packages."""
-PATIENCE_S = 60.0
+TIMEOUT_S = 60.0
 POLL_S = 0.2
 
 
@@ -51,7 +51,7 @@ class Failed(Exception):
 class Expectations:
     """What a story says that it sees. Every method raises Failed."""
 
-    patience_s = PATIENCE_S
+    timeout_s = TIMEOUT_S
 
     def expect(self, holds: bool, what: str, seen: object) -> None:
         """Something that must be so now."""
@@ -59,11 +59,11 @@ class Expectations:
             raise Failed(f"not so: {what}\n{seen}")
 
     def until(self, what: str, condition: Callable[[], bool]) -> None:
-        """Something that must come true within ``patience_s``."""
-        deadline = time.monotonic() + self.patience_s
+        """Something that must come true within ``timeout_s``."""
+        deadline = time.monotonic() + self.timeout_s
         while not condition():
             if time.monotonic() > deadline:
-                raise Failed(f"not so after {self.patience_s:.0f} s: {what}")
+                raise Failed(f"not so after {self.timeout_s:.0f} s: {what}")
             time.sleep(POLL_S)
 
 

@@ -24,7 +24,7 @@ MACHINES = 3
 NODES = 5
 """When a machine takes two of them along, most managers are left, and the swarm has a leader."""
 NAME = "shoal"
-PATIENCE_S = 240.0
+TIMEOUT_S = 240.0
 """A real swarm takes a quarter of a minute to miss a machine, and starts containers anew 5 s later."""
 _PUBLISHED = re.compile(r"\*:(\d+)->2375/tcp")
 
@@ -40,7 +40,7 @@ class Place:
 class Stack(Expectations):
     """The stack, and the machines below it. Every method raises Failed."""
 
-    patience_s = PATIENCE_S
+    timeout_s = TIMEOUT_S
 
     def __init__(self, process: int, machines: list[hosts.Host], home: Path) -> None:
         self._inside = ["nsenter", f"--net=/proc/{process}/ns/net"]

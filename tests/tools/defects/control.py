@@ -70,7 +70,7 @@ def released_twice(stack: ExitStack) -> None:
             await asyncio.sleep(0.3)
             address = endpoint.address.partition("/")[0]
             gone = Delete(keys.endpoint(network.id, endpoint.id)), Delete(keys.address(network.id, address))
-            await self._ledgers["swarm"].store.commit(Transaction((), gone))
+            await self._caches["swarm"].store.commit(Transaction((), gone))
 
         async def twice(self: EndpointLifecycle, network: Any, endpoint: Any) -> None:
             await release(self, network, endpoint)

@@ -115,10 +115,10 @@ def _single_hosts(tree: packages.Tree, home: Path, say: Say) -> Iterator[tuple[P
 def _two_swarms(tree: packages.Tree, home: Path, say: Say) -> Iterator[tuple[Player, Player]]:
     say(f"starting a machine for two engines {tree.version}, and two simulated hosts")
     with swarms.real(tree, say) as real, swarms.simulated() as simulated:
-        patience_s = swarms.SIMULATED_PATIENCE_S
+        timeout_s = swarms.SIMULATED_TIMEOUT_S
         yield (
             SwarmPlayer(Path(), home, ways=real),
-            SwarmPlayer(Path(), home, ways=simulated, patience_s=patience_s),
+            SwarmPlayer(Path(), home, ways=simulated, timeout_s=timeout_s),
         )
 
 

@@ -62,7 +62,7 @@ class Player:
     stopped: threading.Event = field(default_factory=threading.Event)
     """Set from another thread when nobody wants the rest any more."""
     command_s_max: int = COMMAND_S_MAX
-    patience_s: float = RETRY_S_MAX
+    timeout_s: float = RETRY_S_MAX
     """How long a command is given again that waits for something."""
 
     def __post_init__(self) -> None:
@@ -109,7 +109,7 @@ class Player:
 
     def _until_it_is_so(self, step: Step, begin: str) -> tuple[int, str, str]:
         """The outcome of a step, or, if it is to be given again, the first that it waits for."""
-        deadline = time.monotonic() + self.patience_s
+        deadline = time.monotonic() + self.timeout_s
         while True:
             done = self.run(step.command, begin, step.host)
             is_so = (done[0] == 0 or not step.retried) and step.has_come(done[1] + done[2])

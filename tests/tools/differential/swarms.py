@@ -29,8 +29,8 @@ IMAGES = ("alpine", "nginx")
 START_S_MAX = 240.0
 COMMAND_S_MAX = 120
 """The real engines' processor is half emulated."""
-PATIENCE_S = 240.0
-SIMULATED_PATIENCE_S = 60.0
+TIMEOUT_S = 240.0
+SIMULATED_TIMEOUT_S = 60.0
 POLL_S = 0.5
 
 KINDS = {
@@ -48,7 +48,7 @@ class SwarmPlayer(Player):
 
     ways: tuple[Way, ...] = ()
     command_s_max: int = COMMAND_S_MAX
-    patience_s: float = PATIENCE_S
+    timeout_s: float = TIMEOUT_S
 
     def __post_init__(self) -> None:
         """Everything is asked with the docker command."""
@@ -63,7 +63,7 @@ class SwarmPlayer(Player):
         A host cannot leave while it waits for containers that do not end by themselves, so they go first.
         """
         for host in reversed(HOSTS):
-            deadline = time.monotonic() + self.patience_s
+            deadline = time.monotonic() + self.timeout_s
             while time.monotonic() < deadline and not self.stopped.is_set():
                 if left := self.run("docker ps -aq", host=host)[1].split():
                     self.run(f"docker rm -f {' '.join(left)}", host=host)

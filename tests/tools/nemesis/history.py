@@ -12,7 +12,7 @@ GRACE_S = 3.0
 
 @dataclass(slots=True)
 class History:
-    """The actions of one stress test. ``now`` returns the time of the stage."""
+    """The actions of one stress test. ``now`` returns the time of the testbed."""
 
     now: Callable[[], float]
     emit: Callable[[str], object] = lambda line: None

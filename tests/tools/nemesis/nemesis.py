@@ -13,7 +13,7 @@ from shoal.scenario import model
 from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
 from shoal.scenario.faults import injections
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from tests.tools.nemesis.history import Absences, History
 
 LASTS_S = (1, 3, 8, 15)
@@ -28,9 +28,9 @@ MEMBERS = 3
 class Nemesis:
     """Causes one fault after the other, and repairs those that do not end by themselves."""
 
-    def __init__(self, name: str, stage: Stage, history: History, absences: Absences, seed: int) -> None:
+    def __init__(self, name: str, testbed: Testbed, history: History, absences: Absences, seed: int) -> None:
         self.name = name
-        self._stage = stage
+        self._testbed = testbed
         self._story = history
         self._absences = absences
         self._rng = random.Random(f"{seed}/{name}")
@@ -47,32 +47,32 @@ class Nemesis:
             self._fault,
             self._lose_member,
         )
-        while self._stage.now() < until:
+        while self._testbed.now() < until:
             try:
                 await self._rng.choice(acts)()
             except NodeError as error:
                 self._story.find(f"{self.name} cannot go on: {error}")
-            await self._stage.sleep_until(self._stage.now() + self._rng.uniform(*PAUSE_S))
+            await self._testbed.sleep_until(self._testbed.now() + self._rng.uniform(*PAUSE_S))
 
     async def _kill(self) -> None:
         if (node := self._victim()) is not None:
             self._story.add(self.name, f"kills {node}")
-            await self._stage.kill(node)
-            await self._stage.sleep_until(self._stage.now() + self._rng.choice(AWAY_S))
-            await self._stage.start(node)
+            await self._testbed.kill(node)
+            await self._testbed.sleep_until(self._testbed.now() + self._rng.choice(AWAY_S))
+            await self._testbed.start(node)
             self._back(node)
 
     async def _freeze(self) -> None:
         if (node := self._victim()) is not None:
             self._story.add(self.name, f"freezes {node}")
-            await self._stage.pause(node)
-            await self._stage.sleep_until(self._stage.now() + self._rng.choice(AWAY_S))
-            await self._stage.resume(node)
+            await self._testbed.pause(node)
+            await self._testbed.sleep_until(self._testbed.now() + self._rng.choice(AWAY_S))
+            await self._testbed.resume(node)
             self._back(node)
 
     def _victim(self) -> str | None:
         """Choose a node to take down, if not too many are down already."""
-        there = [node for node in self._stage.nodes() if node not in self._absences.away]
+        there = [node for node in self._testbed.nodes() if node not in self._absences.away]
         if len(self._absences.away) >= AWAY_MAX or len(there) < 2:
             return None
         node = self._rng.choice(there)
@@ -85,20 +85,20 @@ class Nemesis:
 
     async def _fault(self) -> None:
         self._faults += 1
-        step = fault(self._rng, self._stage.nodes(), f"{self.name[-4:]}-{self._faults}")
+        step = fault(self._rng, self._testbed.nodes(), f"{self.name[-4:]}-{self._faults}")
         self._story.add(self.name, describe(step))
-        for node, injection in injections(step, self._stage.nodes(), {}):
+        for node, injection in injections(step, self._testbed.nodes(), {}):
             try:
-                await self._stage.inject(node, injection)
+                await self._testbed.inject(node, injection)
             except Unavailable:  # it is down or busy; the users check whether it should answer
                 self._story.add(self.name, f"does not reach {node}")
 
     async def _lose_member(self) -> None:
-        if self._stage.world == "simulated":
+        if self._testbed.world == "simulated":
             return await self._fault()  # its store has no members
         member, lasts = self._rng.randint(1, MEMBERS), float(self._rng.choice(LASTS_S))
         self._story.add(self.name, f"store member {member} is lost for {lasts:g} s")
-        return await self._stage.lose_store_member(member, lasts)
+        return await self._testbed.lose_store_member(member, lasts)
 
 
 def fault(rng: random.Random, nodes: Sequence[str], identity: str) -> model.FaultStep:

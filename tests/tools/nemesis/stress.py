@@ -18,7 +18,7 @@ from shoal.scenario.containers import ScenarioContainer
 from shoal.scenario.invariants.catalogue import checkers
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.recovery import Recovery
-from shoal.scenario.testbed import Stage
+from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import User as Owner
 from shoal.scenario.user import complaint
 from tests.tools.nemesis.history import Absences, History
@@ -44,40 +44,40 @@ class StressPlan:
     """The time in which a living node must answer. Some requests are several changes of up to 4 s each."""
 
 
-async def run_stress(stage: Stage, history: History, seed: int, plan: StressPlan) -> None:
+async def run_stress(testbed: Testbed, history: History, seed: int, plan: StressPlan) -> None:
     """Run the stress test. All problems are recorded in the history."""
-    before = await _keys(stage)
+    before = await _keys(testbed)
     body = {"Driver": "overlay", "Attachable": True}
     for number in range(4):
-        made = await stage.request(
-            stage.nodes()[0], "POST", "/networks/create", {"Name": f"{PREFIX}{number}", **body}
+        made = await testbed.request(
+            testbed.nodes()[0], "POST", "/networks/create", {"Name": f"{PREFIX}{number}", **body}
         )
         assert made.code == 201, made.text
-    stage.begin()
+    testbed.begin()
     inspector = CheckerRunner(
-        checkers(), lambda broken: history.find(f"{broken.checker}: {broken.text}"), stage.now
+        checkers(), lambda broken: history.find(f"{broken.checker}: {broken.text}"), testbed.now
     )
-    stage.watch(inspector, closely=stage.world == "simulated")
-    looking = asyncio.create_task(inspector.run_regularly(stage))
+    testbed.watch(inspector, closely=testbed.world == "simulated")
+    looking = asyncio.create_task(inspector.run_regularly(testbed))
     try:
-        absences = Absences(stage.now)
+        absences = Absences(testbed.now)
         users = [
-            User(f"user-{n}", stage, history, absences, seed, plan.promised_s) for n in range(plan.users)
+            User(f"user-{n}", testbed, history, absences, seed, plan.promised_s) for n in range(plan.users)
         ]
-        nemeses = [Nemesis(f"nemesis-{n}", stage, history, absences, seed) for n in range(plan.nemeses)]
+        nemeses = [Nemesis(f"nemesis-{n}", testbed, history, absences, seed) for n in range(plan.nemeses)]
         await asyncio.gather(*(each.work(plan.lasts_s) for each in (*users, *nemeses)))
-        await stage.heal()
+        await testbed.heal()
         history.add("peace", "everything is healed")
-        await _reach(stage, history)
-        await _remove_all(stage, history, before)
+        await _reach(testbed, history)
+        await _remove_all(testbed, history, before)
     finally:
         looking.cancel()
         await asyncio.wait([looking])
 
 
-async def _keys(stage: Stage) -> set[str]:
+async def _keys(testbed: Testbed) -> set[str]:
     """Return the keys in the swarm's store, without those that stay and those of the ingress network."""
-    seen = await stage.snapshot()
+    seen = await testbed.snapshot()
     lasting = [
         keys.MEMBERS,
         keys.SERVICES_GUARD,
@@ -86,22 +86,22 @@ async def _keys(stage: Stage) -> set[str]:
     return {key for key in seen.keys or () if not any(part in key for part in lasting)}
 
 
-async def _reach(stage: Stage, history: History) -> None:
+async def _reach(testbed: Testbed, history: History) -> None:
     """Check that the swarm recovers, and that containers in the same network reach each other."""
-    owner = Owner(stage)
-    for node, name, runs in await _containers(stage):
+    owner = Owner(testbed)
+    for node, name, runs in await _containers(testbed):
         owner.containers[name] = PlacedContainer(node, ScenarioContainer(on=node), [PREFIX], expected=runs)
-    times = await Recovery(stage, owner, stage.nodes()).wait(stage.now() + RECOVERY_S)
+    times = await Recovery(testbed, owner, testbed.nodes()).wait(testbed.now() + RECOVERY_S)
     if times.everything is None:
         history.find(f"the swarm has not recovered {RECOVERY_S:g} s after the last fault: {times.reason}")
     history.add("peace", f"{len(owner.containers)} containers are left")
 
 
-async def _containers(stage: Stage) -> list[tuple[str, str, bool]]:
+async def _containers(testbed: Testbed) -> list[tuple[str, str, bool]]:
     """Return all containers but those of services: node, name, and whether it runs in a network."""
     found = []
-    for node in stage.nodes():
-        for each in json.loads((await stage.request(node, "GET", "/containers/json?all=1")).text):
+    for node in testbed.nodes():
+        for each in json.loads((await testbed.request(node, "GET", "/containers/json?all=1")).text):
             if TASK in each["Labels"]:
                 continue
             runs = each["State"] == "running" and bool(each["NetworkSettings"]["Networks"])
@@ -109,32 +109,32 @@ async def _containers(stage: Stage) -> list[tuple[str, str, bool]]:
     return found
 
 
-async def _remove_all(stage: Stage, history: History, before: set[str]) -> None:
+async def _remove_all(testbed: Testbed, history: History, before: set[str]) -> None:
     """Remove everything that users created, and check that nothing is left."""
-    manager = stage.nodes()[0]
-    for service in json.loads((await stage.request(manager, "GET", "/services")).text):
-        await stage.request(manager, "DELETE", f"/services/{service['ID']}")
-    for node, name, _ in await _containers(stage):
-        removed = await stage.request(node, "DELETE", f"/containers/{name}?force=1")
+    manager = testbed.nodes()[0]
+    for service in json.loads((await testbed.request(manager, "GET", "/services")).text):
+        await testbed.request(manager, "DELETE", f"/services/{service['ID']}")
+    for node, name, _ in await _containers(testbed):
+        removed = await testbed.request(node, "DELETE", f"/containers/{name}?force=1")
         if removed.code != 204:
             history.find(f"{name} on {node} cannot be removed: {complaint(removed)}")
-    deadline = stage.now() + CLEAN_S
-    while problem := await _left(stage, before):
-        if stage.now() > deadline:
+    deadline = testbed.now() + CLEAN_S
+    while problem := await _left(testbed, before):
+        if testbed.now() > deadline:
             return history.find(f"{problem}, {CLEAN_S:g} s after all containers were removed")
-        await stage.sleep_until(stage.now() + LOOK_S)
+        await testbed.sleep_until(testbed.now() + LOOK_S)
     return None
 
 
-async def _left(stage: Stage, before: set[str]) -> str:
+async def _left(testbed: Testbed, before: set[str]) -> str:
     """Remove the networks, and describe what is left; "" if it is nothing."""
-    seen = await stage.snapshot()
+    seen = await testbed.snapshot()
     for network in seen.networks:
         if network.name.startswith(PREFIX):
-            removed = await stage.request(stage.nodes()[0], "DELETE", f"/networks/{network.id}")
+            removed = await testbed.request(testbed.nodes()[0], "DELETE", f"/networks/{network.id}")
             if removed.code != 204:
                 return f"network {network.name} cannot be removed: {complaint(removed)}"
-    left = await _keys(stage) - before
+    left = await _keys(testbed) - before
     return f"{len(left)} keys are left in the store, such as {min(left)}" if left else _ports(seen)
 
 

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Any
 
-from shoal.scenario.testbed import Outcome, Stage
+from shoal.scenario.testbed import Outcome, Testbed
 from shoal.scenario.user import complaint
 from tests.tools.nemesis.history import Absences, History
 
@@ -32,11 +32,11 @@ class Client:
     """Sends requests, and records wrong answers."""
 
     def __init__(
-        self, name: str, stage: Stage, history: History, absences: Absences, seed: int, promised_s: float
+        self, name: str, testbed: Testbed, history: History, absences: Absences, seed: int, promised_s: float
     ) -> None:
         """``promised_s`` is the time in which a living node must answer."""
         self.name = name
-        self.stage = stage
+        self.testbed = testbed
         self._story = history
         self._absences = absences
         self.rng = random.Random(f"{seed}/{name}")
@@ -55,14 +55,14 @@ class Client:
         return found
 
     async def _ask(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        began = self.stage.now()
-        outcome = await self.stage.request(node, method, path, body)
+        began = self.testbed.now()
+        outcome = await self.testbed.request(node, method, path, body)
         whom = f" {body['Container']}" if isinstance(body, dict) and "Container" in body else ""
         self._check(node, f"{method} {path}{whom}", began, outcome)
         return outcome
 
     def _check(self, node: str, asked: str, began: float, outcome: Outcome) -> None:
-        took = self.stage.now() - began
+        took = self.testbed.now() - began
         said = "" if 0 <= outcome.code < 400 else f" {complaint(outcome)}"
         self._story.add(self.name, f"{node} {asked}: {outcome.code}{said} ({took:.3f} s)")
         if BUG in outcome.text:
@@ -93,10 +93,10 @@ class User(Client):
             self._ping: 4,
             self._inspect: 1,
         }
-        while self.stage.now() < until:
+        while self.testbed.now() < until:
             (act,) = self.rng.choices([*acts], [*acts.values()])
-            await act(self.rng.choice(self.stage.nodes()))
-            await self.stage.sleep_until(self.stage.now() + self.rng.uniform(0.0, PAUSE_S))
+            await act(self.rng.choice(self.testbed.nodes()))
+            await self.testbed.sleep_until(self.testbed.now() + self.rng.uniform(0.0, PAUSE_S))
 
     # -- what they do -----------------------------------------------------------------------------
 
@@ -174,8 +174,8 @@ class User(Client):
         """Ping a container of another user, which may not exist."""
         if containers := await self._containers(node):
             source, target = self.rng.choice(containers), f"user-{self.rng.randrange(4)}-1"
-            began = self.stage.now()
-            outcome = await self.stage.execute(node, source, ("ping", "-c", "1", "-W", "1", target))
+            began = self.testbed.now()
+            outcome = await self.testbed.execute(node, source, ("ping", "-c", "1", "-W", "1", target))
             self._check(node, f"exec {source} ping {target}", began, outcome)
 
     async def _inspect(self, node: str) -> None:

@@ -9,10 +9,10 @@ from pathlib import Path
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.testbed.testbed import LiveStage
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.simulator import loop
 from shoal.simulator.latencies import timing_of
-from shoal.simulator.testbed import SimStage
+from shoal.simulator.testbed import SimulatedTestbed
 from shoal.simulator.world import World
 from tests.tools.nemesis.history import History
 from tests.tools.nemesis.nemesis import MEMBERS
@@ -29,11 +29,11 @@ def simulated(
 
     async def play() -> History:
         world = World(seed, nodes, timing=timing_of(seed))
-        stage = SimStage(world)
-        history = History(stage.now, emit)
+        testbed = SimulatedTestbed(world)
+        history = History(testbed.now, emit)
         async with world:
             await world.clock.sleep(FORM_S)
-            await run_stress(stage, history, seed, plan)
+            await run_stress(testbed, history, seed, plan)
             await world.end()
         for happening in world.log.events:
             if happening.event == BUG:
@@ -60,9 +60,9 @@ async def live(
         lambda _: None,
     )
     try:
-        async with LiveStage(name) as stage:
-            history = History(stage.now, emit)
-            await run_stress(stage, history, seed, plan)
+        async with LiveTestbed(name) as testbed:
+            history = History(testbed.now, emit)
+            await run_stress(testbed, history, seed, plan)
         for log in cluster.directory.rglob("*.log*"):
             for line in log.read_text(errors="replace").splitlines():
                 if BUG in line:

@@ -15,7 +15,7 @@ from shoal.node.edge.builtin_images import programs, small_images, tools
 from shoal.node.edge.builtin_images.root_trees import RootTree, root_tree
 from shoal.node.errors import Failed, Unavailable
 from shoal.node.runtime import catalogue
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
 
@@ -83,7 +83,7 @@ def run(tree: RootTree, folder: Path, script: str) -> str:
         capture_output=True,
         text=True,
         env=environment,
-        timeout=PATIENCE_S,
+        timeout=TIMEOUT_S,
     )
     assert done.returncode == 0, done.stderr + done.stdout
     return done.stdout

@@ -19,7 +19,7 @@ from shoal.node.model.capture import CaptureFilter, Caught
 from shoal.node.observe.captures import FRAMES_WAITING_MAX, TAKEN_MIN
 from shoal.node.wire import ethernet, icmp, ipv4
 from tests.support.rpc_nodes import Bench
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 Answers = AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]
 ONE, TWO, NOBODY = b"\x02\x42\x0a\0\1\2", b"\x02\x42\x0a\0\1\3", b"\x02\x42\x0a\0\1\4"
@@ -62,7 +62,7 @@ async def frames(answers: Answers) -> Caught:
 async def test_every_interface_is_told_first_and_then_every_frame_at_every_place(
     bench: Bench, port: Port
 ) -> None:
-    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()) as answers:
         first, _ = await anext(answers)
         assert [one.name for one in first.interfaces] == ["one eth0", "two eth0"]
         assert first.interfaces[0].description == "eth0 of one in network mine"
@@ -86,7 +86,7 @@ async def test_every_interface_is_told_first_and_then_every_frame_at_every_place
 async def test_a_filter_is_judged_at_the_node(
     bench: Bench, port: Port, wanted: CaptureFilter, expected: list[tuple[str, str, str]]
 ) -> None:
-    async with asyncio.timeout(PATIENCE_S), bench.client.capture(wanted) as answers:
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture(wanted) as answers:
         bench.shown.switchboard.transmit(port, ping(TWO), 1.0)
         bench.shown.switchboard.transmit(port, ping(ONE), 2.0)
         assert seen(await frames(answers)) == expected
@@ -112,7 +112,7 @@ async def test_a_filter_that_makes_no_sense_is_refused(
 
 async def test_frames_are_cut_where_the_caller_wants(bench: Bench, port: Port) -> None:
     async with (
-        asyncio.timeout(PATIENCE_S),
+        asyncio.timeout(TIMEOUT_S),
         bench.client.capture(CaptureFilter(frame_bytes_max=20)) as answers,
     ):
         bench.shown.switchboard.transmit(port, ping(TWO), 1.0)
@@ -124,7 +124,7 @@ async def test_frames_are_cut_where_the_caller_wants(bench: Bench, port: Port) -
 async def test_as_many_captures_as_may_be_hear_the_same_and_cost_nothing_afterwards(
     bench: Bench, port: Port
 ) -> None:
-    async with asyncio.timeout(PATIENCE_S), AsyncExitStack() as stack:
+    async with asyncio.timeout(TIMEOUT_S), AsyncExitStack() as stack:
         captures = [
             await stack.enter_async_context(bench.client.capture(CaptureFilter()))
             for _ in range(OBSERVERS_MAX)
@@ -140,7 +140,7 @@ async def test_as_many_captures_as_may_be_hear_the_same_and_cost_nothing_afterwa
 
 async def test_what_a_reader_is_too_slow_for_is_left_out_and_counted(bench: Bench, port: Port) -> None:
     sent, large = 0, ping(TWO, bytes(1000))
-    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()) as answers:
         for _ in range(10):
             for _ in range(FRAMES_WAITING_MAX // 4):
                 bench.shown.switchboard.transmit(port, large, 1.0)
@@ -156,7 +156,7 @@ async def test_what_a_reader_is_too_slow_for_is_left_out_and_counted(bench: Benc
 
 
 async def test_empty_datagrams_from_anywhere_end_no_capture(bench: Bench) -> None:
-    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()) as answers:
         for _ in range(2 * TAKEN_MIN):
             bench.shown.switchboard.receive(Channel.DATA, "127.0.0.9", b"", 1.0)
         caught = await frames(answers)
@@ -164,7 +164,7 @@ async def test_empty_datagrams_from_anywhere_end_no_capture(bench: Bench) -> Non
 
 
 async def test_faults_are_told_when_they_begin_and_when_they_end(bench: Bench) -> None:
-    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()) as answers:
         fault = Injection(Partition(), Scope(("node-2",)), 60.0)
         identity, _ = await bench.client.inject(fault)
         told = [(change.seen.fault.id, change.is_over) for change in await changes(answers)]

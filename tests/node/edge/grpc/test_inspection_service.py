@@ -27,7 +27,7 @@ from shoal.node.model.status import (
 from shoal.node.rpc.v1 import inspection_pb2 as rpc
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import STATUS, Bench
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 TABLES = SegmentTables(
     segment="web",
@@ -101,7 +101,7 @@ async def test_drops_are_told(bench: Bench) -> None:
 
 
 async def test_whoever_captures_hears_when_the_node_goes(bench: Bench) -> None:
-    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()) as answers:
         await bench.server.stop(0)
         with pytest.raises(Unreachable):
             async for _ in answers:
@@ -109,7 +109,7 @@ async def test_whoever_captures_hears_when_the_node_goes(bench: Bench) -> None:
 
 
 async def test_a_capture_speaks_up_also_when_nothing_moves(bench: Bench) -> None:
-    async with asyncio.timeout(PATIENCE_S), bench.client.capture(CaptureFilter()) as answers:
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()) as answers:
         assert [(await anext(answers))[0].frames for _ in range(3)] == [[], [], []]
 
 

@@ -22,7 +22,7 @@ from shoal.node.interfaces import Unreachable
 from shoal.node.rpc.v1 import chaos_pb2, chaos_pb2_grpc
 from tests.contract.test_control import Answers
 from tests.support.rpc_nodes import Bench, serving
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 # -- strangers on the port ------------------------------------------------------------------------
 
@@ -45,7 +45,7 @@ async def still_answers(bench: Bench) -> None:
 )
 async def test_junk_on_the_port_hurts_nobody(bench: Bench, junk: bytes) -> None:
     host, _, port = bench.address.partition(":")
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         _, writer = await asyncio.open_connection(host, int(port))
         try:
             writer.write(junk)
@@ -116,7 +116,7 @@ async def test_a_node_that_comes_back_is_found_again(bench: Bench) -> None:
     with pytest.raises(Unreachable):
         await bench.control.probe(bench.address, sender="node-2", timeout_s=0.2)
     await bench.server.start()
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         while True:
             try:
                 await bench.control.probe(bench.address, sender="node-2", timeout_s=0.5)

@@ -10,7 +10,7 @@ from typing import Any
 
 from shoal.node.api.app import App
 from shoal.node.api.http import Connection, Hijack, Request, Response, Stream, json_response
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 UPGRADE = b"Connection: Upgrade\r\nUpgrade: tcp\r\n"
 HEAD_101 = b"HTTP/1.1 101 UPGRADED\r\nContent-Type: x/stream\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n"
@@ -76,15 +76,15 @@ class Client:
         self.send(f"{method} {target} HTTP/1.1\r\nHost: d\r\n".encode() + length + headers + b"\r\n" + body)
 
     async def head(self) -> bytes:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             return await self.reader.readuntil(b"\r\n\r\n")
 
     async def exactly(self, count: int) -> bytes:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             return await self.reader.readexactly(count)
 
     async def rest(self) -> bytes:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             return await self.reader.read()
 
     async def close(self) -> None:

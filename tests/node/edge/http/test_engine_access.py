@@ -16,7 +16,7 @@ import pytest
 from shoal.cluster.authority import issue, make_authority
 from shoal.node.edge.tls.x509 import Part, Subject
 from tests.support.addresses import free_port, some_address
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
 
@@ -37,7 +37,7 @@ def node(directory: Path, docker_cli: str, address: str, *settings: str) -> Iter
         if certificates is not None:
             environment |= {"DOCKER_TLS_VERIFY": "1", "DOCKER_CERT_PATH": str(certificates)}
         return subprocess.run(
-            [docker_cli, *arguments], capture_output=True, text=True, env=environment, timeout=PATIENCE_S
+            [docker_cli, *arguments], capture_output=True, text=True, env=environment, timeout=TIMEOUT_S
         )
 
     try:
@@ -46,7 +46,7 @@ def node(directory: Path, docker_cli: str, address: str, *settings: str) -> Iter
         yield run
     finally:
         process.terminate()
-        process.communicate(timeout=PATIENCE_S)
+        process.communicate(timeout=TIMEOUT_S)
 
 
 def test_without_certificates_only_simulated_programs_run(tmp_path: Path, docker_cli: str) -> None:

@@ -19,7 +19,7 @@ from aiohttp.web_protocol import RequestHandler
 from shoal.node.edge.http import engine_server
 from shoal.node.edge.http.engine_server import BODY_BYTES_MAX, HttpServer
 from tests.node.edge.http.bench import HEAD_101, UPGRADE, Bench, ask, client
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 # -- the socket ------------------------------------------------------------------------------------
 
@@ -162,7 +162,7 @@ async def test_the_end_of_the_server_ends_streams_in_order(bench: Bench, tmp_pat
         talker.request("POST", "/talk", headers=UPGRADE)
         await reader.head()
         assert await talker.head() == HEAD_101
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(TIMEOUT_S):
             await server.stop()
         assert (await reader.rest()).endswith(b"0\r\n\r\n"), "chunked, to its proper end"
         assert await talker.rest() == b""

@@ -13,7 +13,7 @@ import pytest
 from shoal.node.edge.keeper.user_ids import find
 from shoal.node.edge.keeper_client.start import Failure, explained
 from shoal.packages import install_command
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 from tests.tools.machines import NOBODY, on
 
 ROOT = Path(__file__).parents[4]
@@ -60,7 +60,7 @@ def attempt(directory: Path, *before: str, path: str = "") -> str:
     """What an attempt to start a keeper prints. ``before`` is a command that starts the attempt."""
     with_path = ("env", f"PATH={path}") if path else ()
     command = [*before, *with_path, sys.executable, "-c", TRY, str(ROOT), str(directory)]
-    done = subprocess.run(command, capture_output=True, text=True, cwd="/", timeout=PATIENCE_S)
+    done = subprocess.run(command, capture_output=True, text=True, cwd="/", timeout=TIMEOUT_S)
     return done.stdout + done.stderr
 
 

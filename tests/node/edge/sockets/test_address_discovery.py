@@ -18,7 +18,7 @@ from shoal.kvstore.memory import MemoryCluster
 from shoal.node.config import ConfigError
 from shoal.node.edge.sockets import address_discovery
 from shoal.node.edge.sockets.address_discovery import complete, lan_address, moved, own_address
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import TIMEOUT_S
 
 CONTAINER = "127.0.0.1"
 """As far as these tests go: the address that leads to a store on this machine."""
@@ -117,7 +117,7 @@ async def test_a_node_has_moved_when_its_address_is_gone_and_the_store_answers(
 ) -> None:
     monkeypatch.setattr(address_discovery, "LOOK_S", 0.01)
     store = MemoryCluster(time.monotonic).session("node-1")
-    await asyncio.wait_for(moved(NOT_OURS, store), PATIENCE_S)
+    await asyncio.wait_for(moved(NOT_OURS, store), TIMEOUT_S)
     store.cut()
     for address, reached in ((NOT_OURS, store), (NOT_OURS, None), (CONTAINER, store)):
         with pytest.raises(TimeoutError):

@@ -16,7 +16,7 @@ from shoal.node.edge.sockets import host_ports
 from shoal.node.edge.sockets.host_ports import RealOutside
 from shoal.node.interfaces import HostPort
 from tests.support.addresses import free_port, some_address
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 LAN = "192.168.65.2"
 
@@ -58,7 +58,7 @@ async def answers(address: str, number: int) -> bool:
     except ConnectionRefusedError:
         return False
     writer.write(b"hello")
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         said = await reader.readexactly(5)
     writer.close()
     return said == b"hello"
@@ -75,7 +75,7 @@ async def test_a_udp_port_answers_and_can_be_opened_again_when_it_was_closed() -
                 client.setblocking(False)
                 client.connect((address, port))
                 client.send(text)
-                async with asyncio.timeout(PATIENCE_S):
+                async with asyncio.timeout(TIMEOUT_S):
                     assert await loop.sock_recv(client, 100) == text
         opened.close()
 
@@ -98,7 +98,7 @@ async def test_a_client_that_breaks_off_leaves_nobody_waiting() -> None:
     client.close()
     others[0].setblocking(False)
     loop = asyncio.get_running_loop()
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         assert await loop.sock_recv(others[0], 1) == b""
         for _ in range(5):
             one, other = socket.socketpair()

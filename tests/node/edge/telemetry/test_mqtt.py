@@ -20,7 +20,7 @@ from shoal.node.model.telemetry import NodeState, Recent, TelemetryEvent
 from tests.support.real_broker import KINDS, RealBroker, first, subscribed
 from tests.support.rpc_nodes import Told
 from tests.support.snapshots import FRAMES, snapshot
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 pytestmark = pytest.mark.slow
 
@@ -109,7 +109,7 @@ async def test_events_wait_for_the_broker_and_those_beyond_the_bound_are_counted
     for number in range(QUEUE_MAX + 5):
         bench.telemetry.emit("flood.drop", number=number)
     assert bench.telemetry.lost == 5
-    async with asyncio.timeout(PATIENCE_S):
+    async with asyncio.timeout(TIMEOUT_S):
         await bench.broker.start()
         assert (await state(bench, b'"telemetry_lost":5')).telemetry_lost == 5
 

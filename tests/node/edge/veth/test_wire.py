@@ -17,7 +17,7 @@ from scapy.packet import Packet
 from shoal.node.datapath.drops import Drop
 from shoal.node.edge.veth.wire import Wires
 from tests.support.veth import Container, Containers, outer_end
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 MTU = 1450
 ONE, TWO = "10.0.1.2", "10.0.1.3"
@@ -93,7 +93,7 @@ async def pair(namespaces: None, request: pytest.FixtureRequest) -> AsyncIterato
 async def output(container: Container, *command: str) -> str:
     """What a program says until it ends."""
     program = container.start(*command)
-    return (await asyncio.wait_for(asyncio.to_thread(program.communicate), PATIENCE_S))[0]
+    return (await asyncio.wait_for(asyncio.to_thread(program.communicate), TIMEOUT_S))[0]
 
 
 async def frames_of(container: Container, column: int) -> int:

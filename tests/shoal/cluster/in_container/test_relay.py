@@ -13,7 +13,7 @@ import pytest
 from shoal.cluster.in_container import certificates, relay
 from shoal.cluster.record import ClusterError
 from shoal.node.edge.http.access_control import server_context
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import TIMEOUT_S, until
 
 UPLOAD = bytes(range(256)) * 8192
 
@@ -82,7 +82,7 @@ def call(port, directory, client, data=b"", *, reads=True):
                 assert received, "the connection has ended without close_notify"
                 incoming.write(received)
 
-    with socket.create_connection(("127.0.0.1", port), PATIENCE_S) as raw:
+    with socket.create_connection(("127.0.0.1", port), TIMEOUT_S) as raw:
         finish(tls.do_handshake)
         if data:
             tls.write(data)
@@ -138,7 +138,7 @@ async def test_a_client_is_told_why_there_is_no_engine(directory):
 async def test_silent_clients_are_limited_in_number_and_time(directory, monkeypatch):
     monkeypatch.setattr(relay, "CONNECTIONS_MAX", 1)
     monkeypatch.setattr(relay, "HANDSHAKE_S", 0.5)
-    async with engine(directory, Upstream()) as port, asyncio.timeout(PATIENCE_S):
+    async with engine(directory, Upstream()) as port, asyncio.timeout(TIMEOUT_S):
         (first, one), (second, other) = [await asyncio.open_connection("127.0.0.1", port) for _ in range(2)]
         with contextlib.closing(one), contextlib.closing(other):
             assert await second.read() == b""

@@ -80,7 +80,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
 def test_a_program_is_told_what_it_may_not_do(
     play_programs: Play, monkeypatch: pytest.MonkeyPatch, program: str, sentence: str
 ) -> None:
-    monkeypatch.setattr("shoal.simulator.kernel.runtime.PATIENCE_S", 2.0)
+    monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 2.0)
 
     async def story(computers: Computers) -> tuple[Outcome, Outcome]:
         return await computers.run("node-1", program), await computers.run("node-1", "print('fine')")

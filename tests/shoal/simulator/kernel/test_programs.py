@@ -83,7 +83,7 @@ def test_a_program_that_never_waits_is_ended_with_its_line(play_programs: Play, 
 
         forget()
     """
-    monkeypatch.setattr("shoal.simulator.kernel.runtime.PATIENCE_S", 0.5)  # type: ignore[attr-defined]
+    monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 0.5)  # type: ignore[attr-defined]
 
     async def story(computers: Computers) -> object:
         return await computers.run("node-1", program)
@@ -98,7 +98,7 @@ def test_a_program_that_never_waits_is_ended_with_its_line(play_programs: Play, 
 def test_the_last_lines_of_a_program_that_crashes_or_hangs_are_kept(
     box: shoal.Container, monkeypatch: pytest.MonkeyPatch, end: str
 ) -> None:
-    monkeypatch.setattr("shoal.simulator.kernel.runtime.PATIENCE_S", 1.0)
+    monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 1.0)
     program = f"import time\nprint('x' * 200_000); time.sleep(1); print('PANIC')\n{end}"
     outcome = box.execute("python", "-c", program)
     assert (outcome.code, outcome.text.count("x" * 200_000), outcome.text.count("PANIC\n")) == (137, 1, 1)

@@ -13,7 +13,7 @@ import sys
 from durable import load, save
 from pycrdt import Array, Doc, Provider
 
-PORT, PAUSE_S, PATIENCE_S = 7000, 0.5, 2.0
+PORT, PAUSE_S, TIMEOUT_S = 7000, 0.5, 2.0
 me, *others = sys.argv[1:]
 document = Doc(client_id=random.getrandbits(32))  # drawn here: pycrdt would ask the machine for chance
 items = document.get("items", type=Array)
@@ -50,7 +50,7 @@ class Connection:
 async def synchronize(reader, writer):
     """Exchange with another member what each does not know yet."""
     try:
-        async with asyncio.timeout(PATIENCE_S), Provider(document, Connection(reader, writer)) as provider:
+        async with asyncio.timeout(TIMEOUT_S), Provider(document, Connection(reader, writer)) as provider:
             await provider.synced.wait()
             await asyncio.sleep(PAUSE_S)  # the other one may still ask
     except* (OSError, TimeoutError):
@@ -77,7 +77,7 @@ async def main():
     while True:
         await asyncio.sleep(random.uniform(0.5, 1.5) * PAUSE_S)
         try:
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(TIMEOUT_S):
                 reader, writer = await asyncio.open_connection(random.choice(others), PORT)
         except (OSError, TimeoutError):
             continue

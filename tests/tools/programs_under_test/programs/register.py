@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from durable import load, save
 from requests_as_lines import result, serve
 
-PATIENCE_S = 1.5
+TIMEOUT_S = 1.5
 members = sys.argv[1:]
 others = ThreadPoolExecutor(30)
 lock = threading.Lock()
@@ -32,7 +32,7 @@ def keep(version):
 def majority(function, version=None):
     """Ask all members; return the answers of the first majority. Raises TimeoutError."""
     answers = []
-    questions = [others.submit(result, name, function, "", version, PATIENCE_S) for name in members]
+    questions = [others.submit(result, name, function, "", version, TIMEOUT_S) for name in members]
     for asked in as_completed(questions):
         if asked.exception() is None:
             answers.append(asked.result())
