@@ -40,4 +40,4 @@ USER shoal
 WORKDIR /files
 # With -P, Python imports nothing from the user's folder, which can be another version of Shoal.
 ENTRYPOINT ["tini", "--"]
-CMD ["python", "-P", "-m", "shoal.cluster.in_container"]
+CMD ["python", "-P", "-m", "shoal.cli.in_container"]

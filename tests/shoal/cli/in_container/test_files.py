@@ -52,7 +52,7 @@ def test_the_seccomp_profile_refuses_all_that_shoal_does_not_need():
 )
 def test_the_container_refuses_wrong_ports_before_it_starts_anything(settings, message, tmp_path):
     done = subprocess.run(
-        [sys.executable, "-m", "shoal.cluster.in_container"],
+        [sys.executable, "-m", "shoal.cli.in_container"],
         cwd=tmp_path,
         env={**os.environ, "HOME": str(tmp_path), "SHOAL_HOME": str(tmp_path), **settings},
         capture_output=True,

@@ -1,4 +1,4 @@
-"""python -m shoal.cluster.in_container: starts a cluster, and relays the published ports until SIGTERM.
+"""python -m shoal.cli.in_container: starts a cluster, and relays the published ports until SIGTERM.
 
 NODES           the number of hosts; 0: no cluster
 ENGINE_PORTS    the Engine API of node-1, node-2 ... of the default cluster, with TLS
@@ -21,8 +21,8 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
-from shoal.cluster.in_container import certificates
-from shoal.cluster.in_container.relay import relay_engine, relay_port
+from shoal.cli.in_container import certificates
+from shoal.cli.in_container.relay import relay_engine, relay_port
 from shoal.cluster.record import ClusterError, existing
 from shoal.node.edge.http.access_control import server_context
 from shoal.suggestions import DEFAULT_CLUSTER, SCRIPT

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from shoal.cluster.in_container import certificates, relay
+from shoal.cli.in_container import certificates, relay
 from shoal.cluster.record import ClusterError
 from shoal.node.edge.http.access_control import server_context
 from tests.support.waiting import TIMEOUT_S, until
