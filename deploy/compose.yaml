@@ -1,4 +1,4 @@
-# Runs a swarm of simulated Docker hosts, each in its own container (docs/compose.md):
+# Runs a swarm of simulated Docker hosts, each in its own container (docs/run-in-docker.md):
 #
 #   docker compose up --detach --wait --scale node=5
 #

@@ -1,4 +1,4 @@
-# Runs a whole Shoal in one container: real programs, faults, scenarios and labs (docs/compose.md).
+# Runs a whole Shoal in one container: real programs, faults, scenarios and labs (docs/run-in-docker.md).
 #
 #   docker compose up --detach --wait
 #   docker compose exec shoal bash

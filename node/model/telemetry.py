@@ -1,4 +1,4 @@
-"""What a node publishes for those who watch it from outside (docs/telemetry.md).
+"""What a node publishes for those who watch it from outside (docs/observing.md).
 
     shoal/CLUSTER/NODE/state          NodeState   retained; its will says "offline"
                       /recent         Recent      retained: the last events, for those who come late

@@ -25,7 +25,7 @@ class MissingWord(Refusal):
 
     def sentence(self, program: str) -> str:
         """What the program says."""
-        return f"{program}: a word is missing: docs/programs.md shows what this small {program} knows"
+        return f"{program}: a word is missing: docs/simulation.md shows what this small {program} knows"
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,7 +31,7 @@ INSTEAD = {
     "tr": _SCRIPT,
     "uname": "use hostname, or `cat /etc/os-release`",
     "uniq": _SCRIPT,
-    "which": "use the list in docs/programs.md",
+    "which": "use the list in docs/simulation.md",
     "yes": "use `while true; do echo y; done`",
 }
 SHELL_INSTEAD = {

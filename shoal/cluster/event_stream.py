@@ -1,4 +1,4 @@
-"""Subscribes to the events that nodes publish over MQTT (docs/telemetry.md).
+"""Subscribes to the events that nodes publish over MQTT (docs/observing.md).
 
 retained: recent events of each node --> sorted --+
                                                   +--> every event once

@@ -11,7 +11,7 @@
     explanations.py     which answers contradict each other, in a sentence
     verdict.py          the answer: right, wrong, or not decided; each finding is a sentence
 
-Nothing here does I/O or knows Shoal's nodes, so it judges any program, in any test. See docs/judging.md.
+Nothing here does I/O or knows Shoal's nodes, so it judges any program, in any test. See docs/histories.md.
 """
 
 from __future__ import annotations

@@ -74,7 +74,7 @@ def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], An
     if _is_compose_file(value):
         raise ScenarioError(
             f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
-            "(docs/project.md)"
+            "(docs/compose-projects.md)"
         )
     scenario = scenario_of(value, positions, str(path))
     for key, reason in live_only(scenario) if simulated else wrong_folders(scenario, path.parent):

@@ -1,11 +1,11 @@
-"""docs/survival.md: every line of its table names a test that there is."""
+"""docs/what-is-real.md: every line of its table names a test that there is."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).parents[2] / "docs" / "survival.md"
+PAGE = Path(__file__).parents[2] / "docs" / "what-is-real.md"
 TEST = re.compile(r'\[test\]\((\S+) "(\w+)"\)')
 
 

@@ -63,10 +63,10 @@ SEEN = {
         "\n0 requests lost",
         "0 of 1 submissions have all 5 points",
     ),
-    "docs/simulated.md": ("2 packets received", "10.0 ", "No fault is active", "old again", "node-1  web"),
+    "docs/simulation.md": ("2 packets received", "10.0 ", "No fault is active", "old again", "node-1  web"),
     "docs/labs.md": ("# Lab 1: Pieces", "Pieces: 0 of 4 points", "The facts are in"),
     "docs/teaching.md": ("0 of 1 submissions have all 4 points", "Upload autograder.zip"),
-    "docs/writing-labs.md": ("get their grades with 2 of 2 seeds", '"A web server" is ready'),
+    "docs/teaching.md": ("get their grades with 2 of 2 seeds", '"A web server" is ready'),
     "docs/tutorial.md": (
         "Address: 10.0.1.2",
         "02:42:0a:00:01:02   node-1",
@@ -77,7 +77,7 @@ SEEN = {
         "1 packets received",
         "blocked-data-port",
     ),
-    "docs/forming.md": (
+    "docs/services.md": (
         "&& docker swarm init\n",
         "Swarm initialized: current node",
         "This node joined a swarm as a worker.",
@@ -99,7 +99,7 @@ SEEN = {
         "Hostname",
         "CONNECTIONS",
     ),
-    "docs/stacks.md": (
+    "docs/services.md": (
         "Creating service shop_web",
         "swordfish",
         "Removing network shop_front",

@@ -48,7 +48,7 @@ TAUGHT = {
         f"TcpStream.{name}" for name in ("read", "write", "finish", "close", "abort", "remote")
     ],
 }
-"""What docs/programs.md teaches. A dot after a function leads into its result."""
+"""What docs/simulation.md teaches. A dot after a function leads into its result."""
 MISSING = object()
 
 

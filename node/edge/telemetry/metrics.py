@@ -29,7 +29,7 @@ Take = Callable[[], NodeMetrics | None]
 
 
 def metrics(snapshot: NodeMetrics) -> Iterator[Metric]:
-    """Convert a snapshot to Prometheus metrics; docs/telemetry.md lists them."""
+    """Convert a snapshot to Prometheus metrics; docs/observing.md lists them."""
     frames = snapshot.frames
     moved = {
         "transmitted": frames.transmitted,

@@ -24,7 +24,7 @@ USER = "shoal"
 @click.option("--prometheus", is_flag=True, help="Print a configuration for Prometheus with all nodes.")
 @name_option
 def command(node: str | None, prometheus: bool, name: str) -> None:
-    """Show the metrics of a node in the format of Prometheus. See docs/telemetry.md.
+    """Show the metrics of a node in the format of Prometheus. See docs/observing.md.
 
     \b
     shoal metrics node-1

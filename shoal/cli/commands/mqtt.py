@@ -13,7 +13,7 @@ from shoal.cluster.record import ClusterError, live
 
 @click.group(cls=CommandGroup)
 def command() -> None:
-    """Subscribe to the telemetry of nodes, or publish messages yourself. See docs/telemetry.md.
+    """Subscribe to the telemetry of nodes, or publish messages yourself. See docs/observing.md.
 
     \b
     shoal mqtt sub 'shoal/#'

@@ -37,7 +37,11 @@ def test_compose_up_on_one_host(laptop: Terminal) -> None:
 @pytest.mark.exhaustive
 def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_path: Path) -> None:
     shutil.copytree(PROJECT, project := tmp_path / "project")
-    text = (PROJECT.parents[1] / "docs/project.md").read_text().partition("## By hand, on three hosts")[2]
+    text = (
+        (PROJECT.parents[1] / "docs/compose-projects.md")
+        .read_text()
+        .partition("## By hand, on three hosts")[2]
+    )
     try:
         laptop("unset DOCKER_HOST\n" + re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[0], project)
         assert not (project / "compose.override.yaml").exists()

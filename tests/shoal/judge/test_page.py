@@ -1,4 +1,4 @@
-"""The examples of docs/judging.md do what the page says."""
+"""The examples of docs/histories.md do what the page says."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 import shoal
 from shoal import judge
 
-PAGE = Path(__file__).parents[3] / "docs" / "judging.md"
+PAGE = Path(__file__).parents[3] / "docs" / "histories.md"
 
 
 def test_examples_in_the_page() -> None:
