@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker
+from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
 from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot
 
 
-class Balanced(AgreementChecker):
+class Balanced(ConvergenceInvariant):
     """Each node balances by itself, from what it knows of the tasks."""
 
     name = "balanced"
-    sentence = (
+    description = (
         "Behind the address and the published ports of a service are its running tasks, and nothing else, "
         f"within {SETTLE_S:g} s."
     )
     within_s = SETTLE_S
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See AgreementChecker."""
+        """See ConvergenceInvariant."""
         running = _running(snapshot)
         networks = {network.id: network.name for network in snapshot.networks}
         found = {}

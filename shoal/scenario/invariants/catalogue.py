@@ -1,11 +1,11 @@
-"""Lists all checkers."""
+"""Lists all invariants."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
 from shoal.scenario.invariants.balancing import Balanced
-from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.isolation import Apart
 from shoal.scenario.invariants.leaks import Leaks
 from shoal.scenario.invariants.linearizability import Linear
@@ -17,7 +17,7 @@ from shoal.scenario.invariants.tables import Tables
 from shoal.scenario.invariants.uniqueness import GivenOnce
 from shoal.scenario.invariants.views import Held, Members, Views
 
-KINDS: tuple[type[Checker], ...] = (
+KINDS: tuple[type[Invariant], ...] = (
     GivenOnce,
     Linear,
     Held,
@@ -37,8 +37,11 @@ KINDS: tuple[type[Checker], ...] = (
 """In the order in which they run and are listed."""
 
 
-def checkers(names: Iterable[str] = ()) -> tuple[Checker, ...]:
-    """Create the checkers with these names; without names, all. Raises KeyError for an unknown name."""
+def create_invariants(names: Iterable[str] = ()) -> tuple[Invariant, ...]:
+    """Create the invariants with these names; without names, all. Raises KeyError for an unknown name."""
     known = {kind.name: kind for kind in KINDS}
     wanted = tuple(names) or tuple(known)
     return tuple(known[name]() for name in wanted)
+
+
+checkers = create_invariants

@@ -1,11 +1,11 @@
-"""Defines a checker: a rule that must always be true, and functions that find where it is not.
+"""Defines an invariant: a rule that must always be true, and functions that find where it is not.
 
     SwarmSnapshot (the whole swarm at one moment) ---> check -------.
     Hop           (one step of one frame)         ---> hop ----------+--> Finding, Finding, ...
     Operation     (one transaction on a store)    ---> operation ---'
 
-Checkers only read. A checker can keep a state, such as the frames that it has seen. For this reason, every
-run has its own checkers.
+Invariants only read. One may keep state, such as the frames that it has seen, so every run has its own
+instances.
 """
 
 from __future__ import annotations
@@ -42,15 +42,20 @@ SETTLE_S = 5.0
 s, and waits at most 4 s for the answer to a change."""
 
 
-class Checker:
+class Invariant:
     """Checks one rule. A subclass overrides one or more of `check`, `hop` and `operation`."""
 
     name: ClassVar[str]
     """The name in scenario files: a few words with hyphens."""
-    sentence: ClassVar[str]
+    description: ClassVar[str]
     """The rule."""
     within_s: float = 0.0
     """How long a problem may last before it is a violation."""
+
+    sentence: ClassVar[str]
+
+    def __init_subclass__(cls) -> None:
+        cls.sentence = getattr(cls, "description", "")
 
     def __init__(self) -> None:
         self._since: dict[str, float] = {}
@@ -72,9 +77,9 @@ class Checker:
         """Say at the end of a run what could not be checked."""
         return ()
 
-    def violation(self, at: float, sentence: str) -> Finding:
+    def violation(self, at: float, message: str) -> Finding:
         """Return a finding about this rule. ``at`` is in seconds since the start."""
-        return Finding("invariant", sentence, at, subject=self.name)
+        return Finding("invariant", message, at, subject=self.name)
 
     def lasting(self, at: float, problems: Mapping[str, str]) -> list[Finding]:
         """Return the problems that have lasted for too long; each is reported once, until it disappears.
@@ -93,7 +98,7 @@ class Checker:
         return [self.violation(at, problems[subject]) for subject in new]
 
 
-class AgreementChecker(Checker):
+class ConvergenceInvariant(Invariant):
     """Checks that nodes agree with the store.
 
     A scenario uses the same rules to see when a swarm has converged.
@@ -104,7 +109,7 @@ class AgreementChecker(Checker):
         raise NotImplementedError
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker. Nodes with faults, and nodes without a connection to the store, are not checked."""
+        """See Invariant. Nodes with faults, and nodes without a connection to the store, are not checked."""
         return self.lasting(snapshot.at, self.problems(snapshot, fault_free(snapshot)))
 
 

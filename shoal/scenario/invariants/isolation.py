@@ -14,7 +14,7 @@ from shoal.judge.verdict import Finding
 from shoal.node.datapath.hop import Hop
 from shoal.node.model.address import ZERO_IPV4, format_ipv4
 from shoal.node.wire import ethernet
-from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.snapshot import NetworkSnapshot, SwarmSnapshot
 from shoal.scenario.invariants.tables import block_of
 
@@ -27,11 +27,11 @@ Block = tuple[int, int]
 """The first address and the mask of an address block, as numbers."""
 
 
-class Apart(Checker):
+class Apart(Invariant):
     """It remembers where each frame was sent. A frame that no container sent comes from outside the swarm."""
 
     name = "apart"
-    sentence = (
+    description = (
         "A frame is delivered only in the network in which it was sent. No frame enters or leaves an "
         "internal network."
     )
@@ -71,7 +71,7 @@ class Apart(Checker):
         return ()
 
     def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         if hop.stage in ("transmit", "answer"):
             self._note(hop.frame, (node, hop.segment))
         elif hop.stage == "encapsulate":
@@ -98,7 +98,7 @@ class Apart(Checker):
         return self._places.get(hash(frame)) or self._older.get(hash(frame), ())
 
     def undecided(self) -> Iterable[str]:
-        """See Checker."""
+        """See Invariant."""
         if self._unchecked:
             yield f"{self._unchecked:,} frames were delivered after it had forgotten where they were sent"
 

@@ -7,23 +7,23 @@ from collections.abc import Iterable, Iterator
 from shoal.judge.verdict import Finding
 from shoal.node.state import keys
 from shoal.node.state.transactions import AUXILIARY_HOLDER, GATEWAY_HOLDER
-from shoal.scenario.invariants.checker import SETTLE_S, Checker, fault_free
+from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, fault_free
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 
 PER_NETWORK = (keys.ENDPOINTS, keys.ADDRESSES, keys.LAST_ADDRESS)
 
 
-class Leaks(Checker):
+class Leaks(Invariant):
     """Each of them is compared with the networks, endpoints and containers that exist."""
 
     name = "leaks"
-    sentence = (
+    description = (
         f"Addresses, keys, published ports and tasks are released within {SETTLE_S:g} s after their last use."
     )
     within_s = SETTLE_S
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         problems = dict(_addresses(snapshot))
         problems.update(_keys(snapshot))
         problems.update(_ports(snapshot))

@@ -22,17 +22,17 @@ from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Delete, Put
 from shoal.node.state import keys
 from shoal.node.state.store_cache import CHANGE_TIMEOUT_S
-from shoal.scenario.invariants.checker import Checker, Operation
+from shoal.scenario.invariants.invariant import Invariant, Operation
 from shoal.scenario.invariants.leaks import is_reserved
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 
 FREE = ""
 OPERATIONS_MAX = 1000
-"""Of one address that are unanswered, or not checked yet. With more, the checker gives up on the address."""
+"""Of one address that are unanswered, or not checked yet. With more, the check gives up on the address."""
 STEPS_MAX = 100_000
 """Of one search."""
 NAMED_MAX = 12
-"""How many operations a sentence names."""
+"""How many operations a message names."""
 
 States = frozenset[tuple[Hashable, int]]
 """The possible owners of a register, each with the unanswered operations that have led to it (Search)."""
@@ -63,11 +63,11 @@ class Known:
     uses: list[Use] = field(default_factory=list)
 
 
-class Linear(Checker):
+class Linear(Invariant):
     """Operations are checked some seconds late: one that still runs can explain one that has ended."""
 
     name = "linear"
-    sentence = "Taking and releasing addresses is linearizable, also during partitions."
+    description = "Taking and releasing addresses is linearizable, also during partitions."
 
     def __init__(self) -> None:
         super().__init__()
@@ -81,7 +81,7 @@ class Linear(Checker):
         were."""
 
     def operation(self, operation: Operation) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         if operation.succeeded is False:
             return ()
         for place, use in self._uses(operation):
@@ -126,7 +126,7 @@ class Linear(Checker):
                 yield place, use("release", gone | ({reserved} if reserved else set()))
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         for node in snapshot.frozen:
             self._frozen[node] = self._frozen.get(node, (snapshot.at, snapshot.at))[0], snapshot.at
         for node, (_, last) in list(self._frozen.items()):
@@ -148,7 +148,7 @@ class Linear(Checker):
                 yield self.violation(snapshot.at, f"{self._named(place)}: {what}")
 
     def undecided(self) -> Iterable[str]:
-        """See Checker. The last operations are checked here, although a running one could explain them."""
+        """See Invariant. The last operations are checked here, although a running one could explain them."""
         for place in self._given_up:
             yield f"{self._named(place)} has too many operations that overlap or have no answer"
         for place in self._changed:

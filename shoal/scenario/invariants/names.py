@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker
+from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
 from shoal.scenario.invariants.snapshot import (
     SWARM,
     EndpointSnapshot,
@@ -18,11 +18,11 @@ Zones = dict[str, dict[str, tuple[str, ...]]]
 """Network id -> name -> sorted addresses."""
 
 
-class Names(AgreementChecker):
+class Names(ConvergenceInvariant):
     """A node fills its DNS zones from the store, as it does with its forwarding tables."""
 
     name = "names"
-    sentence = (
+    description = (
         "A name server knows the endpoints of all living nodes in its own network, and no others, "
         f"within {SETTLE_S:g} s."
     )
@@ -34,7 +34,7 @@ class Names(AgreementChecker):
         self._expected: Zones = {}
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See AgreementChecker."""
+        """See ConvergenceInvariant."""
         networks = {network.id: network.name for network in snapshot.networks}
         with_names = [n for n in snapshot.networks if n.scope == SWARM and n.subnets]
         zones = self._zones(snapshot)

@@ -8,15 +8,15 @@ from shoal.judge.verdict import Finding
 from shoal.node.chaos.kinds import Partition, Plane
 from shoal.node.datapath.hop import Hop
 from shoal.node.swarm.address_book import LAN
-from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.snapshot import FaultSnapshot, SwarmSnapshot
 
 
-class Cuts(Checker):
+class Cuts(Invariant):
     """A frame counts only if the partition was active in the snapshots before and after it."""
 
     name = "cuts"
-    sentence = "While a partition is active, no frame arrives from the nodes that it cuts off."
+    description = "While a partition is active, no frame arrives from the nodes that it cuts off."
 
     def __init__(self) -> None:
         super().__init__()
@@ -26,7 +26,7 @@ class Cuts(Checker):
         """One entry for each partition, network and sender."""
 
     def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         if hop.stage == "receive" and node in self._cuts:
             self._arrived(node, hop)
         return ()
@@ -48,7 +48,7 @@ class Cuts(Checker):
                 self._pending[fault, what] = None
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         problems = {what: what for fault, what in self._pending if fault in snapshot.faults}
         self._pending = {}
         self._cuts = {}
@@ -64,14 +64,14 @@ def _incoming(snapshot: SwarmSnapshot) -> Iterator[FaultSnapshot]:
             yield fault
 
 
-class Frames(Checker):
+class Frames(Invariant):
     """Counters must add up: in a node (node/datapath/drops.py, node/chaos/underlay.py) and between nodes."""
 
     name = "frames"
-    sentence = "Every frame is delivered, still on its way, or counted as dropped with a reason."
+    description = "Every frame is delivered, still on its way, or counted as dropped with a reason."
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         problems = {
             node.name: f"{node.unaccounted} frames disappeared in {node.name} without a reason"
             for node in snapshot.nodes.values()

@@ -6,20 +6,20 @@ from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding
 from shoal.node.model.service import RANK
-from shoal.scenario.invariants.checker import SETTLE_S, Checker, fault_free
+from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, fault_free
 from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
 
 
-class Secrets(Checker):
+class Secrets(Invariant):
     """It looks at the keys in the store, and in a simulated world also into the memory of nodes."""
 
     name = "secrets"
-    sentence = (
+    description = (
         f"Only managers and nodes with a task that has a secret can read it, {SETTLE_S:g} s after a change."
     )
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         self.within_s = snapshot.lease_s + SETTLE_S
         problems = {}
         needed = {

@@ -9,15 +9,15 @@ from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Put
 from shoal.node.model.service import RANK
 from shoal.node.state import keys
-from shoal.scenario.invariants.checker import SETTLE_S, Checker, Operation
+from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, Operation
 from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
 
 
-class Led(Checker):
+class Led(Invariant):
     """A manager that was frozen may believe that it still leads. The store refuses what it writes."""
 
     name = "led"
-    sentence = "Only the manager that leads changes the tasks of services."
+    description = "Only the manager that leads changes the tasks of services."
 
     def __init__(self) -> None:
         super().__init__()
@@ -27,7 +27,7 @@ class Led(Checker):
         """The last election that certainly succeeded."""
 
     def operation(self, operation: Operation) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         if operation.succeeded is False:
             return
         written = [change.key for change in operation.transaction.operations if isinstance(change, Put)]
@@ -46,17 +46,17 @@ class Led(Checker):
             )
 
 
-class Replicas(Checker):
+class Replicas(Invariant):
     """It is checked while all nodes are undisturbed. Some tasks may find no node: they wait, and count."""
 
     name = "replicas"
-    sentence = (
+    description = (
         f"Within {SETTLE_S:g} s after a change, a service has as many tasks as it wants, one in each slot, "
         "and only on nodes that may run them."
     )
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         self.within_s = snapshot.lease_s + SETTLE_S
         is_calm = not snapshot.faults and not snapshot.frozen
         is_calm = is_calm and all(node.connected for node in snapshot.nodes.values())

@@ -2,7 +2,7 @@
 
 Both worlds use these values. A simulated world reads them directly from its agents, a live cluster over gRPC
 and from etcd. Some fields are known in only one of the worlds; in the other they are None or empty, and
-checkers skip them.
+invariants skip them.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network
 
-from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker
+from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
 from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot, TablesSnapshot
 
 
@@ -22,11 +22,11 @@ class Subnet:
     """The network has several subnets. Then every node has a router, which is not in the store."""
 
 
-class Tables(AgreementChecker):
+class Tables(ConvergenceInvariant):
     """A node fills the tables of an overlay network from the store."""
 
     name = "tables"
-    sentence = (
+    description = (
         "Forwarding and neighbor tables have an entry for every endpoint of a living node, "
         f"and no others, within {SETTLE_S:g} s."
     )
@@ -42,7 +42,7 @@ class Tables(AgreementChecker):
         """What agreed in the last snapshot. If both are the same objects again, they still agree."""
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See AgreementChecker."""
+        """See ConvergenceInvariant."""
         self._read(snapshot)
         underlay = {name: node.underlay_address for name, node in snapshot.nodes.items()}
         found: dict[str, str] = {}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding
-from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.snapshot import (
     EndpointSnapshot,
     NetworkSnapshot,
@@ -14,14 +14,14 @@ from shoal.scenario.invariants.snapshot import (
 )
 
 
-class GivenOnce(Checker):
+class GivenOnce(Invariant):
     """Every change of the store is one transaction, so this is true at every revision, without a delay."""
 
     name = "given-once"
-    sentence = "No address, MAC address, VNI or port of the swarm is in use twice at the same time."
+    description = "No address, MAC address, VNI or port of the swarm is in use twice at the same time."
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         networks = {network.id: network for network in snapshot.networks}
         problems: dict[str, str] = {}
         owners: dict[tuple[str, str], EndpointSnapshot] = {}

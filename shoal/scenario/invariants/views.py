@@ -5,21 +5,27 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from shoal.judge.verdict import Finding
-from shoal.scenario.invariants.checker import SETTLE_S, AgreementChecker, Checker, fault_free, without_faults
+from shoal.scenario.invariants.invariant import (
+    SETTLE_S,
+    ConvergenceInvariant,
+    Invariant,
+    fault_free,
+    without_faults,
+)
 from shoal.scenario.invariants.snapshot import EndpointSnapshot, NodeSnapshot, SwarmSnapshot
 
 
-class Members(AgreementChecker):
+class Members(ConvergenceInvariant):
     """The key of a member has a lease, and the node renews this lease as long as it lives."""
 
     name = "members"
-    sentence = (
+    description = (
         f"A living node becomes a member within {SETTLE_S:g} s. A dead node is no member any more "
         f"{SETTLE_S:g} s after its lease has expired. No lease outlives its node."
     )
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         self.within_s = snapshot.lease_s + SETTLE_S
         problems = self.problems(snapshot, fault_free(snapshot))
         if snapshot.leases is not None and snapshot.leases > len(snapshot.members):
@@ -27,7 +33,7 @@ class Members(AgreementChecker):
         return self.lasting(snapshot.at, problems)
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See AgreementChecker."""
+        """See ConvergenceInvariant."""
         members = set(snapshot.members)
         found = {
             f"not {node.name}": f"the store counts {node.name} as dead, but it is alive"
@@ -40,21 +46,21 @@ class Members(AgreementChecker):
         return found
 
 
-class Views(AgreementChecker):
+class Views(ConvergenceInvariant):
     """In a simulated world every key is compared, on a live cluster only the revision."""
 
     name = "views"
-    sentence = f"Every node that reaches the store has the same state as the store within {SETTLE_S:g} s."
+    description = f"Every node that reaches the store has the same state as the store within {SETTLE_S:g} s."
     within_s = SETTLE_S
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker. If no node is connected, the store itself may be down."""
+        """See Invariant. If no node is connected, the store itself may be down."""
         is_store_up = any(node.connected for node in snapshot.nodes.values())
         nodes = without_faults(snapshot) if is_store_up else ()
         return self.lasting(snapshot.at, self.problems(snapshot, nodes))
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See AgreementChecker."""
+        """See ConvergenceInvariant."""
         found: dict[str, str] = {}
         view: Mapping[str, int] | None = None
         differences: list[tuple[str, str]] = []
@@ -92,18 +98,18 @@ def _revision(revision: int) -> str:
     return f"at revision {revision}" if revision else "not at all"
 
 
-class Held(Checker):
+class Held(Invariant):
     """A node releases an endpoint when its container ends, and not earlier."""
 
     name = "held"
-    sentence = (
+    description = (
         "Every endpoint of a running container is in the store, and every endpoint of a living node in the "
         f"store belongs to a running container or to the node itself, within {SETTLE_S:g} s."
     )
     within_s = SETTLE_S
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Checker."""
+        """See Invariant."""
         recorded: dict[str, dict[str, EndpointSnapshot]] = {}
         for endpoint in snapshot.endpoints:
             recorded.setdefault(endpoint.node, {})[endpoint.id] = endpoint

@@ -1,4 +1,4 @@
-"""Deliberate defects by name. They prove that the checkers see: exploring seeds must find every one of them.
+"""Deliberate defects by name. They test the invariants: exploring seeds must find every one of them.
 
 No product code knows of this; what a defect changes is swapped from outside (planting.py).
 """

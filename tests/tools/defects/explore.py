@@ -65,9 +65,9 @@ def showing(defect: Defect, seeds: int) -> list[int]:
     return [seed for seed in range(1, seeds + 1) if once(defect, seed).by]
 
 
-def alone(defect: Defect, seed: int, checker: str) -> bool:
+def alone(defect: Defect, seed: int, invariant: str) -> bool:
     """Whether one invariant finds it in this seed without the help of the others."""
-    return once(defect, seed, (checker,)).by == checker
+    return once(defect, seed, (invariant,)).by == invariant
 
 
 def once(defect: Defect, seed: int, invariants: tuple[str, ...] = ()) -> Find:

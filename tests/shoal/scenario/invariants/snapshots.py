@@ -1,4 +1,4 @@
-"""A small healthy swarm as checkers see it, made by hand: two nodes, one overlay, two containers."""
+"""A small healthy swarm as invariants see it, made by hand: two nodes, one overlay, two containers."""
 
 from __future__ import annotations
 

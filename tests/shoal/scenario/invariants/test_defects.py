@@ -30,9 +30,9 @@ PROOFS = {
 }
 
 
-@pytest.mark.parametrize("checker", [kind.name for kind in KINDS])
-def test_every_invariant_finds_a_defect_without_the_others(checker: str) -> None:
-    assert alone(DEFECTS[PROOFS[checker]], 1, checker)
+@pytest.mark.parametrize("invariant", [kind.name for kind in KINDS])
+def test_every_invariant_finds_a_defect_without_the_others(invariant: str) -> None:
+    assert alone(DEFECTS[PROOFS[invariant]], 1, invariant)
 
 
 @pytest.mark.parametrize("name", [name for name in DEFECTS if name not in PROOFS.values()])

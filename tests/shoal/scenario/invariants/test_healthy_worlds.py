@@ -1,4 +1,4 @@
-"""Worlds in which much happens, and nothing is wrong: no checker complains."""
+"""Worlds in which much happens, and nothing is wrong: no invariant complains."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checkers that watch frames: what crosses between networks, and what comes past a partition."""
+"""Invariants that watch frames: what crosses between networks, and what comes past a partition."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ CUT = FaultSnapshot("node-1", "f1", "Partition", peers=("node-2",), planes=("dat
 
 
 def frame(source: str, number: int = 0) -> bytes:
-    """An IPv4 frame from an address, as far as checkers read it."""
+    """An IPv4 frame from an address, as far as invariants read it."""
     packet = bytes(12) + bytes(int(part) for part in source.split(".")) + bytes(4) + bytes([number])
     return ethernet.emit(b"\x02" * 6, b"\x04" * 6, ethernet.TYPE_IPV4, packet)
 
@@ -30,42 +30,42 @@ def hop(stage: str, segment: str, content: bytes, port: str = "1a2b/eth0", peer:
 
 
 def watching(*networks: NetworkSnapshot) -> Apart:
-    checker = Apart()
-    assert not list(checker.check(moment(networks=networks)))
-    return checker
+    invariant = Apart()
+    assert not list(invariant.check(moment(networks=networks)))
+    return invariant
 
 
 def test_a_frame_belongs_where_it_was_sent() -> None:
-    checker = watching(WEB)
+    invariant = watching(WEB)
     content = frame("10.0.1.2")
-    assert not checker.hop("node-1", hop("transmit", "web", content))
-    assert not checker.hop("node-1", hop("deliver", "web", content))
-    (violation,) = checker.hop("node-1", hop("deliver", "app", content))
+    assert not invariant.hop("node-1", hop("transmit", "web", content))
+    assert not invariant.hop("node-1", hop("deliver", "web", content))
+    (violation,) = invariant.hop("node-1", hop("deliver", "app", content))
     assert violation.sentence == "a frame sent in web on node-1 was delivered to 1a2b/eth0 in app on node-1"
-    assert not checker.hop("node-1", hop("deliver", "app", content)), "told once"
+    assert not invariant.hop("node-1", hop("deliver", "app", content)), "told once"
 
 
 def test_a_frame_whose_origin_is_forgotten_does_not_count_as_checked(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(isolation, "FRAMES_MAX", 2)
-    checker = watching(WEB)
+    invariant = watching(WEB)
     for number in range(6):
-        checker.hop("node-1", hop("transmit", "web", frame("10.0.1.2", number)))
-    assert checker.hop("node-1", hop("deliver", "app", frame("10.0.1.2", 3)))
-    assert not list(checker.undecided())
-    assert not checker.hop("node-1", hop("deliver", "app", frame("10.0.1.2", 0)))
-    assert list(checker.undecided())
+        invariant.hop("node-1", hop("transmit", "web", frame("10.0.1.2", number)))
+    assert invariant.hop("node-1", hop("deliver", "app", frame("10.0.1.2", 3)))
+    assert not list(invariant.undecided())
+    assert not invariant.hop("node-1", hop("deliver", "app", frame("10.0.1.2", 0)))
+    assert list(invariant.undecided())
 
 
 def test_a_tunnel_leads_to_the_same_network_of_other_nodes_only() -> None:
-    checker = watching(WEB)
+    invariant = watching(WEB)
     content = frame("10.0.1.2")
-    checker.hop("node-1", hop("transmit", "web", content))
-    assert checker.hop("node-2", hop("deliver", "web", content)), "it never entered a tunnel"
+    invariant.hop("node-1", hop("transmit", "web", content))
+    assert invariant.hop("node-2", hop("deliver", "web", content)), "it never entered a tunnel"
     other = frame("10.0.1.2", 1)
-    checker.hop("node-1", hop("transmit", "web", other))
-    checker.hop("node-1", hop("encapsulate", "web", other, peer=UNDERLAY["node-2"]))
-    assert not checker.hop("node-2", hop("deliver", "web", other))
-    assert checker.hop("node-2", hop("deliver", "app", other))
+    invariant.hop("node-1", hop("transmit", "web", other))
+    invariant.hop("node-1", hop("encapsulate", "web", other, peer=UNDERLAY["node-2"]))
+    assert not invariant.hop("node-2", hop("deliver", "web", other))
+    assert invariant.hop("node-2", hop("deliver", "app", other))
 
 
 def test_what_nobody_here_has_sent_comes_from_outside() -> None:
@@ -73,24 +73,24 @@ def test_what_nobody_here_has_sent_comes_from_outside() -> None:
 
 
 def test_the_bridges_of_a_host_are_apart() -> None:
-    checker = watching(BLUE, RED)
-    (violation,) = checker.hop("node-1", hop("deliver", "blue", frame("172.19.0.2")))
+    invariant = watching(BLUE, RED)
+    (violation,) = invariant.hop("node-1", hop("deliver", "blue", frame("172.19.0.2")))
     assert violation.sentence == (
         "a frame from 172.19.0.2 (network red) was delivered to 1a2b/eth0 on node-1 in blue"
     )
-    assert not checker.hop("node-1", hop("deliver", "blue", frame("172.18.0.9")))
-    assert not checker.hop("node-1", hop("deliver", "blue", frame("192.168.65.4")))
-    assert not checker.hop("node-1", hop("deliver", "red", frame("172.18.0.2"), port="node-1/br-1")), (
+    assert not invariant.hop("node-1", hop("deliver", "blue", frame("172.18.0.9")))
+    assert not invariant.hop("node-1", hop("deliver", "blue", frame("192.168.65.4")))
+    assert not invariant.hop("node-1", hop("deliver", "red", frame("172.18.0.2"), port="node-1/br-1")), (
         "the host"
     )
 
 
 @pytest.mark.parametrize("network", [WEB, replace(BLUE, name="web")])
 def test_nothing_comes_into_an_internal_network(network: NetworkSnapshot) -> None:
-    checker = watching(replace(network, internal=True))
+    invariant = watching(replace(network, internal=True))
     inside = network.subnets[0].replace("0.0/16", "0.7").replace("0/24", "7").partition("/")[0]
-    assert not checker.hop("node-1", hop("deliver", "web", frame(inside)))
-    (violation,) = checker.hop("node-1", hop("deliver", "web", frame("192.168.65.4")))
+    assert not invariant.hop("node-1", hop("deliver", "web", frame(inside)))
+    (violation,) = invariant.hop("node-1", hop("deliver", "web", frame("192.168.65.4")))
     assert violation.sentence == (
         "a frame from 192.168.65.4 was delivered to 1a2b/eth0 on node-1 in web, which is an internal network"
     )
@@ -100,11 +100,11 @@ def arrived(
     fault: FaultSnapshot, segment: str = "web", peer: str = "node-2", *, healed: bool = False
 ) -> list[str]:
     """What is told of one frame that arrives on node-1 while a fault is in force."""
-    checker = Cuts()
+    invariant = Cuts()
     faulty: SwarmSnapshot = moment(faults=(fault,))
-    assert not list(checker.check(faulty))
-    assert not checker.hop("node-1", hop("receive", segment, frame("10.0.1.3"), "", UNDERLAY[peer]))
-    return [v.sentence for v in checker.check(moment(1.0) if healed else replace(faulty, at=1.0))]
+    assert not list(invariant.check(faulty))
+    assert not invariant.hop("node-1", hop("receive", segment, frame("10.0.1.3"), "", UNDERLAY[peer]))
+    return [v.sentence for v in invariant.check(moment(1.0) if healed else replace(faulty, at=1.0))]
 
 
 def test_no_frame_comes_past_a_partition() -> None:

@@ -10,7 +10,7 @@ from shoal.kvstore.store import Delete, Put, Transaction, absent
 from shoal.node.state import keys
 from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.invariants import linearizability
-from shoal.scenario.invariants.checker import Operation
+from shoal.scenario.invariants.invariant import Operation
 from shoal.scenario.invariants.linearizability import Linear
 from tests.shoal.scenario.invariants.snapshots import moment
 
@@ -29,11 +29,11 @@ def release(holder: str, start: float, end: float, succeeded: bool | None = True
 
 def told(*operations: Operation) -> list[str]:
     """What is said when these have ended, and long after."""
-    checker = Linear()
+    invariant = Linear()
     for operation in operations:
-        assert not list(checker.operation(operation))
-        assert not list(checker.check(moment(operation.end)))
-    return [v.sentence for at in (100.0, 200.0) for v in checker.check(moment(at))]
+        assert not list(invariant.operation(operation))
+        assert not list(invariant.check(moment(operation.end)))
+    return [v.sentence for at in (100.0, 200.0) for v in invariant.check(moment(at))]
 
 
 def test_an_address_goes_from_hand_to_hand() -> None:
@@ -61,23 +61,23 @@ def test_a_release_of_what_is_anothers_by_now_is_found() -> None:
 
 
 def test_what_is_under_way_may_explain_what_has_ended() -> None:
-    checker = Linear()
+    invariant = Linear()
     for operation in (take("a", 0, 1), take("b", 5, 6)):
-        list(checker.operation(operation))
-    assert not list(checker.check(moment(6.5))), "a release may be under way"
-    list(checker.operation(release("a", 4, 7)))
-    assert not list(checker.check(moment(50)))
+        list(invariant.operation(operation))
+    assert not list(invariant.check(moment(6.5))), "a release may be under way"
+    list(invariant.operation(release("a", 4, 7)))
+    assert not list(invariant.check(moment(50)))
 
 
 def test_what_a_frozen_node_has_begun_may_explain_what_has_ended() -> None:
-    checker = Linear()
+    invariant = Linear()
     for operation in (take("a", 0, 1), take("b", 5, 6)):
-        list(checker.operation(operation))
-    assert not list(checker.check(moment(4.5, frozen=("node-2",)))), "its release was applied before it froze"
-    assert not list(checker.check(moment(50, frozen=("node-2",))))
-    assert not list(checker.check(moment(50.5))), "it has just woken up"
-    list(checker.operation(release("a", 4, 51)))
-    assert not list(checker.check(moment(60)))
+        list(invariant.operation(operation))
+    assert not list(invariant.check(moment(4.5, frozen=("node-2",)))), "it released before it froze"
+    assert not list(invariant.check(moment(50, frozen=("node-2",))))
+    assert not list(invariant.check(moment(50.5))), "it has just woken up"
+    list(invariant.operation(release("a", 4, 51)))
+    assert not list(invariant.check(moment(60)))
     again = Linear()
     for operation in (take("a", 0, 1), take("b", 5, 6)):
         list(again.operation(operation))
@@ -123,10 +123,10 @@ def test_an_unanswered_release_explains_only_one_change_of_the_owner() -> None:
 
 
 def runner_after(operations: list[Operation], at: float) -> CheckerRunner:
-    checker = Linear()
-    runner = CheckerRunner([checker], lambda _: None, lambda: 0.0)
+    invariant = Linear()
+    runner = CheckerRunner([invariant], lambda _: None, lambda: 0.0)
     for operation in operations:
-        checker.operation(operation)
+        invariant.operation(operation)
     runner.snapshot(moment(at))
     return runner
 

@@ -1,4 +1,4 @@
-"""Records that somebody wrote into a store by hand do not stop the checkers."""
+"""Records that somebody wrote into a store by hand do not stop the invariants."""
 
 from __future__ import annotations
 

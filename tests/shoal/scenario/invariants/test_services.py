@@ -1,10 +1,10 @@
-"""What the checkers of services find, in a swarm made by hand."""
+"""What the invariants of services find, in a swarm made by hand."""
 
 from __future__ import annotations
 
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.state import keys
-from shoal.scenario.invariants.checker import Operation
+from shoal.scenario.invariants.invariant import Operation
 from shoal.scenario.invariants.services import Led, Replicas
 from shoal.scenario.invariants.snapshot import ServiceSnapshot, SwarmSnapshot, TaskSnapshot
 from tests.shoal.scenario.invariants.snapshots import moment
@@ -21,13 +21,13 @@ def task(slot: str, **fields: object) -> TaskSnapshot:
 
 def found(*tasks: TaskSnapshot) -> list[str]:
     """What is told of a service that wants two replicas and has had these tasks for some time."""
-    checker, services = Replicas(), (ServiceSnapshot("s1", "web", replicas=2),)
+    invariant, services = Replicas(), (ServiceSnapshot("s1", "web", replicas=2),)
 
     def after(at: float) -> SwarmSnapshot:
         return moment(at, services=services, tasks=tasks, managers=("node-1",), leader="n1")
 
-    assert not list(checker.check(after(0.0)))
-    return [violation.sentence for violation in checker.check(after(LONG_S))]
+    assert not list(invariant.check(after(0.0)))
+    return [violation.sentence for violation in invariant.check(after(LONG_S))]
 
 
 def test_missing_double_and_misplaced_tasks_are_found() -> None:
@@ -39,11 +39,11 @@ def test_missing_double_and_misplaced_tasks_are_found() -> None:
 
 
 def test_who_changes_tasks_while_another_manager_leads_is_found() -> None:
-    checker = Led()
+    invariant = Led()
 
     def told(client: str, start: float, transaction: Transaction, *, succeeded: bool = True) -> list[str]:
         operation = Operation(client, "swarm", start, start + 0.1, transaction, succeeded)
-        return [violation.sentence for violation in checker.operation(operation)]
+        return [violation.sentence for violation in invariant.operation(operation)]
 
     assert told("node-1", 1.0, ELECTION) == told("node-1", 2.0, CHANGE) == []
     assert told("node-2", 3.0, ELECTION) == told("node-2", 4.0, CHANGE) == []

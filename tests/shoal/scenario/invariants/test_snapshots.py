@@ -1,4 +1,4 @@
-"""Each checker is content with a healthy swarm, and says what is wrong with a sick one."""
+"""Each invariant is content with a healthy swarm, and says what is wrong with a sick one."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from shoal.judge.verdict import Finding
 from shoal.node.state import keys
-from shoal.scenario.invariants.catalogue import KINDS, checkers
+from shoal.scenario.invariants.catalogue import KINDS, create_invariants
 from shoal.scenario.invariants.snapshot import FaultSnapshot, SwarmSnapshot
 from tests.shoal.scenario.invariants.snapshots import (
     FIRST,
@@ -29,9 +29,9 @@ Make = Callable[[float], SwarmSnapshot]
 
 
 def told(name: str, make: Make, moments: tuple[float, ...] = (0.0, LONG_S)) -> list[str]:
-    """What one checker says of the same state at these moments."""
-    (checker,) = checkers((name,))
-    return [violation.sentence for at in moments for violation in checker.check(make(at))]
+    """What one invariant says of the same state at these moments."""
+    (invariant,) = create_invariants((name,))
+    return [violation.sentence for at in moments for violation in invariant.check(make(at))]
 
 
 SICK: dict[str, tuple[str, Make, str]] = {
@@ -196,12 +196,12 @@ SICK: dict[str, tuple[str, Make, str]] = {
 
 
 @pytest.mark.parametrize("case", SICK)
-def test_a_checker_says_what_is_wrong_once_and_says_it_again_when_it_comes_back(case: str) -> None:
+def test_an_invariant_says_what_is_wrong_once_and_says_it_again_when_it_comes_back(case: str) -> None:
     name, make, sentence = SICK[case]
-    (checker,) = checkers((name,))
+    (invariant,) = create_invariants((name,))
 
     def said(*moments: SwarmSnapshot) -> list[Finding]:
-        return [violation for seen in moments for violation in checker.check(seen)]
+        return [violation for seen in moments for violation in invariant.check(seen)]
 
     first = said(make(0.0), make(LONG_S), make(LONG_S + 1))
     assert [violation.sentence for violation in first if sentence in violation.sentence], first
@@ -212,9 +212,9 @@ def test_a_checker_says_what_is_wrong_once_and_says_it_again_when_it_comes_back(
 
 
 @pytest.mark.parametrize("name", [kind.name for kind in KINDS])
-def test_a_checker_is_content_with_a_healthy_swarm(name: str) -> None:
+def test_an_invariant_is_content_with_a_healthy_swarm(name: str) -> None:
     assert told(name, moment) == []
-    assert KINDS[[kind.name for kind in KINDS].index(name)].sentence.endswith(".")
+    assert KINDS[[kind.name for kind in KINDS].index(name)].description.endswith(".")
 
 
 @pytest.mark.parametrize(
@@ -231,8 +231,8 @@ def test_what_follows_from_a_change_may_take_its_time(case: str) -> None:
 def test_nothing_is_asked_of_a_node_with_faults_until_they_are_over(case: str) -> None:
     name, make, sentence = SICK[case]
     faults = (FaultSnapshot("node-1", "f1", "Loss"), FaultSnapshot("node-2", "f2", "Loss"))
-    (checker,) = checkers((name,))
+    (invariant,) = create_invariants((name,))
     for at in (0.0, 10.0, LONG_S):
-        assert not list(checker.check(replace(make(at), faults=faults)))
-    assert not list(checker.check(make(LONG_S + 1)))
-    assert [v for v in checker.check(make(2 * LONG_S)) if sentence in v.sentence]
+        assert not list(invariant.check(replace(make(at), faults=faults)))
+    assert not list(invariant.check(make(LONG_S + 1)))
+    assert [v for v in invariant.check(make(2 * LONG_S)) if sentence in v.sentence]

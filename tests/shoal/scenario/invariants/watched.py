@@ -1,4 +1,4 @@
-"""Runs all checkers on a simulated world, for tests of invariants."""
+"""Runs all invariants on a simulated world, for tests of invariants."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from shoal.judge.verdict import Finding
 from shoal.node.agent import Agent
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange, operation
-from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.simulator import loop
 from shoal.simulator.snapshots import WorldStateReader
 from shoal.simulator.world import World, WorldListener
@@ -22,13 +22,13 @@ Act = Callable[[World], Awaitable[None]]
 
 
 class Watched(WorldListener):
-    """Runs checkers on one world; ``violations`` are in the order in which they came."""
+    """Runs invariants on one world; ``violations`` are in the order in which they came."""
 
     def __init__(self, world: World, names: tuple[str, ...] = ()) -> None:
         self.world = world
         self.violations: list[Finding] = []
         self._state = WorldStateReader(world)
-        self._checkers = checkers(names)
+        self._invariants = create_invariants(names)
         world.listeners.append(self)
         for name in world.hosts:
             self.agent_created(name, world.agent(name))
@@ -38,20 +38,20 @@ class Watched(WorldListener):
         agent.switchboard.observers.add(lambda *moved: self._hop(node, Hop(*moved)))
 
     def _hop(self, node: str, hop: Hop) -> None:
-        for checker in self._checkers:
-            self.violations.extend(checker.hop(node, hop))
+        for invariant in self._invariants:
+            self.violations.extend(invariant.hop(node, hop))
 
     def exchange_ended(self, exchange: Exchange) -> None:
         """Check it if it is a transaction."""
         if (done := operation(exchange, self.world.clock.now())) is not None:
-            for checker in self._checkers:
-                self.violations.extend(checker.operation(done))
+            for invariant in self._invariants:
+                self.violations.extend(invariant.operation(done))
 
     def check(self) -> None:
         """Check a snapshot now."""
         snapshot = self._state.read(self.world.clock.now())
-        for checker in self._checkers:
-            self.violations.extend(checker.check(snapshot))
+        for invariant in self._invariants:
+            self.violations.extend(invariant.check(snapshot))
 
     async def check_regularly(self) -> None:
         """Check snapshots without end."""
@@ -61,7 +61,7 @@ class Watched(WorldListener):
 
 
 def violations(act: Act, *, nodes: int = 3, seed: int = 1, names: tuple[str, ...] = ()) -> list[Finding]:
-    """Run ``act`` in a world, let the world recover, and return what checkers found."""
+    """Run ``act`` in a world, let the world recover, and return what invariants found."""
 
     async def main() -> list[Finding]:
         async with World(seed, nodes) as world:
