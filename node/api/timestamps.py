@@ -9,13 +9,11 @@ import re
 from datetime import UTC, datetime
 
 from ..errors import InvalidParameter
+from ..model.times import NANOSECONDS, parse_go_duration
 
 SECONDS_MAX = 10_000_000_000
 """The year 2286. A later time is a mistake."""
 
-_UNITS_S = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
-_PART = re.compile(r"(\d{1,12}(?:\.\d{1,12})?)(ns|us|µs|ms|s|m|h)")
-_DURATION = re.compile(rf"(?:{_PART.pattern})+")
 _SECONDS = re.compile(r"\d{1,11}(?:\.\d{1,9})?")
 DAY_H = 24
 WEEK_H = 7 * DAY_H
@@ -32,8 +30,8 @@ def moment(text: str, now: float) -> float:
         return 0.0
     if _SECONDS.fullmatch(text) and float(text) < SECONDS_MAX:
         return float(text)
-    if _DURATION.fullmatch(text):
-        return now - sum(float(number) * _UNITS_S[unit] for number, unit in _PART.findall(text))
+    if (ago_ns := parse_go_duration(text)) is not None:
+        return now - ago_ns / NANOSECONDS
     try:
         parsed = datetime.fromisoformat(text)
     except ValueError:

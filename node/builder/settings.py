@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ..errors import InvalidParameter
 from ..model.image import Healthcheck, ImageConfig
+from ..model.times import parse_go_duration
 from ..runtime.signals import number_of
 from .dockerfile import Instruction, Mistake, parse, with_heredocs
 from .words import expand
@@ -22,8 +23,6 @@ DEFAULT_SHELL = ("/bin/sh", "-c")
 PORTS_MAX = 16_384
 """Of one EXPOSE. The configuration of an image has room for few more."""
 _PORTS = re.compile(r"(?:[0-9]+:)?([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
-_UNITS_NS = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
-_DURATION = re.compile(rf"([0-9]{{1,6}}(?:\.[0-9]{{1,9}})?)({'|'.join(_UNITS_NS)})")
 
 
 def variables_of(config: ImageConfig) -> dict[str, str]:
@@ -146,6 +145,7 @@ def _number(flag: str, text: str) -> int:
         if not re.fullmatch("[0-9]{1,9}", text):
             raise Mistake(f'expected a number, not "{text}"', f"--{flag}")
         return int(text)
-    if _DURATION.sub("", text):
+    duration_ns = parse_go_duration(text or "0s")
+    if duration_ns is None or duration_ns >= 1 << 63:  # clients read it as an int64
         raise Mistake(f'expected a duration such as 30s or 1m30s, not "{text}"', f"--{flag}")
-    return round(sum(float(number) * _UNITS_NS[unit] for number, unit in _DURATION.findall(text)))
+    return duration_ns

@@ -1,13 +1,22 @@
-"""Converts times to and from RFC 3339 text in UTC, as users and the Engine API read them."""
+"""Converts times to and from RFC 3339 text in UTC, and parses durations: Go's syntax and Shoal's own."""
 
 from __future__ import annotations
 
+import re
+from collections.abc import Collection
 from datetime import UTC, datetime
 
 NANOSECONDS = 1_000_000_000
 """Nanoseconds in a second."""
 NEVER = "0001-01-01T00:00:00Z"
 """How the engine writes a time that is not set."""
+DURATION_PATTERN = r"(-?\d+(?:\.\d+)?)(ms|s|m|h)"
+"""For JSON schemas: what parse_duration accepts by default."""
+
+_UNITS_NS = {"ns": 1, "us": 10**3, "µs": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
+_GO_PART = re.compile(rf"(\d{{1,12}}(?:\.\d{{1,12}})?)({'|'.join(_UNITS_NS)})")
+_UNITS_S = {"ms": 0.001, "": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86_400.0}
+_DURATION = re.compile(r"(-?\d+(?:\.\d+)?)([a-z]*)")
 
 
 def rfc3339(wall_s: float) -> str:
@@ -30,3 +39,21 @@ def seconds(text: str) -> float:
     stem, _, fraction = text.removesuffix("Z").partition(".")
     moment = datetime.strptime(stem, "%Y-%m-%dT%H:%M:%S").replace(tzinfo=UTC)
     return moment.timestamp() + (float(f"0.{fraction}") if fraction else 0.0)
+
+
+def parse_go_duration(text: str) -> int | None:
+    """Return a duration such as "1m30s" in nanoseconds; None if it is malformed (Go: time.ParseDuration)."""
+    if not re.fullmatch(f"(?:{_GO_PART.pattern})+", text):
+        return None
+    return round(sum(float(number) * _UNITS_NS[unit] for number, unit in _GO_PART.findall(text)))
+
+
+def parse_duration(value: object, units: Collection[str] = ("ms", "s", "m", "h")) -> float:
+    """Return a number with one unit, such as "250ms" or "-1.5h", in seconds. Raises ValueError.
+
+    ``units`` may also contain "d" for days, and "" for a bare number of seconds.
+    """
+    match = _DURATION.fullmatch(value) if isinstance(value, str) else None
+    if match is None or match[2] not in units:
+        raise ValueError(f'"{value}" is no time: write a number and a unit, as in 250ms, 10s or 2m')
+    return round(float(match[1]) * _UNITS_S[match[2]], 9)
