@@ -10,43 +10,61 @@ from types import FrameType
 
 import click
 
-VERBS = {
-    "doctor": "Find out what works on this machine.",
-    "up": "Start a cluster of simulated Docker hosts.",
-    "status": "Show the nodes of a cluster.",
-    "ps": "Show the containers of all nodes.",
-    "web": "Show a cluster or a simulated run in the browser.",
-    "env": "Print the settings that point the docker command at a node.",
-    "connect": "Connect to a swarm on other machines.",
-    "down": "Stop a cluster and delete its files.",
-    "demo": "Take the guided tour.",
-    "kill": "Kill a node, as a power failure does.",
-    "pause": "Freeze a node.",
-    "resume": "Resume a frozen node.",
-    "restart": "Restart a node.",
-    "wait": "Let time pass in a simulated cluster.",
-    "save": "Keep this moment of a simulated cluster.",
-    "rewind": "Bring a saved moment back.",
-    "chaos": "Inject faults, such as partitions and packet loss.",
-    "sim": "Play a scenario in a simulation.",
-    "scenario": "Check scenario files.",
-    "play": "Play a scenario on a live cluster.",
-    "incident": "Play failures that real Docker swarms had.",
-    "maelstrom": "Test programs that speak Maelstrom's protocol.",
-    "lab": "Do the labs of a course, from bridges to Raft.",
-    "grade": "Grade the submissions of a class.",
-    "trace": "Follow a ping or a connection, hop by hop.",
-    "capture": "Capture the packets of all nodes for Wireshark.",
-    "tables": "Show the forwarding tables of a node.",
-    "drops": "Show which packets were dropped, and why.",
-    "logs": "Show the logs of the nodes.",
-    "certs": "Make certificates for a swarm on several machines.",
-    "events": "Show the latest events of the nodes.",
-    "mqtt": "Subscribe to the telemetry of the nodes.",
-    "metrics": "Show the metrics of a node, or set up Prometheus.",
-    "etcdctl": "Run etcdctl on the store of the swarm.",
-    "completion": "Print a script that lets the Tab key complete commands.",
+SECTIONS = {
+    "Get started": {
+        "demo": "Take the guided tour.",
+        "up": "Start a cluster of simulated Docker hosts.",
+        "env": "Print the variables that point the docker command at a node.",
+        "status": "Show the nodes of a cluster.",
+        "down": "Stop a cluster and delete its files.",
+    },
+    "See what happens": {
+        "ps": "Show the containers of all nodes.",
+        "web": "Show a cluster or a simulated run in the browser.",
+        "trace": "Follow a ping or a connection, hop by hop.",
+        "capture": "Capture the packets of all nodes for Wireshark.",
+        "tables": "Show the forwarding tables of a node.",
+        "drops": "Show which packets were dropped, and why.",
+        "logs": "Show the logs of the nodes.",
+        "events": "Show the latest events of the nodes.",
+        "mqtt": "Subscribe to the telemetry of the nodes.",
+        "metrics": "Show the metrics of a node, or set up Prometheus.",
+        "etcdctl": "Run etcdctl on the store of the swarm.",
+    },
+    "Break things": {
+        "chaos": "Inject faults, such as partitions and packet loss.",
+        "kill": "Kill a node, as a power failure does.",
+        "pause": "Freeze a node.",
+        "resume": "Resume a frozen node.",
+        "restart": "Restart a node.",
+    },
+    "Test with scenarios and workloads": {
+        "sim": "Play a scenario in a simulation.",
+        "play": "Play a scenario on a live cluster.",
+        "scenario": "Check scenario files.",
+        "maelstrom": "Test programs that speak Maelstrom's protocol.",
+    },
+    "Control the time of `up --simulated`": {
+        "wait": "Advance virtual time.",
+        "save": "Save the current state under a name.",
+        "rewind": "Go back to a saved state.",
+    },
+    "Learn and teach": {
+        "incident": "Play failures that real Docker swarms had.",
+        "lab": "Do the labs of a course, from bridges to Raft.",
+        "grade": "Grade the submissions of a class.",
+    },
+    "Use several machines": {
+        "certs": "Make certificates for a swarm on several machines.",
+        "connect": "Connect to a swarm on other machines.",
+    },
+    "Set up this machine": {
+        "doctor": "Check what works on this machine, and what is missing.",
+        "completion": "Print a script for tab completion in your shell.",
+    },
 }
+"""All verbs with their summaries, under the headings of `shoal --help`."""
+VERBS = {name: summary for verbs in SECTIONS.values() for name, summary in verbs.items()}
 SHARED_MODULES = {
     **dict.fromkeys(("kill", "pause", "resume", "restart"), "nodes"),
     **dict.fromkeys(("wait", "save", "rewind"), "virtual_time"),
@@ -60,8 +78,15 @@ class Verbs(click.Group):
     """Finds the module of a verb in shoal/cli/commands."""
 
     def list_commands(self, context: click.Context) -> list[str]:
-        """Return the verbs in the order in which a beginner needs them."""
+        """Return the verbs in the order of the help."""
         return list(VERBS)
+
+    def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the verbs under their headings, without importing any."""
+        width = max(map(len, VERBS))
+        for heading, verbs in SECTIONS.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name.ljust(width), summary) for name, summary in verbs.items()])
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
         """Import the verb's module."""
@@ -107,7 +132,7 @@ def _interrupt(number: int, frame: FrameType | None) -> None:
 
 
 def main() -> None:
-    """Run the command. An error is one sentence on stderr, and sets the exit code."""
+    """Run the command. An error is one line on stderr, and sets the exit code."""
     from shoal import descriptor_limit
     from shoal.cli.output import print_error
     from shoal.cli.terminal import guard_output

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import pkgutil
+import re
 import subprocess
+import sys
 from collections.abc import Iterator
+from importlib import import_module
 from pathlib import Path
 
 import click
 from click.testing import CliRunner
 
+from shoal.cli import commands
 from shoal.cli.main import shoal
 
 COLUMNS = 80
@@ -33,6 +38,39 @@ def test_no_line_of_any_help_breaks_at_80_columns() -> None:
         if len(line) > COLUMNS
     ]
     assert long == []
+
+
+def test_every_command_stands_under_one_heading() -> None:
+    text = CliRunner().invoke(shoal, ["--help"], terminal_width=COLUMNS).output.partition("\nOptions:\n")[2]
+    sections = {
+        heading: re.findall(r"^  (\w+)  ", rows, re.M)
+        for heading, rows in re.findall(r"^(\S.*):\n((?:  .*\n)+)", text, re.M)
+    }
+    assert next(iter(sections.items())) == ("Get started", ["demo", "up", "env", "status", "down"])
+    assert "Commands" not in sections
+    listed = [name for names in sections.values() for name in names]
+    assert sorted(listed) == sorted(shoal.list_commands(click.Context(shoal)))
+
+    defined = [
+        value
+        for module in pkgutil.iter_modules(commands.__path__, f"{commands.__name__}.")
+        for value in vars(import_module(module.name)).values()
+        if isinstance(value, click.Command)
+    ]
+    reached = [shoal.get_command(click.Context(shoal), name) for name in listed]
+    for command in reached:
+        reached += getattr(command, "commands", {}).values()
+    missing = [command.callback for command in defined if command not in reached]
+    assert missing == [], "add it to SECTIONS in shoal/cli/main.py"
+
+
+def test_the_help_imports_no_command() -> None:
+    script = (
+        "import sys, shoal.cli.main as m; m.shoal(['--help'], standalone_mode=False); print(*sys.modules)"
+    )
+    output = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout
+    assert "Get started:" in output
+    assert "shoal.cli.commands" not in output
 
 
 def test_no_line_of_make_help_breaks_either() -> None:
