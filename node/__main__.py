@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
 
-from .config import ConfigError, NodeConfig, load
+from .config import ALIASES, ConfigError, NodeConfig, load
 from .edge.sockets.address_discovery import complete
 
 USAGE = 2
@@ -64,6 +64,8 @@ def _parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:
         elif setting not in ("static_peers", "neighbors"):  # too much for a flag: it belongs into the file
             meaning = meanings.get(setting, "").replace("%", "%%")
             parser.add_argument(f"--{setting.replace('_', '-')}", metavar="VALUE", help=meaning)
+    for alias in ALIASES:
+        parser.add_argument(f"--{alias.replace('_', '-')}", help=argparse.SUPPRESS)
     return parser
 
 

@@ -1,6 +1,6 @@
 """Builds a node from its parts, starts it and stops it.
 
-seams -> (faults) -> ledgers, machine -> drivers -> controller, containers -> Engine API
+interfaces -> (faults) -> store caches, machine -> drivers -> controller, containers -> Engine API
 """
 
 from __future__ import annotations
@@ -165,7 +165,7 @@ class Agent:
 
     def _build_drivers(self) -> None:
         config, deps = self.config, self.deps
-        self.plugins = plugins = PluginTable(deps.plugins, self.clock, config.plugin_patience_s)
+        self.plugins = plugins = PluginTable(deps.plugins, self.clock, config.plugin_timeout_s)
         self.compensations = Compensations(config.name, self.caches, plugins, self.clock, self.telemetry)
         self.ipams = IpamDrivers(plugins, self.compensations, self.caches, self.telemetry, self.rng)
         built_in: list[Driver] = [

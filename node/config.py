@@ -19,6 +19,8 @@ from .settings import AUTO, EXPECTED, complaint, converted, unknown
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
 REPEATED = {"default_address_pools": "default_address_pool"}
 """Settings with several values: the flag has one of them, and a name in the singular."""
+ALIASES = {"plugin_patience_s": "plugin_timeout_s"}
+"""Old names of settings, which still work in files, variables and flags."""
 DATA_PORT = 4789
 """VXLAN (RFC 7348 section 8)."""
 CABLE_PORT = 8472
@@ -135,8 +137,9 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     By default `plugins` in the node's own directory and `plugins` beside it, which all nodes of a cluster
     share.
     """
-    plugin_patience_s: float = 30.0
-    """How long calls to a plugin that does not answer are repeated."""
+    # cluster.json keeps the old key, so that its format stays the same.
+    plugin_timeout_s: float = msgspec.field(default=30.0, name="plugin_patience_s")
+    """How long calls to a plugin that does not answer are retried."""
     python: Path | None = None
     """The interpreter of the image python, with its packages; by default the one that runs the node."""
     internet: bool = True
@@ -274,15 +277,15 @@ def _read(file: Path) -> dict[str, Any]:
 def merged(sources: Sequence[Source], complete: Complete = dict) -> NodeConfig:
     """Merge several sources; the later ones win. Raises ConfigError with everything that is wrong."""
     known = {field.name: field for field in msgspec.structs.fields(NodeConfig)}
-    newest = {key: source for source in sources for key in source.settings}
-    written = {key: f"{source.place}{source.spell(key)}" for key, source in newest.items()}
+    newest = {ALIASES.get(name, name): (source, name) for source in sources for name in source.settings}
+    written = {key: f"{source.place}{source.spell(name)}" for key, (source, name) in newest.items()}
     problems: list[str] = []
     settings: dict[str, Any] = {}
-    for key, source in newest.items():
+    for key, (source, name) in newest.items():
         if key not in known:
             problems.append(f"{written[key]}: {unknown(key, known, source.spell)}")
             continue
-        value, kind = source.settings[key], known[key].type
+        value, kind = source.settings[name], known[key].type
         try:
             settings[key] = converted(value, kind)
             if key in EXPECTED and settings[key] != AUTO and not EXPECTED[key].holds(settings[key]):

@@ -102,7 +102,7 @@ EXPECTED: Mapping[str, Expected] = {
     "role": _one_of("manager", "worker"),
     "lease_s": _between(0.5, 600, " seconds"),
     "node_down_after_s": _between(0, 86400, " seconds"),
-    "plugin_patience_s": _between(0.5, 600, " seconds"),
+    "plugin_timeout_s": _between(0.5, 600, " seconds"),
     "bridge_macs": _one_of("random", "address"),
     "default_address_pools": Expected('a list such as [{"base": "172.30.0.0/16", "size": 24}]'),
     "default_addr_pool": Expected('a list such as ["10.0.0.0/8"]'),

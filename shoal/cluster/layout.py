@@ -32,7 +32,7 @@ ETCD_MEMBERS = (1, 3, 5)
 
 FROM_ENVIRONMENT = ("internet", "registry_mirror", "insecure_registries", "layer_store")
 """These settings belong to a machine. So variables such as SHOAL_NODE_INTERNET apply to all its clusters."""
-OPTIONS = {"lease_s": "--lease", "plugin_patience_s": "--plugin-patience", "broker": "--broker"}
+OPTIONS = {"lease_s": "--lease", "plugin_timeout_s": "--plugin-timeout", "broker": "--broker"}
 """Settings that have their own option of `shoal up`."""
 CHOSEN_FOR_EACH = {
     *("name", "cluster", "role", "directory", "socket"),
@@ -134,7 +134,7 @@ def _config(options: ClusterOptions, directory: Path, block: int, number: int) -
         )
         chosen = {
             "lease_s": options.lease_s,
-            "plugin_patience_s": options.plugin_patience_s,
+            "plugin_timeout_s": options.plugin_patience_s,
             "broker": _broker(options, directory, block),
         }
         variables = {key: f"{ENVIRONMENT_PREFIX}{key.upper()}" for key in FROM_ENVIRONMENT}

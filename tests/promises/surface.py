@@ -285,7 +285,8 @@ def node_says(*words, **variables) -> str:
 
 
 def settings(promised):
-    fields = {one.name: one for one in msgspec.structs.fields(struct_with("underlay_address", "lease_s"))}
+    declared = msgspec.structs.fields(struct_with("underlay_address", "lease_s"))
+    fields = {name: one for one in declared for name in (one.name, one.encode_name)}
     with mock.patch.object(argparse.ArgumentParser, "parse_known_args", autospec=True) as parse:
         parse.side_effect = SystemExit
         node_says()

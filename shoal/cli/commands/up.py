@@ -36,12 +36,13 @@ from shoal.web.address import serve_later
 @click.option("--seed", type=int, help="Make all ids repeatable.")
 @click.option("--lan-hairpin", is_flag=True, help="Let the LAN send frames back to the host they came from.")
 @click.option(
-    "--plugin-patience",
+    "--plugin-timeout",
     "plugin_patience_s",
     default=30.0,
     show_default=True,
     help="Seconds to wait for a plugin that does not answer.",
 )
+@click.option("--plugin-patience", "plugin_patience_s", default=30.0, hidden=True)
 @click.option("--block", type=int, help="Use the addresses 127.0.BLOCK.0/24.  [default: depends on the name]")
 @click.option(
     "--etcd-members",
