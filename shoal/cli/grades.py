@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 COLORS = {"passed": "green", "failed": "red", "not checked": "yellow"}
 INDENT = " " * 4
+GRADE_SEEDS_MAX = 1000
+"""The most seeds that --seeds can choose for one grade."""
 
 
 @contextmanager

@@ -1,13 +1,15 @@
-"""Plays a scenario with many seeds, and shows how far it is and how fast."""
+"""The option --seeds: reads it, plays a scenario with those seeds, and shows the progress."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Sequence
 from typing import TYPE_CHECKING
 
 import click
+from click.core import ParameterSource
 
+from shoal.cli.seed_ranges import SEEDS_MAX, is_count, parse_seeds
 from shoal.cli.terminal import live_line
 
 if TYPE_CHECKING:
@@ -16,14 +18,30 @@ if TYPE_CHECKING:
     from shoal.scenario.model import Scenario
     from shoal.scenario.result import Result
 
+SEEDS_HELP = "Play many seeds until one fails: a count (starting at --seed), or ranges: 1-100, 3,7,20-25."
 
-def played(scenario: Scenario, seeds: range, *, silent: bool, machines: Executor | None) -> Iterator[Result]:
+
+def chosen_seeds(text: str, first: int, *, limit: int = SEEDS_MAX, option: str = "--seeds") -> Sequence[int]:
+    """Return the seeds of a --seeds value. A count starts at ``first``. Raises UsageError."""
+    try:
+        seeds = parse_seeds(text, limit=limit, count_from=first)
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint=f"'{option}'") from None
+    has_seed = click.get_current_context().get_parameter_source("seed") is ParameterSource.COMMANDLINE
+    if has_seed and not is_count(text):
+        raise click.UsageError(f"{option} {text} names the seeds already: leave out --seed, or give a count")
+    return seeds
+
+
+def played(
+    scenario: Scenario, seeds: Sequence[int], *, silent: bool, machines: Executor | None
+) -> Generator[Result, None, None]:
     """Play the seeds on all processors or on other machines, and yield the results in their order."""
     from shoal.simulator.explore import explore
 
     begun = time.monotonic()
     if not silent:
-        live_line(f"playing {len(seeds):,} seeds: a moment, until the first one ends")
+        live_line(f"playing {len(seeds):,} seeds: waiting for the first result")
     try:
         for count, result in enumerate(explore(scenario, seeds, machines=machines), start=1):
             if not silent:
@@ -34,7 +52,9 @@ def played(scenario: Scenario, seeds: range, *, silent: bool, machines: Executor
             live_line("")
 
 
-def until_one_fails(scenario: Scenario, seeds: range, *, silent: bool, machines: Executor | None) -> Result:
+def until_one_fails(
+    scenario: Scenario, seeds: Sequence[int], *, silent: bool, machines: Executor | None
+) -> Result:
     """Play the seeds until one fails. Return that run; else the first undecided one, or else the last."""
     from shoal.report.seeds import Seeds
 

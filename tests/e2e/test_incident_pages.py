@@ -146,7 +146,7 @@ class Shell:
             self.type(Command(run=f"shoal up -d --block {self._block}"))
             for command in page.reproduce:
                 self.type(command)
-            return "".join(self.type(command) for command in (*page.diagnosis, *page.mend))
+            return "".join(self.type(command) for command in (*page.diagnosis, *page.fix))
         finally:
             self.type(Command(run="shoal down"))
 
@@ -167,5 +167,5 @@ def walks(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str) -> It
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("name", PAGES)
-def test_an_incident_can_be_made_diagnosed_and_mended(name: str, walks: Said) -> None:
+def test_an_incident_can_be_made_diagnosed_and_fixed(name: str, walks: Said) -> None:
     check_order(walks[name].result(), SEEN[name])

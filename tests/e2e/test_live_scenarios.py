@@ -57,7 +57,7 @@ def plays() -> Iterator[Play]:
         found = incident(name)
         run = ("incident", "run", name, "--live")
         yield Play(f"{name}, as it was", run, lasting(found.faulty))
-        yield Play(f"{name}, mended", (*run, "--mended"), lasting(found.mended))
+        yield Play(f"{name}, fixed", (*run, "--fixed"), lasting(found.fixed))
 
 
 LONGEST_FIRST = sorted(plays(), key=lambda play: (-play.lasts_s, play.name))

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from shoal.cli.grades import errors_told
+from shoal.cli.grades import GRADE_SEEDS_MAX, errors_told
 from shoal.cli.output import json_option, machines_options, next_step, print_json
+from shoal.cli.seeds import chosen_seeds
 from shoal.cli.terminal import live_line
 
 if TYPE_CHECKING:
@@ -36,6 +37,11 @@ MISTAKES_SHOWN = 3
     type=click.IntRange(min=0),
     multiple=True,
     help="Programs must pass with this seed of yours, too. Can be repeated.",
+)
+@click.option(
+    "--seeds",
+    metavar="COUNT|RANGES",
+    help="Like --seed, for a count of seeds (starting at 0), or ranges: 1-20, 3,7,20-25.",
 )
 @click.option("--any-name", is_flag=True, help="Accept the name with which a student has started the lab.")
 @click.option(
@@ -75,11 +81,13 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
 
     if (submissions is None) == (autograder is None):
         raise click.UsageError("name either the folder with the submissions, or --autograder FILE")
+    if (seeds := options.pop("seeds")) is not None:
+        options["more_seeds"] += tuple(chosen_seeds(seeds, 0, limit=GRADE_SEEDS_MAX))
     way = {key: options.pop(key) for key in ("jobs", "on", "insecure", "as_json")}
     with errors_told():
         classroom = Classroom(load(find(lab)), **options)
         if classroom.file.lab(0).cluster is not None and classroom.more_seeds:
-            raise click.UsageError("docker commands fit only their student's own seed: leave out --seed")
+            raise click.UsageError("answer.sh works only with its student's seed: leave out --seed, --seeds")
         if autograder is not None:
             write_autograder(classroom.file, _words(classroom), autograder)
             click.echo(f'Upload {autograder} in Gradescope, under "Configure Autograder".', err=True)

@@ -10,6 +10,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from shoal.cli.output import CommandGroup, json_option, next_step, print_error, print_json, print_table
+from shoal.cli.seeds import chosen_seeds, played
 from shoal.cli.start_progress import StartProgress
 from shoal.suggestions import extending_path, is_on_path, suggested
 
@@ -37,13 +38,13 @@ class IncidentName(click.ParamType[str]):
 
 @click.group(cls=CommandGroup)
 def command() -> None:
-    """Play failures that real Docker swarms had. Learn to find their causes, and to repair them.
+    """Play failures that real Docker swarms had. Learn to find their causes, and to fix them.
 
     \b
     shoal incident list
     shoal incident show blocked-data-port            read about it
     shoal incident run blocked-data-port             watch the failure
-    shoal incident run blocked-data-port --mended    watch the repaired swarm
+    shoal incident run blocked-data-port --fixed     watch it with the fix
     shoal incident run blocked-data-port --live      use a live cluster
     """
 
@@ -65,7 +66,7 @@ def list_command(as_json: bool) -> None:
 @command.command()
 @click.argument("name", type=IncidentName())
 def show(name: str) -> int:
-    """Explain an incident: its symptoms, how to reproduce and diagnose it, its cause and repair."""
+    """Explain an incident: its symptoms, how to reproduce and diagnose it, its cause and fix."""
     if (found := _find(name)) is None:
         return 2
     page = found.page
@@ -80,17 +81,18 @@ def show(name: str) -> int:
     _commands(page.diagnosis)
     click.echo("The cause:\n")
     _paragraph(page.cause)
-    click.echo("The repair:\n")
+    click.echo("The fix:\n")
     _paragraph(page.remedy)
-    _commands(page.mend)
-    played = suggested(f"incident run {name}")
-    click.echo(f"Play it: {played}\n--mended plays it with the repair, --live on a live cluster.")
+    _commands(page.fix)
+    play = suggested(f"incident run {name}")
+    click.echo(f"Play it: {play}\n--fixed plays it with the fix, --live on a live cluster.")
     return 0
 
 
 @command.command()
 @click.argument("name", type=IncidentName())
-@click.option("--mended", is_flag=True, help="Play it with the repair.")
+@click.option("--fixed", is_flag=True, help="Play it with the fix.")
+@click.option("--mended", "fixed", is_flag=True, hidden=True)
 @click.option("--live", is_flag=True, help="Play it on a live cluster, in real time.")
 @click.option(
     "--seed",
@@ -99,31 +101,43 @@ def show(name: str) -> int:
     show_default=True,
     help="Seed of all random choices; not for --live.",
 )
+@click.option(
+    "--seeds",
+    metavar="COUNT|RANGES",
+    help="Play many seeds until one is not as expected: a count (starting at --seed), or ranges: 1-100.",
+)
 @json_option
-def run(name: str, mended: bool, live: bool, seed: int, as_json: bool) -> int:
-    """Play an incident, with or without the repair, in a simulation or on a live cluster.
+def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_json: bool) -> int:
+    """Play an incident, with or without the fix, in a simulation or on a live cluster.
 
     \b
     shoal incident run stale-dns                    in a simulation
-    shoal incident run stale-dns --mended --live    on a live cluster
+    shoal incident run stale-dns --fixed --live     on a live cluster
 
-    Exit code 0: the run shows what it should: the failure, or with --mended that everything works. 1: it does
+    Exit code 0: the run shows what it should: the failure, or with --fixed that everything works. 1: it does
     not; 3: undecided.
     """
     import msgspec
 
     from shoal.report.summary import summary
 
-    if live and seed:
-        raise click.UsageError("a live cluster has no seed: use --seed or --live, not both")
+    if live and (seed or seeds is not None):
+        option = "--seed" if seed else "--seeds"
+        raise click.UsageError(f"a live cluster has no seed: use {option} or --live, not both")
     if (found := _find(name)) is None:
         return 2
-    scenario = found.mended if mended else found.faulty
+    scenario = found.fixed if fixed else found.faulty
+    if seeds is not None:
+        runs = played(scenario, chosen := chosen_seeds(seeds, seed), silent=as_json, machines=None)
+        seed = next((one.seed for one in runs if not found.shows(one, fixed=fixed)), chosen[-1])
+        runs.close()
+        click.echo(f"Played {chosen.index(seed) + 1} of {len(chosen)} seeds. The last was {seed}:", err=True)
     result = _played(scenario, None if live else seed, silent=as_json)
-    right = found.shows(result, mended=mended)
+    right = found.shows(result, fixed=fixed)
     exit_code = 0 if right else result.verdict.exit_code or 1
     if as_json:
-        shown = {"incident": name, "mended": mended, "as_told": right, **result.as_json()}
+        shown = {"incident": name, "fixed": fixed, "as_expected": right, **result.as_json()}
+        shown |= {"mended": fixed, "as_told": right}  # their names in earlier releases
         click.echo(msgspec.json.format(msgspec.json.encode(shown), indent=2).decode())
         return exit_code
     click.echo()
@@ -133,10 +147,10 @@ def run(name: str, mended: bool, live: bool, seed: int, as_json: bool) -> int:
         again = "again" if live else "with another --seed"
         print_error(f"this run does not show {name} as expected: play it {again}, and please report this")
         return exit_code
-    if mended:
-        click.echo("With the repair, everything works.")
+    if fixed:
+        click.echo("With the fix, everything works.")
     else:
-        click.echo("This is the incident. With --mended, it does not happen.")
+        click.echo("This is the incident. With --fixed, it does not happen.")
         next_step(suggested(f"incident show {name}"), "to read why")
     return 0
 

@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from shoal.cli.grades import errors_told, print_grade
+from shoal.cli.grades import GRADE_SEEDS_MAX, errors_told, print_grade
 from shoal.cli.output import CommandGroup, json_option, name_option, next_step, print_json, print_table
 from shoal.cli.parameter_types import TIME
+from shoal.cli.seeds import chosen_seeds
 from shoal.cli.terminal import live_line
 from shoal.suggestions import pointing_docker, suggested
 
@@ -117,10 +118,15 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
 
 
 @command.command()
-@click.option("--seeds", type=click.IntRange(1, 1000), default=1, help="Check a program with so many seeds.")
+@click.option(
+    "--seeds",
+    default="1",
+    metavar="COUNT|RANGES",
+    help="Check a program with this many seeds, or with your own seed and these: 1-20, 3,7,20-25.",
+)
 @name_option
 @json_option
-def check(seeds: int, name: str, as_json: bool) -> int:
+def check(seeds: str, name: str, as_json: bool) -> int:
     """Check your cluster or your program, and show the reason for each lost point.
 
     Exit code 0: you have all points. 1: a check fails. 3: none fails, but one is undecided.
@@ -130,13 +136,10 @@ def check(seeds: int, name: str, as_json: bool) -> int:
     with errors_told("checking"):
         place = _here()
         has_cluster = place.lab.cluster is not None
-        if has_cluster and seeds > 1:
-            raise click.UsageError("docker commands fit only your own seed: leave out --seeds")
-        found = (
-            place.check_cluster(name)
-            if has_cluster
-            else grade(place.job(*range(place.seed, place.seed + seeds)))
-        )
+        chosen = dict.fromkeys([place.seed, *chosen_seeds(seeds, place.seed, limit=GRADE_SEEDS_MAX)])
+        if has_cluster and len(chosen) > 1:
+            raise click.UsageError("answer.sh works only with your own seed: leave out --seeds")
+        found = place.check_cluster(name) if has_cluster else grade(place.job(*chosen))
     print_grade(found, as_json=as_json)
     if not found.passed:
         if found.verdict.findings:
@@ -279,27 +282,33 @@ def new(folder: Path, like: str) -> None:
 
 @command.command("verify")
 @click.argument("labs", nargs=-1, required=True, metavar="LAB...")
-@click.option("--seeds", type=click.IntRange(min=1), default=3, show_default=True, help="Number of seeds.")
+@click.option(
+    "--seeds",
+    default="3",
+    show_default=True,
+    metavar="COUNT|RANGES",
+    help="Number of seeds (starting at 0), or ranges: 1-100, 3,7,20-25.",
+)
 @click.option("--only-solution", is_flag=True, help="Leave out the wrong answers.")
 @json_option
-def verify_labs(labs: tuple[str, ...], seeds: int, only_solution: bool, as_json: bool) -> int:
+def verify_labs(labs: tuple[str, ...], seeds: str, only_solution: bool, as_json: bool) -> int:
     """Test that a lab gives its solution all points, and each wrong answer its reason."""
     from shoal.course.load import find
     from shoal.course.verify import untested_checks, verify, wrong_answers
     from shoal.process_pool import play_seeds
 
+    chosen = chosen_seeds(seeds, 0)
     problems: list[str] = []
     with errors_told("verifying"):
         for folder in [find(lab) for lab in labs]:
             good, wrong = 0, 0 if only_solution else len(wrong_answers(folder))
-            for seed, found in enumerate(
-                play_seeds(partial(verify, folder, only_solution=only_solution), range(seeds))
-            ):
-                live_line(f"{folder.name}: {seed + 1} of {seeds} seeds")
+            results = play_seeds(partial(verify, folder, only_solution=only_solution), chosen)
+            for count, found in enumerate(results, start=1):
+                live_line(f"{folder.name}: {count} of {len(chosen)} seeds")
                 problems, good = problems + found, good + (not found)
             live_line("")
-            told = f"the solution and {wrong} wrong answers get their grades with {good} of {seeds} seeds"
-            click.echo(f"{folder.name}: {told}.", err=True)
+            graded = f"the solution and {wrong} wrong answers get their grades"
+            click.echo(f"{folder.name}: {graded} with {good} of {len(chosen)} seeds.", err=True)
             for check in untested_checks(folder):
                 click.echo(f'  No wrong answer loses "{check}". Add one, to see that it can fail.', err=True)
     if as_json:

@@ -13,6 +13,7 @@ import click
 from click.core import ParameterSource
 
 from shoal.cli.output import CommandGroup, json_option, name_option, print_error, print_json
+from shoal.cli.seeds import SEEDS_HELP, chosen_seeds
 from shoal.suggestions import program, suggested
 
 if TYPE_CHECKING:
@@ -150,13 +151,13 @@ SHARED = (
     click.option("--log-stderr", is_flag=True, help="Show what the nodes write to standard error."),
     click.option("--log-net-send", is_flag=True, help="Show each message when it is sent."),
     click.option("--log-net-recv", is_flag=True, help="Show each message when it arrives."),
-    click.option("--test-count", type=COUNT, help="The same as --seeds."),
+    click.option("--test-count", metavar="COUNT|RANGES", help="The same as --seeds."),
 )  # fmt: skip
 """Maelstrom's options."""
 OURS = (
     click.option("--seed", type=click.IntRange(min=0), default=0, show_default=True,
                  help="Seed of everything random."),
-    click.option("--seeds", type=COUNT, help="Play this many seeds, beginning with --seed, until one fails."),
+    click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP),
     click.option("--clock", type=click.Choice(("virtual", "real")),
                  help="Clock of the programs.  [default: virtual for Python, JavaScript and Go]"),
     click.option("--in-containers", is_flag=True,
@@ -198,6 +199,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
     from shoal.node.errors import Failed
 
     _check_dashes(arguments)
+    seeds = _seeds(options)
     if options["in_containers"]:
         _check_for_containers(options)
     elif ctx.get_parameter_source("name") is ParameterSource.COMMANDLINE:
@@ -211,7 +213,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
                 f"{options['program']} cannot run on virtual time: only Python, JavaScript and Go files can"
             )
         settings = _settings(options, choice)
-        result = _play(settings, choice, options)
+        result = _play(settings, choice, seeds, options)
     except (NoStart, Failed, ClusterError) as error:
         print_error(str(error))
         return 2
@@ -285,17 +287,23 @@ def _settings(options: dict[str, Any], choice: Choice) -> Settings:
     )
 
 
-def _play(settings: Settings, choice: Choice, options: dict[str, Any]) -> Result:
+def _seeds(options: dict[str, Any]) -> Sequence[int]:
+    for option, text in (("--seeds", options["seeds"]), ("--test-count", options["test_count"])):
+        if text is not None:
+            return chosen_seeds(text, options["seed"], option=option)
+    return [options["seed"]]
+
+
+def _play(settings: Settings, choice: Choice, seeds: Sequence[int], options: dict[str, Any]) -> Result:
     """Play one seed, or many until one fails."""
     from shoal.maelstrom.play import play, play_many, replayed
     from shoal.report.seeds import Seeds
 
-    count = options["seeds"] or options["test_count"] or 1
-    if count == 1:
-        return replayed(settings, choice, play(settings, choice, options["seed"], _watch(options)))
-    seeds = Seeds(play_many(settings, choice, range(options["seed"], options["seed"] + count)))
-    click.echo(f"{seeds}.\n", err=True)
-    return replayed(settings, choice, seeds.worst)
+    if len(seeds) == 1:
+        return replayed(settings, choice, play(settings, choice, seeds[0], _watch(options)))
+    runs = Seeds(play_many(settings, choice, seeds))
+    click.echo(f"{runs}.\n", err=True)
+    return replayed(settings, choice, runs.worst)
 
 
 def _watch(options: dict[str, Any]) -> Watch:

@@ -11,14 +11,14 @@ import click
 
 from shoal.cli.output import json_option, machines_options, print_error, python_option
 from shoal.cli.scenario_results import Reports, print_result, report_options
+from shoal.cli.seed_ranges import is_count
+from shoal.cli.seeds import SEEDS_HELP, chosen_seeds, played, until_one_fails
 from shoal.cli.terminal import live_line
 from shoal.suggestions import suggested
 
 if TYPE_CHECKING:
     from shoal.scenario.model import Scenario
     from shoal.scenario.result import Result
-
-SEEDS_MAX = 10_000_000
 
 
 @click.command()
@@ -30,12 +30,7 @@ SEEDS_MAX = 10_000_000
     show_default=True,
     help="Seed of all random choices; 0 uses no random delays.",
 )
-@click.option(
-    "--seeds",
-    "count",
-    type=click.IntRange(1, SEEDS_MAX),
-    help="Play this many seeds, beginning with --seed, until one fails.",
-)
+@click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP)
 @click.option(
     "--shrink",
     is_flag=True,
@@ -50,25 +45,26 @@ SEEDS_MAX = 10_000_000
 @click.option(
     "--debug",
     is_flag=True,
-    help="Stop at the first failure, and look around. breakpoint() in your programs opens a debugger.",
+    help="Open a prompt at the first failure. breakpoint() in your programs opens a debugger.",
 )
 @click.option(
     "--without",
     multiple=True,
     metavar="STEP@SECONDS",
-    help="Fork the run: from this time on, do without the fault of this step. Steps count from 1.",
+    help="Fork the run: from this time on, leave out the fault of this step. Steps count from 1.",
 )
 @python_option
 @machines_options
 @report_options
 @json_option
-def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Reports, **options: Any) -> int:
+def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Reports, **options: Any) -> int:
     """Play a scenario in a simulation, on virtual time.
 
     \b
     shoal sim examples/partition.yaml
     shoal sim examples/partition.yaml --seed 7 --trace trace.txt
     shoal sim examples/partition.yaml --seeds 1000 --shrink
+    shoal sim examples/partition.yaml --seeds 3,7,20-25
     shoal sim examples/node-crash.yaml --seeds 100 --reconvergence --report t.html
     shoal sim mine.yaml --seed 412 --debug       stop at the failure
     shoal sim mine.yaml --python .venv/bin/python      with packages of your own
@@ -80,7 +76,6 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     from msgspec import structs
 
     from shoal.cli.debug_prompt import debug
-    from shoal.cli.seeds import played, until_one_fails
     from shoal.dask_pool import machines_at
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
@@ -91,7 +86,8 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     from shoal.simulator.play import replayed, with_messages
 
     trace: Path | None = options["trace"]
-    _check_options(count, options)
+    _check_options(seeds, options)
+    chosen = () if seeds is None else chosen_seeds(seeds, seed)
     again = command_for(file, options["python"])
     try:
         scenario = load(file, simulated=True)
@@ -100,19 +96,23 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
             scenario = forked(drawn(scenario, seed), options["without"])
         if options["debug"]:
             return debug(scenario, seed).exit_code
-        if count is None:
+        if seeds is None:
             result = _one(scenario, seed, trace, silent=as_json)
         else:
             with machines_at(options["on"], insecure=options["insecure"]) as machines:
-                seeds = range(seed, seed + count)
                 if options["reconvergence"]:
-                    results = list(played(scenario, seeds, silent=as_json, machines=machines))
-                    return _reconvergence(scenario, again, results, reports, as_json=as_json)
-                result = until_one_fails(scenario, seeds, silent=as_json, machines=machines)
+                    results = list(played(scenario, chosen, silent=as_json, machines=machines))
+                    which = (
+                        f"--seed {seed} --seeds {len(chosen)}"
+                        if is_count(seeds)
+                        else f"--seeds {shlex.quote(seeds)}"
+                    )
+                    return _reconvergence(scenario, again, which, results, reports, as_json=as_json)
+                result = until_one_fails(scenario, chosen, silent=as_json, machines=machines)
     except (ScenarioError, NotHere, ConfigError, NodeError) as error:
         print_error(str(error))
         return 2
-    if count is not None and reports.html is not None and result.passed:
+    if seeds is not None and reports.html is not None and result.passed:
         result = _one(
             scenario, result.seed, None, silent=True
         )  # of many seeds, those that passed keep no events
@@ -123,7 +123,7 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
         result = structs.replace(result, versions=_versions(scenario))
     if result.verdict.findings and result.versions and not result.replay_differs:
         result = with_messages(scenario, result)
-    if count is None or not result.passed or as_json:  # of many seeds that passed, none needs a report
+    if seeds is None or not result.passed or as_json:  # of many seeds that passed, none needs a report
         print_result(scenario, result, again, as_json=as_json)
     exit_code = result.verdict.exit_code
     if options["shrink"] and result.replay_differs:
@@ -134,17 +134,17 @@ def command(file: Path, seed: int, count: int | None, as_json: bool, reports: Re
     return exit_code
 
 
-def _check_options(count: int | None, options: dict[str, Any]) -> None:
-    if options["reconvergence"] and (count is None or options["shrink"]):
+def _check_options(seeds: str | None, options: dict[str, Any]) -> None:
+    if options["reconvergence"] and (seeds is None or options["shrink"]):
         raise click.UsageError("--reconvergence needs --seeds, and does not work with --shrink")
-    if count is not None and options["debug"]:
+    if seeds is not None and options["debug"]:
         raise click.UsageError("--debug plays a single seed: use it without --seeds")
-    if count is not None and options["trace"] is not None:
+    if seeds is not None and options["trace"] is not None:
         raise click.UsageError("--trace shows a single run: use it without --seeds")
-    if count is not None and options["without"]:
+    if seeds is not None and options["without"]:
         raise click.UsageError("--without forks a single run: use it without --seeds")
-    if count is None and options["on"]:
-        raise click.UsageError("--on spreads many seeds: add --seeds")
+    if seeds is None and options["on"]:
+        raise click.UsageError("--on distributes many seeds over machines: add --seeds")
 
 
 def command_for(file: Path, python: dict[str, str]) -> str:
@@ -177,7 +177,13 @@ def _one(scenario: Scenario, seed: int, trace: Path | None, *, silent: bool) -> 
 
 
 def _reconvergence(
-    scenario: Scenario, again: str, results: list[Result], reports: Reports, *, as_json: bool
+    scenario: Scenario,
+    again: str,
+    which_seeds: str,
+    results: list[Result],
+    reports: Reports,
+    *,
+    as_json: bool,
 ) -> int:
     """Show how long the swarm needed to recover."""
     from shoal.cli.output import next_step, print_json, print_table
@@ -187,7 +193,7 @@ def _reconvergence(
     found = reconvergence.measured(results)
     seeds = Seeds(results)
     worst = seeds.worst
-    all_again = f"{again} --seed {results[0].seed} --seeds {len(results)} --reconvergence"
+    all_again = f"{again} {which_seeds} --reconvergence"
     if as_json:
         print_json(reconvergence.figures(found))
     else:

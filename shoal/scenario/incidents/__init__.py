@@ -1,1 +1,1 @@
-"""Failures that real Docker swarms had, each as a scenario that fails, and the same one mended."""
+"""Failures that real Docker swarms had, each as a scenario that fails, and the same one with the fix."""

@@ -16,12 +16,12 @@ cause: |
 remedy: |
   You cannot change the subnet of a network. Create a network with a larger subnet (`--subnet 10.0.16.0/20`), connect
   the containers to it, and remove the old network.
-mend:
+fix:
   - {on: node-1, run: docker network create -d overlay --attachable --subnet 10.0.16.0/20 wide}
   - {on: node-2, run: docker run -d --name web7 --network wide alpine sleep infinity}
   - {on: node-1, run: docker network connect wide web1}
   - {on: node-1, run: docker exec web1 ping -c 1 web7, shows: "an answer"}
-mended:
+fixed:
   set: {networks: {web: {subnet: 10.0.16.0/20}}}
 fails: no available IPv4 addresses
 ---

@@ -20,10 +20,10 @@ cause: |
 remedy: |
   Open 4789/udp in both directions (here: `shoal chaos heal`). If another program needs this port, choose a different
   one with `docker swarm init --data-path-port`.
-mend:
+fix:
   - {run: shoal chaos heal}
   - {on: node-1, run: docker exec web1 ping -c 1 web2, shows: "an answer"}
-mended:
+fixed:
   drop: [firewall]
 fails: web1 pinged web2
 ---

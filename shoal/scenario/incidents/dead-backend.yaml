@@ -22,10 +22,10 @@ cause: |
 remedy: |
   Make sure that the host gets the news (`shoal chaos heal`). With a Docker engine, restart the daemon on this host: it
   then makes a new list. Clients should try again after a timeout: the next request goes to another task.
-mend:
+fix:
   - {run: shoal chaos heal}
   - {on: node-3, run: "docker exec far sh -c 'for n in 1 2 3; do timeout 2 wget -q -O - http://web || exit 1; done'", shows: "three answers"}
-mended:
+fixed:
   drop: [lost-news]
 fails: "far could not read web"
 ---

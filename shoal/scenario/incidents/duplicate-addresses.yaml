@@ -18,7 +18,7 @@ cause: |
 remedy: |
   Give each host its own part of the subnet: `--ip-range 192.168.70.32/28` on one host, `--ip-range 192.168.70.64/28`
   on the next. The DHCP server of the LAN must not give out these addresses.
-mend:
+fix:
   - {on: node-1, run: docker rm -f one && docker network rm lan}
   - {on: node-2, run: docker rm -f two && docker network rm lan}
   - {on: node-1, run: docker network create -d macvlan --subnet 192.168.70.0/24 --ip-range 192.168.70.32/28 -o parent=eth0 lan}
@@ -26,7 +26,7 @@ mend:
   - {on: node-2, run: docker run -d --name two --network lan alpine sleep infinity}
   - {on: node-1, run: docker run -d --name one --network lan alpine sleep infinity}
   - {on: node-1, run: docker exec one ping -c 1 192.168.70.65, shows: "an answer: the two containers now have different addresses"}
-mended:
+fixed:
   set:
     networks:
       lan1: {range: 192.168.70.32/28}

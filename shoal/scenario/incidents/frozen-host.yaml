@@ -21,9 +21,9 @@ cause: |
 remedy: |
   Use a longer lease: `shoal up --lease 15`. The disadvantage: when a host is really dead, the others notice it later,
   too. Clients should try again after NXDOMAIN.
-mend:
+fix:
   - {on: node-1, run: docker exec probe nslookup web2, shows: "the address, because node-2 has joined again"}
-mended:
+fixed:
   set: {settings: {lease_s: "15"}}
 fails: probe cannot resolve web2
 ---

@@ -18,10 +18,10 @@ cause: |
 remedy: |
   Start the host again (`shoal restart node-2`). It releases at once what it does not use. Then remove the network.
   With a Docker engine, you can also use `docker network disconnect -f`.
-mend:
+fix:
   - {run: shoal restart node-2 && sleep 2}
   - {on: node-1, run: docker network rm web, shows: "web: the network is removed"}
-mended:
+fixed:
   add:
     - {at: 5s, do: start, node: node-2}
 fails: has active endpoints

@@ -1,7 +1,7 @@
-"""Reads incidents: a page that explains a failure, and a scenario that shows it, with and without the repair.
+"""Reads incidents: a page that explains a failure, and a scenario that shows it, with and without the fix.
 
 A file has two YAML documents: the page (Page), and the scenario that fails (shoal/scenario/model.py). The
-repaired scenario has fewer faults or better settings, so that its expectations are met. Nodes have no special
+fixed scenario has fewer faults or better settings, so that its expectations are met. Nodes have no special
 code for incidents: real settings and real faults are enough.
 """
 
@@ -20,6 +20,7 @@ from shoal.scenario.result import Result
 
 HERE = Path(__file__).parent
 SEPARATOR = "\n---\n"
+OLD_KEYS = {"mend": "fix", "mended": "fixed"}
 
 
 class Frozen(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -38,8 +39,8 @@ class Command(Frozen, frozen=True, kw_only=True):
     """The command fails, as expected."""
 
 
-class Mending(Frozen, frozen=True, kw_only=True):
-    """Changes that turn the failing scenario into the repaired one."""
+class Patch(Frozen, frozen=True, kw_only=True):
+    """Changes that turn the failing scenario into the fixed one."""
 
     drop: tuple[str, ...] = ()
     """Ids of faults to leave out."""
@@ -60,9 +61,9 @@ class Page(Frozen, frozen=True, kw_only=True):
     diagnosis: tuple[Command, ...]
     cause: str
     remedy: str
-    mend: tuple[Command, ...]
-    """Commands that repair it. The last one shows that it works."""
-    mended: Mending
+    fix: tuple[Command, ...]
+    """Commands that fix it. The last one shows that it works."""
+    fixed: Patch
     fails: str
     """A part of the error of the failing scenario."""
 
@@ -80,11 +81,11 @@ class Incident:
     name: str
     page: Page
     faulty: Scenario
-    mended: Scenario
+    fixed: Scenario
 
-    def shows(self, result: Result, *, mended: bool) -> bool:
-        """Return whether a run is as expected: repaired, it passes; else it fails for the right reason."""
-        if mended:
+    def shows(self, result: Result, *, fixed: bool) -> bool:
+        """Return whether a run is as expected: it passes with the fix, or fails for the right reason."""
+        if fixed:
             return result.passed
         return any(self.page.fails in finding.sentence for finding in result.verdict.findings)
 
@@ -99,23 +100,24 @@ def incident(name: str) -> Incident:
     if name not in names():
         raise KeyError(name)
     path = HERE / f"{name}.yaml"
-    told, _, text = path.read_text().partition(SEPARATOR)
+    head, _, text = path.read_text().partition(SEPARATOR)
+    fields = {OLD_KEYS.get(key, key): value for key, value in read(head, str(path))[0].items()}
     try:
-        page = msgspec.convert(read(told, str(path))[0], Page)
+        page = msgspec.convert(fields, Page)
     except msgspec.ValidationError as error:
         raise ScenarioError(f"{path}: {error}") from None
-    blank = "\n" * (told.count("\n") + 2)  # so that errors name the lines of the file
+    blank = "\n" * (head.count("\n") + 2)  # so that errors name the lines of the file
     value, places = read(blank + text, str(path))
     faulty = scenario_of(value, places, str(path))
-    mended = scenario_of(_mended(value, page.mended), {}, f"{path}, mended")
-    return Incident(name, page, faulty, mended)
+    fixed = scenario_of(_fixed(value, page.fixed), {}, f"{path}, fixed")
+    return Incident(name, page, faulty, fixed)
 
 
-def _mended(faulty: dict[str, Any], mending: Mending) -> dict[str, Any]:
-    timeline = [step for step in faulty["timeline"] if step.get("id") not in mending.drop]
-    timeline += mending.add
+def _fixed(faulty: dict[str, Any], patch: Patch) -> dict[str, Any]:
+    timeline = [step for step in faulty["timeline"] if step.get("id") not in patch.drop]
+    timeline += patch.add
     ordered = sorted(timeline, key=lambda step: span(step["at"]))
-    return {**_merged(faulty, mending.set), "timeline": ordered}
+    return {**_merged(faulty, patch.set), "timeline": ordered}
 
 
 def _merged(value: Any, patch: Any) -> Any:

@@ -20,13 +20,13 @@ cause: |
 remedy: |
   Give the ingress network a subnet that nobody else uses. For this, remove all services with published ports, remove
   the network, and create it again. In a new swarm, `docker swarm init --default-addr-pool` avoids the problem.
-mend:
+fix:
   - {on: node-1, run: "docker service rm web && sleep 5"}
   - {on: node-1, run: "echo y | docker network rm ingress && sleep 2"}
   - {on: node-1, run: docker network create -d overlay --ingress --subnet 10.20.0.0/24 ingress}
   - {on: node-1, run: docker service create --name web -p 8080:80 nginx}
   - {on: node-3, run: docker exec client wget -q -O - http://192.168.65.2:8080, shows: "an answer"}
-mended:
+fixed:
   set: {networks: {ingress: {subnet: 10.20.0.0/24}}}
 fails: "client could not read 192.168.65.2:8080"
 ---

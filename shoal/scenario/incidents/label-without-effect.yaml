@@ -17,10 +17,10 @@ cause: |
   host could join at any time.
 remedy: |
   Add the label with the right name: `docker node update --label-add disk=ssd`. The task starts at once.
-mend:
+fix:
   - {on: node-1, run: docker node update --label-rm node.labels.disk --label-add disk=ssd node-2}
   - {on: node-1, run: "sleep 3 && docker service ps db", shows: "The task runs on node-2."}
-mended:
+fixed:
   add:
     - {at: 3s, do: update-node, node: node-2, labels: {disk: ssd}}
 fails: no suitable node (scheduling constraints not satisfied on 3 nodes)

@@ -15,11 +15,11 @@ cause: |
 remedy: |
   Demote the host, then remove it. Do this at once, while most managers are alive: without a majority, Docker refuses
   it. If you know in advance that a manager goes away, demote it before you switch it off.
-mend:
+fix:
   - {on: node-1, run: docker node demote node-3}
   - {on: node-1, run: docker node rm node-3}
   - {on: node-1, run: docker node ls, shows: "Two managers, and both are alive."}
-mended:
+fixed:
   add:
     - {at: 6s, do: update-node, node: node-3, role: worker}
 fails: must be demoted to worker before removal

@@ -21,14 +21,14 @@ cause: |
 remedy: |
   Create the network with the MTU of the path: `docker network create -d overlay --opt
   com.docker.network.driver.mtu=1400 web`. The engine subtracts the 50 bytes itself.
-mend:
+fix:
   - {on: node-2, run: docker rm -f store}
   - {on: node-1, run: docker rm -f probe && docker network rm web}
   - {on: node-1, run: docker network create -d overlay --attachable --opt com.docker.network.driver.mtu=1400 web}
   - {on: node-2, run: docker run -d --name store --network web alpine sleep infinity}
   - {on: node-1, run: docker run -d --name probe --network web alpine sleep infinity}
   - {on: node-1, run: docker exec probe ping -c 1 -s 1400 store, shows: "an answer. The packet has two fragments in each direction."}
-mended:
+fixed:
   set: {networks: {web: {options: {com.docker.network.driver.mtu: "1400"}}}}
 fails: "-s 1400 store: exit code 1"
 ---

@@ -20,10 +20,10 @@ cause: |
 remedy: |
   Make sure that the host gets news again (`shoal chaos heal`). If a name has several addresses, clients should try
   the next one when a connection fails.
-mend:
+fix:
   - {run: shoal chaos heal && sleep 2}
   - {on: node-2, run: docker exec probe nslookup api, shows: "one address"}
-mended:
+fixed:
   drop: [lost-news]
 fails: probe resolves api to
 ---

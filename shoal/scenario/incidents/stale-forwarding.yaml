@@ -25,10 +25,10 @@ cause: |
 remedy: |
   Make sure that the host gets news again (`shoal chaos heal`). Then it corrects its table at once. With a Docker
   engine, restart the daemon on the host that has the wrong row. (Engines spread this news by gossip.)
-mend:
+fix:
   - {run: shoal chaos heal && sleep 2}
   - {on: node-3, run: docker exec far ping -c 1 10.0.9.9, shows: "an answer"}
-mended:
+fixed:
   drop: [lost-news]
 fails: far pinged api
 ---

@@ -25,11 +25,11 @@ cause: |
 remedy: |
   Upgrade the engine. On the host, `conntrack -D -p udp --dport 5140` deletes the connections with the published port.
   The next packet then begins a new one.
-mend:
+fix:
   - {run: shoal chaos heal}
   - {on: node-1, run: docker run --rm --runtime simulated --network host nicolaka/netshoot conntrack -D -p udp --dport 5140}
   - {on: node-1, run: sleep 3 && docker logs new, shows: "The device reaches the container again."}
-mended:
+fixed:
   drop: [old-engine]
 fails: "docker exec new grep beat /heard"
 ---

@@ -18,10 +18,10 @@ cause: |
 remedy: |
   Give the service a health check. Then a task gets requests only after the first successful check, and the update
   waits for this, too. A service with a single task also needs `--update-order start-first`.
-mend:
+fix:
   - {on: node-1, run: docker service update --health-cmd "wget -q -O /dev/null http://localhost" --health-interval 1s --health-retries 10 web}
   - {on: node-2, run: "docker logs --since 10s client && echo no more errors", shows: "This update replaced both tasks, too, but no request was lost."}
-mended:
+fixed:
   set: {services: {web: {healthcheck: {test: "wget -q -O /dev/null http://localhost", interval: 1s, retries: 10}}}}
 fails: "fetch client -> web: a request got no answer"
 ---

@@ -1,21 +1,22 @@
-"""Every incident fails as it is told, passes when it is mended, and can be read."""
+"""Every incident fails as its page says, passes when it is fixed, and can be read."""
 
 from __future__ import annotations
 
 import json
 import re
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.scenario.incidents.incident import Incident, incident, names
+from shoal.scenario.incidents.incident import HERE, Incident, incident, names
 from shoal.simulator.play import play
 
 
 @pytest.mark.parametrize("name", names())
 @pytest.mark.parametrize("seed", [0, 1])
-def test_as_it_was_it_fails_for_the_reason_that_is_told(name: str, seed: int) -> None:
+def test_as_it_was_it_fails_for_the_reason_on_its_page(name: str, seed: int) -> None:
     found = incident(name)
     result = play(found.faulty, seed).result
     assert not result.passed
@@ -24,12 +25,12 @@ def test_as_it_was_it_fails_for_the_reason_that_is_told(name: str, seed: int) ->
 
 @pytest.mark.parametrize("name", names())
 @pytest.mark.parametrize("seed", [0, 1])
-def test_mended_it_passes(name: str, seed: int) -> None:
+def test_fixed_it_passes(name: str, seed: int) -> None:
     found = incident(name)
-    result = play(found.mended, seed).result
+    result = play(found.fixed, seed).result
     assert [failure.text for failure in result.failures] == []
-    assert found.shows(result, mended=True)
-    assert not found.shows(result, mended=False)
+    assert found.shows(result, fixed=True)
+    assert not found.shows(result, fixed=False)
 
 
 @pytest.mark.parametrize("name", names())
@@ -41,7 +42,7 @@ def test_every_incident_has_its_page(name: str) -> None:
     page = found.page
     for text in (page.title, page.url, page.cause, page.remedy):
         assert " ".join(text.split()) in words
-    for one in (*page.reproduce, *page.diagnosis, *page.mend):
+    for one in (*page.reproduce, *page.diagnosis, *page.fix):
         assert " ".join(one.run.split()) in words
         assert not one.run.startswith("docker") or one.on in _nodes(found), one
     assert re.fullmatch(r"(moby|libnetwork)#\d+", page.issue)
@@ -57,10 +58,27 @@ def test_the_command_plays_both_forms_and_says_what_to_do_next() -> None:
     assert run.return_value == 0, run.output
     assert "no available IPv4 addresses" in run.output
     assert "Next: shoal incident show address-exhaustion  (to read why)" in run.output
-    mended = CliRunner().invoke(
-        shoal, ["incident", "run", "address-exhaustion", "--mended", "--json"], standalone_mode=False
+    fixed = CliRunner().invoke(
+        shoal, ["incident", "run", "address-exhaustion", "--fixed", "--json"], standalone_mode=False
     )
-    assert json.loads(mended.output)["as_told"] is True
+    assert json.loads(fixed.output)["as_told"] is True
+
+
+def test_the_old_flag_and_json_fields_still_work() -> None:
+    words = ["incident", "run", "address-exhaustion", "--mended", "--json"]
+    fields = json.loads(CliRunner().invoke(shoal, words).output)
+    assert [fields[key] for key in ("fixed", "mended", "as_expected", "as_told", "passed")] == [True] * 5
+    assert "--mended" not in CliRunner().invoke(shoal, ["incident", "run", "--help"]).output
+
+
+def test_a_file_with_the_old_keys_still_opens(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    expected = incident("stale-dns")
+    text = (HERE / "stale-dns.yaml").read_text()
+    old = text.replace("\nfix:", "\nmend:").replace("\nfixed:", "\nmended:")
+    assert old.count("\nmend") == 2
+    (tmp_path / "stale-dns.yaml").write_text(old)
+    monkeypatch.setattr("shoal.scenario.incidents.incident.HERE", tmp_path)
+    assert incident("stale-dns").page == expected.page
 
 
 def test_a_real_cluster_has_no_seeds() -> None:

@@ -1,0 +1,45 @@
+"""Parses the value of --seeds, for the `shoal` command, the pytest plugin and the tools in tests/."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from itertools import chain
+
+SEEDS_MAX = 10_000_000
+LISTED_SEEDS_MAX = 1_000_000
+"""A list with commas is held in memory; a single range is not."""
+
+_PART = re.compile(r"(\d{1,100})(?:-(\d{1,100}))?")
+
+
+def is_count(text: str) -> bool:
+    """Return whether the value is a bare number, which the `shoal` command reads as a count."""
+    return text.strip().isdecimal()
+
+
+def parse_seeds(text: str, *, limit: int = SEEDS_MAX, count_from: int | None = None) -> Sequence[int]:
+    """Return the seeds of "0-99" or "3,7,20-25", in that order and each once. Raises ValueError.
+
+    A bare number is one seed; with ``count_from``, it is a count of consecutive seeds that start there.
+    """
+    spans = [_span(part) for part in text.split(",")]
+    if count_from is not None and is_count(text):
+        spans = [range(count_from, count_from + spans[0].start)]
+        if not spans[0]:
+            raise ValueError("a count of 0 plays nothing: write at least 1, or 0-0 for seed 0")
+    if len(spans) > 1:
+        limit = min(limit, LISTED_SEEDS_MAX)
+    if sum(span.stop - span.start for span in spans) > limit:  # len() of a huge range overflows
+        raise ValueError(f"at most {limit:,} seeds in one run: split them into ranges such as 1-{limit}")
+    return spans[0] if len(spans) == 1 else list(dict.fromkeys(chain(*spans)))
+
+
+def _span(part: str) -> range:
+    match = _PART.fullmatch(part.strip())
+    if match is None:
+        raise ValueError(f'"{part}" is no seed or range: write 7, 0-99 or 3,8,20-29')
+    first, last = int(match[1]), int(match[2] or match[1])
+    if first > last:
+        raise ValueError(f'"{part}" is empty, because the smaller number comes first: write {last}-{first}')
+    return range(first, last + 1)
