@@ -10,11 +10,13 @@ import click
 import pytest
 
 from shoal.cli.main import shoal
+from tests.checks.markdown import sections
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *ROOT.glob("examples/*.md")])
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 LINK = re.compile(r"\]\(([^)#:]+)(?:#[^)]*)?\)")
+ANCHOR = re.compile(r"\]\(([^)#:]*)#([^)]*)\)")
 TYPED = re.compile(r"(?:^|\$\(|&& |\| )(shoal [^)|>&]*)")
 CODE = re.compile(r"`((?:shoal|node|kvstore|proto|tests|deploy|examples)/[\w./-]*)`")
 FILE = re.compile(r"^cat > \S+ <<'END'\n.*?^END\n", re.DOTALL | re.MULTILINE)
@@ -49,6 +51,12 @@ def test_every_shoal_command_of_a_page_is_understood(page: Path) -> None:
 def test_links_lead_somewhere(page: Path) -> None:
     linked = [link.split()[0] for link in LINK.findall(page.read_text())]
     assert [link for link in linked if not (page.parent / link).exists()] == []
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
+def test_anchors_name_headings(page: Path) -> None:
+    links = [(page.parent / (file or page.name), anchor) for file, anchor in ANCHOR.findall(page.read_text())]
+    assert [f"{file.name}#{anchor}" for file, anchor in links if anchor not in sections(file)] == []
 
 
 @pytest.mark.parametrize(("index", "listed"), [("docs/README.md", "*.md"), ("examples/README.md", "*.yaml")])

@@ -23,6 +23,7 @@ import pytest
 from shoal.cli.tour.guide import QUESTION
 from shoal.cluster.processes import port_problem
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_all
+from tests.checks.markdown import text_at
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
 from tests.support.choice import sampled
 from tests.support.session import NEEDS_ROOT, need_command
@@ -65,8 +66,12 @@ SEEN = {
     ),
     "docs/simulation.md": ("2 packets received", "10.0 ", "No fault is active", "old again", "node-1  web"),
     "docs/labs.md": ("# Lab 1: Pieces", "Pieces: 0 of 4 points", "The facts are in"),
-    "docs/teaching.md": ("0 of 1 submissions have all 4 points", "Upload autograder.zip"),
-    "docs/teaching.md": ("get their grades with 2 of 2 seeds", '"A web server" is ready'),
+    "docs/teaching.md": (
+        "0 of 1 submissions have all 4 points",
+        "Upload autograder.zip",
+        "get their grades with 2 of 2 seeds",
+        '"A web server" is ready',
+    ),
     "docs/tutorial.md": (
         "Address: 10.0.1.2",
         "02:42:0a:00:01:02   node-1",
@@ -77,7 +82,7 @@ SEEN = {
         "1 packets received",
         "blocked-data-port",
     ),
-    "docs/services.md": (
+    "docs/services.md#form-a-swarm-by-hand": (
         "&& docker swarm init\n",
         "Swarm initialized: current node",
         "This node joined a swarm as a worker.",
@@ -90,7 +95,7 @@ SEEN = {
         "as expected",
         "Leader",
     ),
-    "docs/services.md": (
+    "docs/services.md#run-a-service": (
         "web.3",
         "web scaled to 5",
         "rollback: manually requested rollback",
@@ -99,7 +104,7 @@ SEEN = {
         "Hostname",
         "CONNECTIONS",
     ),
-    "docs/services.md": (
+    "docs/services.md#stacks": (
         "Creating service shop_web",
         "swordfish",
         "Removing network shop_front",
@@ -118,7 +123,7 @@ SEEN = {
         "172.19.0.2",
     ),
 }
-"""What its commands say, in this order, among other things."""
+"""Output that each page, or section of a page, must print in this order."""
 
 
 def typed(page: str, environment: Environment) -> str:
@@ -127,7 +132,7 @@ def typed(page: str, environment: Environment) -> str:
         pytest.skip(f"pages that use the same ports need network namespaces: {NEEDS_ROOT}")
     if os.geteuid() and page == "README.md" and port_problem("127.0.0.1", 8080):
         pytest.skip("the README publishes port 8080, which another program of this machine uses")
-    home = Path(environment["SHOAL_HOME"]) / Path(page).stem
+    home = Path(environment["SHOAL_HOME"]) / f"page-{list(SEEN).index(page)}"
     home.mkdir()
     (home / ".cache").symlink_to(Path.home() / ".cache")  # it has the images
     own = {**environment, "SHOAL_HOME": str(home), "HOME": str(home), "TERM": "xterm"}
@@ -165,8 +170,8 @@ def toured(environment: Environment) -> str:
 
 
 def pasted(page: str, home: Path, environment: Environment) -> str:
-    """All blocks of a page."""
-    text = SEEDS.sub(f"--seeds {SEEDS_PLAYED}", (ROOT / page).read_text())
+    """Run the blocks of these pages or sections, separated by spaces, in one shell; return the output."""
+    text = SEEDS.sub(f"--seeds {SEEDS_PLAYED}", "".join(text_at(ROOT, link) for link in page.split()))
     blocks = [f"echo '== block {number}'\n{block}" for number, block in enumerate(BLOCK.findall(text), 1)]
     here = home / "here"
     here.mkdir()
