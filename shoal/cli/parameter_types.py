@@ -10,9 +10,9 @@ import click
 from click.shell_completion import CompletionItem
 
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, cluster_names, load
+from shoal.node.model.times import parse_duration
 from shoal.suggestions import DEFAULT_CLUSTER
 
-_PLAIN = re.compile(r"\d+(\.\d+)?")
 _PERCENT = re.compile(r"(\d+(?:\.\d+)?)%")
 _RATE = re.compile(r"(\d+(?:\.\d+)?)([kmg]?)(?:bit)?(?:/s)?", re.IGNORECASE)
 _BYTES = re.compile(r"(\d+)([km]?)b?", re.IGNORECASE)
@@ -23,10 +23,10 @@ _BINARY = {"": 1, "k": 1 << 10, "m": 1 << 20}
 class Amount(click.ParamType[float]):
     """A quantity such as 10s or 5%. The error for a wrong value says what to write."""
 
-    def __init__(self, name: str, read: Callable[[str], float], instead: str) -> None:
+    def __init__(self, name: str, read: Callable[[str], float], hint: str) -> None:
         self.name = name
         self._read = read
-        self._instead = instead
+        self._hint = hint
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
         """See click.ParamType."""
@@ -35,17 +35,11 @@ class Amount(click.ParamType[float]):
         try:
             return self._read(value)
         except (ValueError, KeyError):
-            self.fail(f'"{value}" is not a {self.name}: {self._instead}', param, ctx)
-
-
-def _span(text: str) -> float:
-    from shoal.scenario.load import span  # slow to import, and most verbs take no span of time
-
-    return float(span(text))
+            self.fail(f'"{value}" is not a {self.name}: {self._hint}', param, ctx)
 
 
 def _seconds(text: str) -> float:
-    value = _span(f"{text}s" if _PLAIN.fullmatch(text) else text)
+    value = parse_duration(text, ("", "ms", "s", "m", "h"))
     if value < 0:
         raise ValueError
     return value
@@ -74,7 +68,7 @@ def _bytes(text: str) -> float:
 
 
 TIME = Amount("time", _seconds, "write 250ms, 10s, 2m or 1h")
-SPAN = Amount("time", _span, "write a number and a unit, as in 50ms or 2s")
+SPAN = Amount("time", parse_duration, "write a number and a unit, as in 50ms or 2s")
 """A time that needs a unit: without one, people often mean milliseconds."""
 FRACTION = Amount("fraction", _fraction, "write 10% or 0.1, above 0 and at most 100%")
 BANDWIDTH = Amount("bandwidth", _bits, "write 512kbit, 10mbit or 1gbit")

@@ -14,7 +14,8 @@ from typing import Any
 
 import msgspec
 
-from shoal.scenario.load import ScenarioError, read, scenario_of, span
+from shoal.node.model.times import parse_duration
+from shoal.scenario.load import ScenarioError, read, scenario_of
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Result
 
@@ -116,7 +117,7 @@ def incident(name: str) -> Incident:
 def _fixed(faulty: dict[str, Any], patch: Patch) -> dict[str, Any]:
     timeline = [step for step in faulty["timeline"] if step.get("id") not in patch.drop]
     timeline += patch.add
-    ordered = sorted(timeline, key=lambda step: span(step["at"]))
+    ordered = sorted(timeline, key=lambda step: parse_duration(step["at"]))
     return {**_merged(faulty, patch.set), "timeline": ordered}
 
 
