@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     is_flag=True,
     help="After a failure, write the smallest scenario that fails to FILE.smaller.yaml.",
 )
-@click.option("--trace", type=click.Path(path_type=Path), help="Write everything that happens to this file.")
+@click.option("--trace", type=click.Path(path_type=Path), help="Write a log of all events to this file.")
 @click.option(
     "--reconvergence",
     is_flag=True,
@@ -71,7 +71,7 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
 
     The same file and seed give the same run.
 
-    Exit code 0: passed; 1: failed; 2: the file is wrong; 3: undecided.
+    Exit code 0: passed; 1: failed; 2: invalid file; 3: undecided.
     """
     from msgspec import structs
 
@@ -102,20 +102,13 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
             with machines_at(options["on"], insecure=options["insecure"]) as machines:
                 if options["reconvergence"]:
                     results = list(played(scenario, chosen, silent=as_json, machines=machines))
-                    which = (
-                        f"--seed {seed} --seeds {len(chosen)}"
-                        if is_count(seeds)
-                        else f"--seeds {shlex.quote(seeds)}"
-                    )
-                    return _reconvergence(scenario, again, which, results, reports, as_json=as_json)
+                    return _reconvergence(scenario, again, seeds, results, reports, as_json=as_json)
                 result = until_one_fails(scenario, chosen, silent=as_json, machines=machines)
     except (ScenarioError, NotHere, ConfigError, NodeError) as error:
         print_error(str(error))
         return 2
     if seeds is not None and reports.html is not None and result.passed:
-        result = _one(
-            scenario, result.seed, None, silent=True
-        )  # of many seeds, those that passed keep no events
+        result = _one(scenario, result.seed, None, silent=True)  # passed runs of --seeds keep no events
     result = replayed(scenario, result)
     scenario = drawn(scenario, result.seed)
     again = " --without ".join([f"{again} --seed {result.seed}", *options["without"]])
@@ -179,7 +172,7 @@ def _one(scenario: Scenario, seed: int, trace: Path | None, *, silent: bool) -> 
 def _reconvergence(
     scenario: Scenario,
     again: str,
-    which_seeds: str,
+    seeds: str,
     results: list[Result],
     reports: Reports,
     *,
@@ -191,9 +184,10 @@ def _reconvergence(
     from shoal.report.seeds import Seeds
 
     found = reconvergence.measured(results)
-    seeds = Seeds(results)
-    worst = seeds.worst
-    all_again = f"{again} {which_seeds} --reconvergence"
+    runs = Seeds(results)
+    worst = runs.worst
+    first = f" --seed {results[0].seed}" if is_count(seeds) else ""
+    all_again = f"{again}{first} --seeds {shlex.quote(seeds)} --reconvergence"
     if as_json:
         print_json(reconvergence.figures(found))
     else:
@@ -201,7 +195,7 @@ def _reconvergence(
             print_table([head.upper() for head in reconvergence.HEADS], reconvergence.rows(found))
         elif worst.passed:
             click.echo("There is nothing to recover from: the scenario has no fault, pause or restart.")
-        click.echo(f"{seeds}.")
+        click.echo(f"{runs}.")
         if not worst.passed:
             next_step(f"{again} --seed {worst.seed}")
         elif found and reports.html is None:

@@ -122,3 +122,12 @@ def test_an_incident_is_played_with_all_seeds() -> None:
     assert "Played 2 of 2 seeds. The last was 3:" in result.output
     assert "This is the incident." in result.output
     assert "use --seeds or --live, not both" in run("incident run stale-dns --live --seeds 2").output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", ["--seeds 4,2", "--seed 3 --seeds 1"])
+def test_reconvergence_suggests_the_same_seeds_again(options: str) -> None:
+    assert (
+        f"{SCENARIO} {options} --reconvergence --report"
+        in run(f"sim {SCENARIO} {options} --reconvergence").output
+    )
