@@ -29,14 +29,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if rest and not rest[0].startswith("--"):
         parser.error(f'"{rest[0]}" belongs to no flag')
     unknown = {word[2:].partition("=")[0].replace("-", "_"): word for word in rest if word.startswith("--")}
-    given = {**vars(known), **unknown}  # what is wrong is told in one place, with all the rest
+    given = {**vars(known), **unknown}  # load() reports unknown flags along with all other errors
     file = given.pop("config")
     try:
         config = load(file, os.environ, given, complete=complete)
     except ConfigError as error:
         print(error, file=sys.stderr)  # noqa: T201
         return USAGE
-    from .edge.process import run  # heavy: whoever wrote something wrong hears of it at once
+    from .edge.process import run  # slow to import: report wrong settings first
 
     def ready() -> None:
         print(f"{config.name} answers at unix://{config.socket_path}", flush=True)  # noqa: T201

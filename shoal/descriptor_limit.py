@@ -1,4 +1,4 @@
-"""Raises this process's soft limit of open files. Its children inherit it."""
+"""Raises this process's soft limit of file descriptors. Its children inherit it."""
 
 from __future__ import annotations
 

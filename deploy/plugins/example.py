@@ -256,8 +256,8 @@ def handler_for(plugin: ExamplePlugin) -> type[BaseHTTPRequestHandler]:
             method, body = self.path.removeprefix("/"), self.rfile.read(length)
             with one_at_a_time:
                 status, answer = plugin.handle(method, body)
-                told = f"{method} {body.decode(errors='replace')} -> {status} {answer.decode().strip()}"
-                print(told, flush=True)
+                line = f"{method} {body.decode(errors='replace')} -> {status} {answer.decode().strip()}"
+                print(line, flush=True)
             self.send_response(status)
             self.send_header("Content-Type", "application/vnd.docker.plugins.v1.2+json")
             self.send_header("Content-Length", str(len(answer)))

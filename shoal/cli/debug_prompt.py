@@ -1,4 +1,4 @@
-"""Lets a person look around in a simulated world that stands still at a failure.
+"""A prompt for inspecting a simulation that is paused at a failure.
 
 Time passes only while a command of theirs needs it.
 """
@@ -23,14 +23,14 @@ HELP = """\
 ps                          the containers
 logs NAME                   what a container has printed
 exec NAME COMMAND ...       run a command in a container
-inspect NAME                all that the engine knows of a container
-sleep SECONDS               let the world go on
+inspect NAME                the details of a container
+sleep SECONDS               advance virtual time
 quit
 """
 
 
 def debug(scenario: Scenario, seed: int) -> Verdict:
-    """Play a scenario until its first failure, and let the person look around. Return the verdict.
+    """Play a scenario until its first failure, and open the prompt. Return the verdict.
 
     The first run finds the failure, and the second one stops at it. In the second one, `breakpoint()` in a
     program opens a debugger.
@@ -44,31 +44,31 @@ def debug(scenario: Scenario, seed: int) -> Verdict:
     lend_terminal(scenario.settings.get("python", sys.executable))
     homes = {name: container.on for name, container in scenario.containers.items()}
 
-    async def look_around(testbed: Testbed) -> None:
+    async def prompt(testbed: Testbed) -> None:
         if failures:
             click.echo(f"\nseed {seed} fails here: {failures[0].text}")
-        await Standstill(testbed, homes).look_around()
+        await DebugPrompt(testbed, homes).run()
 
     play(
         scenario,
         seed,
         emit=lambda at, what: click.echo(moment(at, what)),
         until=failures[0].at if failures else math.inf,
-        at_end=look_around,
+        at_end=prompt,
     )
     return verdict
 
 
-class Standstill:
+class DebugPrompt:
     """Answers commands like those of docker. ``homes`` has the node of each container."""
 
     def __init__(self, testbed: Testbed, homes: Mapping[str, str]) -> None:
         self._testbed = testbed
         self._homes = homes
 
-    async def look_around(self) -> None:
+    async def run(self) -> None:
         """Ask for commands until the person quits."""
-        click.echo(f"\nThe world stands still at {self._testbed.now():.3f} s. Look around:\n{HELP}", nl=False)
+        click.echo(f"\nThe simulation is paused at {self._testbed.now():.3f} s. Commands:\n{HELP}", nl=False)
         while True:
             try:
                 # Nothing else can run meanwhile, and this is the purpose.

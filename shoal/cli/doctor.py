@@ -65,7 +65,7 @@ def _etcd() -> Finding:
     return Finding(
         "warning",
         f"{found} can lose acknowledged writes when a member is killed.{others} "
-        f"Get a sound one: {etcd_binary.remedy(System.current())}",
+        f"Install a newer one: {etcd_binary.remedy(System.current())}",
     )
 
 
@@ -146,22 +146,22 @@ def _real_programs() -> Finding:
 
 
 def _images() -> Finding:
-    if lacking := prepare_all(IMAGES_CACHE):
-        return Finding("warning", "; ".join(lacking))
+    if missing := prepare_all(IMAGES_CACHE):
+        return Finding("warning", "; ".join(missing))
     return Finding("ok", f"all {len(catalogue.IMAGES)} are ready, also without the internet")
 
 
 def _direct_traffic() -> Finding:
     with tempfile.TemporaryDirectory(prefix="shoal-doctor-") as folder:
-        obstacle = fast_path.try_out(Path(folder))
-    if not obstacle:
-        return Finding("ok", "real programs can talk at the speed of the kernel, until somebody looks on")
-    if "libnftables" in obstacle:
-        obstacle = f"nftables is not installed: {install_command('nftables')}"
+        reason = fast_path.try_out(Path(folder))
+    if not reason:
+        return Finding("ok", "containers use the kernel fast path, except during captures and faults")
+    if "libnftables" in reason:
+        reason = f"nftables is not installed: {install_command('nftables')}"
     elif System.current().is_wsl:
-        obstacle = f"Microsoft's kernel for WSL 2 lacks CONFIG_NFT_FWD_NETDEV ({obstacle})"
+        reason = f"Microsoft's kernel for WSL 2 lacks CONFIG_NFT_FWD_NETDEV ({reason})"
     return Finding(
-        "warning", f"containers talk only through the simulated hosts, which is slower: {obstacle}"
+        "warning", f"there is no kernel fast path, so traffic between containers is slower: {reason}"
     )
 
 
@@ -171,11 +171,11 @@ def _limits() -> Finding:
             found = asyncio.run(find_limits(Path(folder), IMAGES_CACHE))
     except (NodeError, OSError):  # the check of real programs says why
         return Finding("warning", "not checked, because no real programs run")
-    if lacking := [option for option, limit in OPTIONS.items() if limit not in found]:
+    if missing := [option for option, limit in OPTIONS.items() if limit not in found]:
         needs = "that needs systemd and cgroup version 2"
         how = ". docs/install.md says how WSL 2 gets them" if System.current().is_wsl else ""
-        return Finding("warning", f"docker run ignores {', '.join(lacking)}: {needs}{how}")
-    return Finding("ok", f"docker run knows {', '.join(OPTIONS)}")
+        return Finding("warning", f"docker run ignores {', '.join(missing)}: {needs}{how}")
+    return Finding("ok", f"docker run supports {', '.join(OPTIONS)}")
 
 
 CHECKS: Mapping[str, Callable[[], Finding]] = {

@@ -25,8 +25,8 @@ GRADE_SEEDS_MAX = 1000
 
 
 @contextmanager
-def errors_told(progress: str = "") -> Iterator[None]:
-    """Show a line while something goes on, and make a sentence of what goes wrong."""
+def reporting_errors(progress: str = "") -> Iterator[None]:
+    """Show a progress line during the block, and turn expected errors into ClusterError."""
     from shoal.course.lab import LabError
     from shoal.maelstrom.programs.launcher import NoStart
     from shoal.node.errors import NodeError

@@ -27,9 +27,9 @@ SECTIONS = {
         "drops": "Show which packets were dropped, and why.",
         "logs": "Show the logs of the nodes.",
         "events": "Show the latest events of the nodes.",
-        "mqtt": "Subscribe to the telemetry of the nodes.",
+        "mqtt": "Subscribe to the telemetry of the nodes over MQTT.",
         "metrics": "Show the metrics of a node, or set up Prometheus.",
-        "etcdctl": "Run etcdctl on the store of the swarm.",
+        "etcdctl": "Run etcdctl against the cluster's etcd.",
     },
     "Break things": {
         "chaos": "Inject faults, such as partitions and packet loss.",
@@ -41,7 +41,7 @@ SECTIONS = {
     "Test with scenarios and workloads": {
         "sim": "Play a scenario in a simulation.",
         "play": "Play a scenario on a live cluster.",
-        "scenario": "Check scenario files.",
+        "scenario": "Validate scenario files, and list their steps and invariants.",
         "maelstrom": "Test programs that speak Maelstrom's protocol.",
     },
     "Control the time of `up --simulated`": {
@@ -55,7 +55,7 @@ SECTIONS = {
         "grade": "Grade the submissions of a class.",
     },
     "Use several machines": {
-        "certs": "Make certificates for a swarm on several machines.",
+        "certs": "Create TLS certificates for a swarm on several machines.",
         "connect": "Connect to a swarm on other machines.",
     },
     "Set up this machine": {

@@ -47,8 +47,8 @@ async def _ask(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus | None]:
 def _view(name: str, status: NodeStatus | None, answers: dict[str, NodeStatus]) -> dict[str, Any]:
     seen_by = [
         other
-        for other, told in answers.items()
-        if other != name and any(member.name == name for member in told.members)
+        for other, answer in answers.items()
+        if other != name and any(member.name == name for member in answer.members)
     ]
     if status is None:
         return {"store": None, "store_since_s": None, "revision": None, "seen_by": seen_by}

@@ -56,13 +56,13 @@ def python_option(command: Command) -> Command:
         "--python",
         type=click.Path(exists=True, dir_okay=False, path_type=Path),
         callback=absolute,
-        help="Python of the image python, such as .venv/bin/python.  [default: the one that runs Shoal]",
+        help="Interpreter for the `python` image, such as .venv/bin/python.  [default: Shoal's own]",
     )(command)
 
 
 def machines_options(command: Command) -> Command:
     """Add --on and --insecure (shoal/dask_pool.py)."""
-    insecure = click.option("--insecure", is_flag=True, help="Allow --on tcp://, without certificates.")
+    insecure = click.option("--insecure", is_flag=True, help="Allow --on tcp://, without TLS.")
     on = click.option("--on", default="", metavar="SCHEDULER", help="Use a Dask cluster: tls://HOST:8786.")
     return on(insecure(command))
 
@@ -98,7 +98,7 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[object]], gap: int) ->
 
 
 def say_what_watching_costs(cluster: Cluster) -> None:
-    """Say that the traffic of containers is slower while somebody looks on or breaks it."""
+    """Warn that container traffic is slower during a capture or a fault."""
     if not cluster.is_simulated:
         click.echo(
             "Watched and broken packets pass through the hosts: large transfers are slower now.", err=True
@@ -114,5 +114,5 @@ def next_step(command: str, why: str = "") -> None:
 
 
 def print_error(text: str) -> None:
-    """Print an error, one sentence, on stderr."""
+    """Print an error message on stderr."""
     click.echo(f"shoal: {text}", err=True)

@@ -1,4 +1,4 @@
-"""Follows one ping or one TCP connection through all nodes, and tells its way in lines of text."""
+"""Follows one ping or one TCP connection through all nodes, and describes its path."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ ON_THE_LAN = {"encapsulate": "onto the LAN", "receive": "from the LAN"}
 
 @dataclass(frozen=True, slots=True)
 class Walk:
-    """The way of one ping or connection: its steps in order, whether it was answered, and what lost it."""
+    """The path of one ping or connection: its steps in order, whether it was answered, and what lost it."""
 
     steps: tuple[Step, ...]
     answered: bool
@@ -62,9 +62,9 @@ class Walk:
     """Faults that hit it, each with its node."""
     reasons: tuple[str, ...] = ()
     """For each step, what the tables of the node say; may be empty."""
-    nobody: str = ""
-    """Which ARP question nobody answered, in a sentence."""
-    said: str = ""
+    arp_error: str = ""
+    """A message about the ARP request that got no reply."""
+    output: str = ""
     """What the sending program printed, if there was no answer."""
     places: tuple[str, ...] = ()
     """The places that it passed, beginning with the container."""
@@ -140,7 +140,7 @@ def _address(engine: Engine, container: str, tools: str, destination: str) -> st
         return format_ipv4(parse_ipv4(destination))
     code, text = engine.execute(tools, ["getent", "hosts", destination])
     if code != 0 or not text.split():
-        raise ClusterError(f'container "{container}" does not know the name "{destination}"')
+        raise ClusterError(f'container "{container}" cannot resolve "{destination}"')
     return text.split()[0]
 
 
@@ -154,20 +154,20 @@ class Steps:
 
     def __init__(self) -> None:
         self.steps: list[Step] = []
-        self._told_until: dict[str, float] = {}
+        self._reported_until: dict[str, float] = {}
         """By node, on the clock of this node."""
         self._left_out: set[str] = set()
-        self._news = asyncio.Event()
+        self._updated = asyncio.Event()
 
     async def read(self, node: str, answers: AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]) -> None:
         """Collect the steps of one node until it goes away."""
         with suppress(Unreachable, NodeError):
             async for caught, _ in answers:
                 self.steps.extend(steps_of(node, caught))
-                self._told_until[node] = caught.told_until
+                self._reported_until[node] = caught.told_until
                 if caught.left_out:
                     self._left_out.add(node)
-                self._news.set()
+                self._updated.set()
 
     async def told(self, moments: Mapping[str, float]) -> tuple[str, ...]:
         """Wait until each node has reported all that it saw before this moment of its clock.
@@ -176,13 +176,13 @@ class Steps:
         """
 
         def silent() -> set[str]:
-            return {node for node, moment in moments.items() if self._told_until.get(node, 0.0) < moment}
+            return {node for node, moment in moments.items() if self._reported_until.get(node, 0.0) < moment}
 
         with suppress(TimeoutError):
             async with asyncio.timeout(TOLD_S):
                 while silent():
-                    self._news.clear()
-                    await self._news.wait()
+                    self._updated.clear()
+                    await self._updated.wait()
         return tuple(sorted(silent() | self._left_out))
 
 
@@ -200,7 +200,7 @@ async def _watch(cluster: Cluster, node: str, probe: Probe) -> Walk:
             readers.append(asyncio.create_task(steps.read(config.name, answers)))
             clients[config.name] = client
         before = await _faults(clients)
-        code, said = await asyncio.to_thread(probe.engine.execute, probe.tools, list(probe.command))
+        code, output = await asyncio.to_thread(probe.engine.execute, probe.tools, list(probe.command))
         after = await _faults(clients)
         missed = await steps.told({name: (await client.status()).now for name, client in clients.items()})
         tables = {name: await client.tables() for name, client in clients.items()}
@@ -219,16 +219,16 @@ async def _watch(cluster: Cluster, node: str, probe: Probe) -> Walk:
         answered=code == 0,
         culprits=tuple(culprits) if code else (),
         reasons=tuple(reasons(walk, ClusterTables(tables, names, probe.route))),
-        nobody=asked_in_vain(tuple(walk), probe.address) if code and not culprits and not missed else "",
-        said=_last_word(probe, said) if code else "",
+        arp_error=unanswered_arp(tuple(walk), probe.address) if code and not culprits and not missed else "",
+        output=_last_line(probe, output) if code else "",
         places=tuple(places_of(walk, probe.container, parse_ipv4(probe.address))),
         missed=missed,
     )
 
 
-def _last_word(probe: Probe, said: str) -> str:
+def _last_line(probe: Probe, output: str) -> str:
     """Return the last line of the program, with a hint if the address is a loopback address."""
-    last = (said.strip().splitlines() or [""])[-1]
+    last = (output.strip().splitlines() or [""])[-1]
     if not probe.address.startswith("127."):
         return last
     return f"{last} ({probe.address} is the container itself; ports of hosts are at their LAN ADDRESS)"
@@ -258,9 +258,9 @@ def story(walk: Walk) -> list[str]:
         lines.append(f"LOST to fault {seen.fault.id} on {node}: {what}")
     if not walk.steps and not walk.missed:
         lines.append(_unseen(walk))
-    if walk.nobody:
-        lines.append(f"LOST: {walk.nobody}")
-    if REFUSED in walk.said:
+    if walk.arp_error:
+        lines.append(f"LOST: {walk.arp_error}")
+    if REFUSED in walk.output:
         lines.append("The connection was refused: no program listens there.")
     else:
         lines.append("There was an answer." if walk.answered else "There was NO answer.")
@@ -270,7 +270,7 @@ def story(walk: Walk) -> list[str]:
 def headline(walk: Walk) -> str:
     """ "probe > node-1 > tunnel > node-2 > far: answered, 1.2 ms"."""
     places = [*walk.places, *["..."] * bool(walk.missed)]
-    unanswered = "refused" if REFUSED in walk.said else "no answer"
+    unanswered = "refused" if REFUSED in walk.output else "no answer"
     what = "answered" if walk.answered else unanswered
     took_ms = (walk.steps[-1].at_ns - walk.steps[0].at_ns) / 1e6 if walk.steps else 0.0
     is_timed = took_ms and not walk.missed and what != "no answer"
@@ -286,7 +286,7 @@ def _unseen(walk: Walk) -> str:
     """Say why there is no step."""
     if walk.answered:
         return "No packet left the container: it has this address itself."
-    return f"Nothing was sent: {walk.said or 'no packet left the container'}"
+    return f"Nothing was sent: {walk.output or 'no packet left the container'}"
 
 
 def fitted(line: str, width: int) -> list[str]:
@@ -309,17 +309,17 @@ def _what(step: Step, reason: str) -> str:
     return f"{what:<18} {reason}"
 
 
-def asked_in_vain(steps: tuple[Step, ...], destination: str) -> str:
-    """Say which ARP question nobody answered; "" if ARP is not the problem."""
+def unanswered_arp(steps: tuple[Step, ...], destination: str) -> str:
+    """Describe the ARP request that got no reply; "" if ARP is not the problem."""
     asked: dict[str, Step] = {}
     for step in steps:
-        question = _arp(step.frame)
-        if question is None:
+        packet = _arp(step.frame)
+        if packet is None:
             continue
-        if question.operation == arp.REPLY:
-            asked.pop(format_ipv4(question.sender_ip), None)
+        if packet.operation == arp.REPLY:
+            asked.pop(format_ipv4(packet.sender_ip), None)
         elif step.point.stage == "transmit":
-            asked[format_ipv4(question.target_ip)] = step
+            asked[format_ipv4(packet.target_ip)] = step
     if not asked:
         return ""
     address, step = asked.popitem()

@@ -74,7 +74,7 @@ def report_options(command: Callable[..., int]) -> Callable[..., int]:
     place = click.Path(dir_okay=False, writable=True, path_type=Path)
     for option in (
         click.option("--junit", type=place, help="Write the results as JUnit XML."),
-        click.option("--report", type=place, help="Write a page that plays the run in a browser."),
+        click.option("--report", type=place, help="Write an HTML report that replays the run."),
     ):
         wrapped = option(wrapped)
     return wrapped

@@ -45,7 +45,7 @@ def make_authority(directory: Path, name: str, now: float, days: int = x509.AUTH
             f"there is already an authority in {place}. A new one would make its certificates invalid: "
             "choose another --directory"
         )
-    with _complaints():
+    with _as_cluster_errors():
         made = x509.new_authority(name, now, days)
     write_private_files(place, {AUTHORITIES: made.certificate, AUTHORITY_KEY: made.key})
     return place
@@ -68,7 +68,7 @@ def issue(
     if place.exists() and not replace:
         raise ClusterError(f"{place} already exists: use --replace to replace the certificate")
     authority = _authority(directory)
-    with _complaints():
+    with _as_cluster_errors():
         made = x509.issued(authority, subject, now, days)
     # The certificate is written last: a reader in between notices that key and certificate do not match.
     write_private_files(
@@ -105,7 +105,7 @@ def _authority(directory: Path) -> x509.KeyPair:
 
 
 @contextmanager
-def _complaints() -> Iterator[None]:
+def _as_cluster_errors() -> Iterator[None]:
     """Turn errors of x509 into ClusterError."""
     try:
         yield

@@ -82,7 +82,7 @@ def results(request: pytest.FixtureRequest, lab_home: Path) -> Iterator[dict[Pla
 @pytest.mark.parametrize("play", LONGEST_FIRST, ids=str)
 def test_it_plays_live_as_it_says(play: Play, results: dict[Play, Future[dict[str, Any]]]) -> None:
     result = results[play].result()
-    told = "\n".join(f"{line['at']:9.3f} {line['who']:9} {line['what']}" for line in result["story"])
+    story = "\n".join(f"{line['at']:9.3f} {line['who']:9} {line['what']}" for line in result["story"])
     assert result["world"] == "live"
-    assert result["code"] == 0, told
+    assert result["code"] == 0, story
     assert result["moments"] > 0, "the invariants were checked"

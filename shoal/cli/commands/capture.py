@@ -31,7 +31,7 @@ ALL = "all"
     "-w", "--write", "path", metavar="FILE", required=True, help="Write to this file; - is standard output."
 )
 @click.option("--container", default="", help="Only packets from and to this container.")
-@click.option("--network", default="", help="Only packets in this network; lan is that of the hosts.")
+@click.option("--network", default="", help="Only packets on this network; lan is the hosts' LAN.")
 @click.option("--drops", is_flag=True, help="Only dropped packets.")
 @click.option("--count", type=click.IntRange(1), default=None, help="Stop after this many packets.")
 @click.option("--for", "lasts", type=TIME, default=None, help="Stop after this time: 10s, 2m.")
@@ -44,10 +44,10 @@ ALL = "all"
 )
 @name_option
 def command(node: str, expression: tuple[str, ...], path: str, name: str, **chosen: object) -> None:
-    """Capture packets at every place that they pass, into one file for Wireshark.
+    """Capture packets at every hop, into one pcapng file for Wireshark.
 
     The file has an interface for each port of a container, each bridge, each tunnel and the LAN of the
-    hosts. A dropped packet has a comment with the reason. EXPRESSION is a filter as for tcpdump.
+    hosts. A dropped packet has a comment with the reason. EXPRESSION is a tcpdump filter.
 
     \b
     shoal capture all -w walk.pcapng
@@ -69,15 +69,15 @@ def command(node: str, expression: tuple[str, ...], path: str, name: str, **chos
     limits = Limits(_number(chosen["count"]), float(str(chosen["lasts"] or 0)), _number(chosen["size"]))
     descriptor = _open(path)
     say_what_watching_costs(cluster)
-    voice = TerminalOutput()
+    reporter = TerminalOutput()
     try:
         progress = asyncio.run(
-            _capture(name, Sink(descriptor, replaces=path != "-"), voice, entries, wanted, limits)
+            _capture(name, Sink(descriptor, replaces=path != "-"), reporter, entries, wanted, limits)
         )
     except OSError as error:
         raise ClusterError(f"cannot write {path}: {error.strerror}") from None
     finally:
-        voice.end_line()
+        reporter.end_line()
         if path != "-":
             os.close(descriptor)
     click.echo(summary(progress), err=True)
@@ -106,7 +106,7 @@ def _open(path: str) -> int:
 async def _capture(
     cluster: str,
     sink: Sink,
-    voice: TerminalOutput,
+    reporter: TerminalOutput,
     entries: list[NodeEntry],
     wanted: CaptureFilter,
     limits: Limits,
@@ -115,7 +115,7 @@ async def _capture(
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, sink.ending.set)
     try:
-        return await Capture(cluster, sink, voice, describe).run(entries, wanted, limits)
+        return await Capture(cluster, sink, reporter, describe).run(entries, wanted, limits)
     finally:
         sink.close()
 
@@ -127,10 +127,10 @@ class TerminalOutput:
         self._is_live = sys.stderr.isatty()
         self._has_line = False
 
-    def emit(self, sentence: str) -> None:
+    def emit(self, message: str) -> None:
         """See shoal/cluster/capture/live.py."""
         self.end_line()
-        click.echo(sentence, err=True)
+        click.echo(message, err=True)
 
     def show(self, progress: Progress) -> None:
         """See shoal/cluster/capture/live.py."""

@@ -30,7 +30,7 @@ def directory_option(command: Callable[..., Any]) -> Callable[..., Any]:
         default=DEFAULT_CERTIFICATES,
         envvar=CERTIFICATES_VARIABLE,
         show_default=True,
-        help="Directory of the authority and all certificates.",
+        help="Directory of the CA and all certificates.",
     )(command)
 
 
@@ -53,11 +53,11 @@ dns_option = click.option(
 
 @click.group(cls=CommandGroup)
 def command() -> None:
-    """Make certificates for a swarm on several machines. Nodes use them to identify each other.
+    """Create TLS certificates for a swarm on several machines. Nodes authenticate each other with them.
 
     \b
     shoal certs authority                              once, on one machine
-    shoal certs etcd etcd-1 --address 10.0.0.1         for the store
+    shoal certs etcd etcd-1 --address 10.0.0.1         one for each etcd member
     shoal certs node node-1 --address 10.0.0.1         one for each node
     shoal certs node node-2 --address 10.0.0.2
     shoal certs client bench                           for the shoal command
@@ -66,11 +66,11 @@ def command() -> None:
 
 
 @command.command()
-@click.option("--name", default="shoal", show_default=True, help="Name of the authority.")
+@click.option("--name", default="shoal", show_default=True, help="Name of the CA.")
 @click.option("--days", default=3650, show_default=True, help="Days until it expires.")
 @directory_option
 def authority(name: str, days: int, directory: Path) -> None:
-    """Make the authority that signs all other certificates.
+    """Create the certificate authority (CA) that signs all other certificates.
 
     \b
     shoal certs authority
@@ -83,14 +83,14 @@ def authority(name: str, days: int, directory: Path) -> None:
     next_step(suggested_certs("node node-1 --address IP", directory))
 
 
-@command.command(short_help="Make a certificate for a node.")
+@command.command(short_help="Create a certificate for a node.")
 @click.argument("name")
 @address_option(required=True, help="Address of the node (underlay_address). Can be repeated.")
 @dns_option
 @click.option("--worker", is_flag=True, help="The node is a worker, not a manager.")
 @issuing_options
 def node(name: str, worker: bool, **details: Any) -> None:
-    """Make a certificate for a node. NAME is its name in the swarm.
+    """Create a certificate for a node. NAME is its name in the swarm.
 
     \b
     shoal certs node node-1 --address 10.0.0.1
@@ -108,7 +108,7 @@ def node(name: str, worker: bool, **details: Any) -> None:
 @dns_option
 @issuing_options
 def etcd(name: str, dns_names: tuple[str, ...], **details: Any) -> None:
-    """Make a certificate for a member of the store (etcd).
+    """Create a certificate for an etcd member.
 
     \b
     shoal certs etcd etcd-1 --address 10.0.0.1
@@ -126,18 +126,18 @@ def etcd(name: str, dns_names: tuple[str, ...], **details: Any) -> None:
     )
 
 
-@command.command(short_help="Make a certificate for the shoal command.")
+@command.command(short_help="Create a certificate for the shoal command.")
 @click.argument("name", default="bench")
 @issuing_options
 def client(name: str, **details: Any) -> None:
-    """Make a certificate for the `shoal` command. With it, `shoal connect` can use the swarm.
+    """Create a certificate for the `shoal` command. With it, `shoal connect` can use the swarm.
 
     \b
     shoal certs client
     shoal certs client teacher
     """
     place = _issue(name, "client", **details)
-    click.echo(f"{place}: it allows to inject faults into every node.")
+    click.echo(f"{place}: whoever has it can inject faults into every node.")
     next_step(suggested_certs("list", details["directory"]))
 
 
@@ -161,14 +161,14 @@ def list_all(directory: Path, as_json: bool) -> None:
         return
     rows = []
     for issued in found:
-        told = _facts(issued, now)
-        places = [*told["addresses"], *told["dns_names"]] if told["part"] != "client" else []
+        facts = _facts(issued, now)
+        places = [*facts["addresses"], *facts["dns_names"]] if facts["part"] != "client" else []
         ends = day(issued.shown.ends)
-        rows.append((told["name"], told["part"], ", ".join(places) or "-", ends, _left(told)))
+        rows.append((facts["name"], facts["part"], ", ".join(places) or "-", ends, _left(facts)))
     print_table(("NAME", "FOR", "ADDRESSES", "EXPIRES", "LEFT"), rows)
     ending = [issued for issued in found[1:] if issued.shown.ends - now < SOON_DAYS * DAY_S]
     if ending:
-        next_step(f'make {ending[0].shown.name} again, with "--replace"; you need not restart anything')
+        next_step(f'renew {ending[0].shown.name} with "--replace"; no restart is needed')
 
 
 def _issue(name: str, part: Any, *, directory: Path, days: int, replace: bool, **places: Any) -> Path:
@@ -198,6 +198,6 @@ def _facts(issued: IssuedCertificate, now: float) -> dict[str, Any]:
     }
 
 
-def _left(told: dict[str, Any]) -> str:
-    days = told["days_left"]
+def _left(facts: dict[str, Any]) -> str:
+    days = facts["days_left"]
     return "expired" if days <= 0 else f"{days} days"

@@ -9,7 +9,7 @@ from click.shell_completion import get_completion_class
 @click.command()
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def command(shell: str) -> None:
-    """Print a script that lets the Tab key complete commands in your shell.
+    """Print a script for tab completion in your shell.
 
     \b
     eval "$(shoal completion bash)"          in ~/.bashrc

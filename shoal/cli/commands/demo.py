@@ -79,7 +79,7 @@ def _play(tour: Tour) -> None:
 def _what_now(tour: Tour, *, kept: bool) -> None:
     """Show what to type next. Every line works when it is copied."""
     if not is_on_path():
-        tour.title('So that this terminal finds "shoal" without its path', extending_path())
+        tour.title('To put "shoal" on the PATH of this terminal', extending_path())
     if shutil.which("docker") is None:
         tour.title("The docker command is not installed. docs/install.md explains how to install it")
     if kept:

@@ -13,9 +13,9 @@ COLOURS = {"ok": "green", "warning": "yellow", "missing": "red"}
 @click.command()
 @json_option
 def command(as_json: bool) -> int:
-    """Find out what works on this machine, and how to get what is missing.
+    """Check what works on this machine, and show how to install what is missing.
 
-    It starts a real program, as a container does, tries a jail, checks the versions of crun, etcd and
+    It starts a test container, tries a jail (a sandbox of namespaces), checks the versions of crun, etcd and
     Node.js, and prepares the built-in images. The exit code is 1 if anything is missing.
 
     \b

@@ -18,7 +18,7 @@ from shoal.suggestions import suggested
 def command(everything: bool, name: str) -> int:
     """Stop a cluster and delete its files. Without a running cluster, nothing happens.
 
-    A swarm on other machines goes on. Shoal only disconnects from it.
+    A swarm on other machines keeps running. Shoal only disconnects from it.
 
     \b
     shoal down
@@ -37,7 +37,7 @@ def command(everything: bool, name: str) -> int:
         if not stop(each):
             click.echo(f"Cluster {each} is not running.", err=True)
         elif elsewhere:
-            click.echo(f"Disconnected from cluster {each}. It goes on.", err=True)
+            click.echo(f"Disconnected from cluster {each}. It keeps running.", err=True)
         else:
             click.echo(f"Cluster {each} is stopped.", err=True)
             if pointed.startswith(f"unix://{directory_of(each)}/"):

@@ -20,7 +20,7 @@ from shoal.suggestions import pointing_docker, suggested
 )
 @name_option
 def command(node: str | None, unset: bool, shell: str, name: str) -> None:
-    """Print the settings that point the docker command at a node.
+    """Print the variables that point the docker command at a node.
 
     \b
     eval "$(shoal env node-1)"

@@ -15,7 +15,7 @@ from shoal.cluster.record import live
 @name_option
 @click.pass_context
 def command(context: click.Context, words: tuple[str, ...], name: str) -> None:
-    """Run etcdctl, the client of etcd, with the address and certificates of a cluster's store.
+    """Run etcdctl with the endpoints and certificates of a cluster's etcd.
 
     \b
     shoal etcdctl get --prefix /shoal/v1/

@@ -34,7 +34,7 @@ COLOURS = {
 @click.argument("nodes", metavar="[NODE]...", nargs=-1, type=NODE)
 @click.option("--kind", help="Show only this kind: container, network, member, node, fault, drop, ...")
 @click.option("--broker", metavar="HOST:PORT", help="Show events of all clusters that use this MQTT broker.")
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON object a line.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
 @click.option("--schema", is_flag=True, help="Print the JSON schema of everything that nodes publish.")
 @name_option
 def command(name: str, nodes: tuple[str, ...], broker: str | None, schema: bool, **options: Any) -> None:
@@ -82,7 +82,7 @@ async def _show(
                 shown += 1
                 click.echo(msgspec.json.encode(event).decode() if as_json else line(event))
     if not shown and not follow:
-        click.echo("No such event.", err=True)
+        click.echo("No events match.", err=True)
 
 
 def line(event: TelemetryEvent) -> str:

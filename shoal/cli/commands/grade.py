@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from shoal.cli.grades import GRADE_SEEDS_MAX, errors_told
+from shoal.cli.grades import GRADE_SEEDS_MAX, reporting_errors
 from shoal.cli.output import json_option, machines_options, next_step, print_json
 from shoal.cli.seeds import chosen_seeds
 from shoal.cli.terminal import live_line
@@ -30,20 +30,20 @@ MISTAKES_SHOWN = 3
     show_default=True,
     help="Folder for the grades.",
 )
-@click.option("--course", default="", help="The word that students gave to `shoal lab start --course`.")
+@click.option("--course", default="", help="The code that students gave to `shoal lab start --course`.")
 @click.option(
     "--seed",
     "more_seeds",
     type=click.IntRange(min=0),
     multiple=True,
-    help="Programs must pass with this seed of yours, too. Can be repeated.",
+    help="Programs must also pass with this seed. Can be repeated.",
 )
 @click.option(
     "--seeds",
     metavar="COUNT|RANGES",
     help="Like --seed, for a count of seeds (starting at 0), or ranges: 1-20, 3,7,20-25.",
 )
-@click.option("--any-name", is_flag=True, help="Accept the name with which a student has started the lab.")
+@click.option("--any-name", is_flag=True, help="Accept any name that a student gave to `lab start --as`.")
 @click.option(
     "--time-limit",
     "time_limit_s",
@@ -52,9 +52,11 @@ MISTAKES_SHOWN = 3
     show_default=True,
     help="Real seconds for answer.sh. A whole submission gets five times as many for each seed.",
 )
-@click.option("--trust", "trusts", is_flag=True, help="Grade also on a machine that permits no jails.")
 @click.option(
-    "--jobs", type=click.IntRange(1, 1024), help="Submissions at a time.  [default: one a processor]"
+    "--trust", "trusts", is_flag=True, help="Grade without jails if this machine does not allow them."
+)
+@click.option(
+    "--jobs", type=click.IntRange(1, 1024), help="Submissions to grade in parallel.  [default: one per CPU]"
 )
 @machines_options
 @click.option(
@@ -64,10 +66,10 @@ MISTAKES_SHOWN = 3
 )
 @json_option
 def command(lab: str, submissions: Path | None, autograder: Path | None, **options: Any) -> None:
-    """Grade the submissions of a class, each in jails of its own.
+    """Grade the submissions of a class, each isolated in jails (namespace sandboxes).
 
     SUBMISSIONS has a folder or an archive for each student, or is an unpacked export of Moodle, Canvas or
-    Gradescope. Given again, the command grades only what is new or has changed.
+    Gradescope. When run again, the command grades only what is new or has changed.
 
     \b
     shoal grade 2 submissions/ --out grades/
@@ -84,7 +86,7 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
     if (seeds := options.pop("seeds")) is not None:
         options["more_seeds"] += tuple(chosen_seeds(seeds, 0, limit=GRADE_SEEDS_MAX))
     way = {key: options.pop(key) for key in ("jobs", "on", "insecure", "as_json")}
-    with errors_told():
+    with reporting_errors():
         classroom = Classroom(load(find(lab)), **options)
         if classroom.file.lab(0).cluster is not None and classroom.more_seeds:
             raise click.UsageError("answer.sh works only with its student's seed: leave out --seed, --seeds")
@@ -120,7 +122,7 @@ def _grade(
             f"{folder} has no submissions: it needs a folder or an archive for each student"
         )
     for name in strays:
-        click.echo(f"{name} is left out: its name does not say whose it is.", err=True)
+        click.echo(f"{name} is skipped: its name does not identify a student.", err=True)
     grades, new, begun = {}, 0, time.monotonic()
     try:
         live_line(f"waiting for the workers of {on}" if on else f"grading {len(submissions)} submissions")
@@ -143,4 +145,6 @@ def _grade(
     for title, lines in (("The commonest mistakes:", mistakes), ("Please look at these yourself:", remarks)):
         if lines:
             click.echo("\n  ".join([title, *lines]))
-    next_step(f"xdg-open {shlex.quote(str(classroom.out / 'index.html'))}", "grades.csv lies beside it")
+    next_step(
+        f"xdg-open {shlex.quote(str(classroom.out / 'index.html'))}", "grades.csv is in the same folder"
+    )

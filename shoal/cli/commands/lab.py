@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from shoal.cli.grades import GRADE_SEEDS_MAX, errors_told, print_grade
+from shoal.cli.grades import GRADE_SEEDS_MAX, print_grade, reporting_errors
 from shoal.cli.output import CommandGroup, json_option, name_option, next_step, print_json, print_table
 from shoal.cli.parameter_types import TIME
 from shoal.cli.seeds import chosen_seeds
@@ -63,7 +63,7 @@ def list_labs(as_json: bool) -> None:
 @command.command()
 @click.argument("lab", required=False)
 @click.option("--as", "student", help="Your name, as your course knows it.  [default: your user name]")
-@click.option("--course", default="", help="A word that your teacher gives you.")
+@click.option("--course", default="", help="Course code, if your teacher gave you one.")
 @click.option(
     "--language",
     type=click.Choice(("python", "javascript")),
@@ -75,10 +75,10 @@ def list_labs(as_json: bool) -> None:
 @name_option
 @json_option
 def start(lab: str | None, student: str | None, course: str, name: str, **options: Any) -> None:
-    """Make a folder with the text of a lab, and start its cluster.
+    """Create a folder with the text of a lab, and start its cluster.
 
-    Names and addresses in the lab follow from your name. The cluster of an earlier lab ends. Without LAB, the
-    lab of this folder gets a new cluster; your files stay.
+    Names and addresses in the lab are derived from your name. The cluster of an earlier lab is stopped.
+    Without LAB, the lab in this folder gets a new cluster; your files stay.
 
     \b
     shoal lab start 1 --as "Ada Lovelace"
@@ -90,7 +90,7 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
     from shoal.course.students import STUDENT
     from shoal.course.workplace import TEXT, Workplace
 
-    with errors_told("preparing the lab"):
+    with reporting_errors("preparing the lab"):
         if lab is None:
             if student or course:
                 raise click.UsageError("--as and --course need the number of a lab")
@@ -133,7 +133,7 @@ def check(seeds: str, name: str, as_json: bool) -> int:
     """
     from shoal.course.grading import grade
 
-    with errors_told("checking"):
+    with reporting_errors("checking"):
         place = _here()
         has_cluster = place.lab.cluster is not None
         chosen = dict.fromkeys([place.seed, *chosen_seeds(seeds, place.seed, limit=GRADE_SEEDS_MAX)])
@@ -156,7 +156,7 @@ def check(seeds: str, name: str, as_json: bool) -> int:
 @json_option
 def hint(level: int, as_json: bool) -> None:
     """Show a hint. Level 1 says where to look, level 3 names the idea. Hints cost nothing."""
-    with errors_told():
+    with reporting_errors():
         hints = _here().lab.hints
     if level > len(hints):
         raise click.UsageError(f"this lab has {len(hints)} hints")
@@ -189,7 +189,7 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
         for line in text.decode(errors="replace").splitlines():
             click.echo(f"{node}| {line}", err=True)
 
-    with errors_told():
+    with reporting_errors():
         place = _here()
         if place.lab.cluster is None:
             run, result = _play(place, run, seed, Watch(show), name if in_containers else "")
@@ -228,7 +228,7 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
     from shoal.report.messages import text_of
 
     log = MessageLog()
-    with errors_told("playing"):
+    with reporting_errors("playing"):
         place = _here()
         if place.lab.cluster is not None:
             raise click.UsageError(
@@ -259,13 +259,13 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
 @click.argument("folder", type=click.Path(path_type=Path))
 @click.option("--like", default="", help="Begin with a copy of this lab, not with the template.")
 def new(folder: Path, like: str) -> None:
-    """Make the folder of a lab of your own, for teachers."""
+    """Create a new lab in FOLDER (for teachers)."""
     from shoal.course.load import LABS, find
     from shoal.course.verify import SOLUTION
 
     if folder.exists():
         raise click.UsageError(f"{folder} exists already: choose another name")
-    with errors_told():
+    with reporting_errors():
         shutil.copytree(find(like) if like else LABS / "template", folder)
     verify = suggested(f"lab verify {shlex.quote(str(folder))}")
     if any(folder.glob(f"{SOLUTION}/*")):
@@ -289,17 +289,17 @@ def new(folder: Path, like: str) -> None:
     metavar="COUNT|RANGES",
     help="Number of seeds (starting at 0), or ranges: 1-100, 3,7,20-25.",
 )
-@click.option("--only-solution", is_flag=True, help="Leave out the wrong answers.")
+@click.option("--only-solution", is_flag=True, help="Skip the wrong answers in wrong.yaml.")
 @json_option
 def verify_labs(labs: tuple[str, ...], seeds: str, only_solution: bool, as_json: bool) -> int:
-    """Test that a lab gives its solution all points, and each wrong answer its reason."""
+    """Test that a lab gives its solution all points, and fails each wrong answer for the expected reason."""
     from shoal.course.load import find
     from shoal.course.verify import untested_checks, verify, wrong_answers
     from shoal.process_pool import play_seeds
 
     chosen = chosen_seeds(seeds, 0)
     problems: list[str] = []
-    with errors_told("verifying"):
+    with reporting_errors("verifying"):
         for folder in [find(lab) for lab in labs]:
             good, wrong = 0, 0 if only_solution else len(wrong_answers(folder))
             results = play_seeds(partial(verify, folder, only_solution=only_solution), chosen)

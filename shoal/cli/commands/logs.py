@@ -24,9 +24,9 @@ LEVEL = click.Choice(LOG_LEVELS)
 @click.command()
 @click.argument("nodes", nargs=-1, type=NODE, metavar="[NODE]...")
 @click.option("-f", "--follow", is_flag=True, help="Wait for new lines until Ctrl-C.")
-@click.option("-n", "--tail", type=click.IntRange(min=0), help="Show only the last lines, this many.")
+@click.option("-n", "--tail", type=click.IntRange(min=0), help="Show only this many lines from the end.")
 @click.option("--level", type=LEVEL, default="debug", help="Show only this level and higher ones.")
-@click.option("--set-level", type=LEVEL, help="Make running nodes log this level and higher ones.")
+@click.option("--set-level", type=LEVEL, help="Change the log level of running nodes.")
 @name_option
 @json_option
 def command(nodes: tuple[str, ...], set_level: str | None, name: str, **shown: Any) -> None:
@@ -58,11 +58,11 @@ def _print(files: list[LogFile], *, follow: bool, tail: int | None, level: str, 
     """Print the lines that exist, or the last ones; with ``follow``, print new ones as they come."""
     wanted = LOG_LEVELS[LOG_LEVELS.index(level) :]
     try:
-        lines = _news(files, wanted)
+        lines = _new_lines(files, wanted)
         _show(lines if tail is None else lines[max(0, len(lines) - tail) :], as_json)
         while follow:
             time.sleep(POLL_S)
-            _show(_news(files, wanted), as_json)
+            _show(_new_lines(files, wanted), as_json)
     except KeyboardInterrupt:
         return
     finally:
@@ -70,7 +70,7 @@ def _print(files: list[LogFile], *, follow: bool, tail: int | None, level: str, 
             file.close()
 
 
-def _news(files: list[LogFile], wanted: tuple[str, ...]) -> list[dict[str, Any]]:
+def _new_lines(files: list[LogFile], wanted: tuple[str, ...]) -> list[dict[str, Any]]:
     """Return new lines of all files, sorted by time."""
     lines = [read(text) for file in files for text in file.lines()]
     return sorted(

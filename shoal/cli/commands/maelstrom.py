@@ -50,7 +50,7 @@ def command() -> None:
     """Test programs that speak Maelstrom's protocol."""
 
 
-class Remembering(click.Command):
+class KeepsArguments(click.Command):
     """Remembers the words that were typed, for the command that plays a run again."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -100,7 +100,7 @@ class Listed(click.ParamType[Any]):
 class Availability(click.ParamType[Any]):
     """A part from 0 to 1, or "total"."""
 
-    name = "part"
+    name = "fraction"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
         """Return the part."""
@@ -123,9 +123,9 @@ SHARED = (
                  help="Number of nodes: n0, n1 ...  [default: 5]"),
     click.option("--nodes", type=Listed(), help="Names of the nodes, instead of a number."),
     click.option("--time-limit", type=click.FloatRange(0, 86_400), default=60, show_default=True,
-                 help="How long clients ask, in seconds."),
+                 help="How long clients send requests, in seconds."),
     click.option("--rate", type=click.FloatRange(0, 100_000), default=5, show_default=True,
-                 help="Requests a second, of all clients together."),
+                 help="Requests per second, over all clients."),
     click.option("--concurrency", type=Concurrency(), default="1n", show_default=True,
                  help="Number of clients; 2n: two for each node."),
     click.option("--latency", type=click.FloatRange(0, 60_000), default=0, show_default=True,
@@ -133,13 +133,13 @@ SHARED = (
     click.option("--latency-dist", type=click.Choice(DISTRIBUTIONS), default="constant", show_default=True,
                  help="How the latency varies."),
     click.option("--nemesis", type=Listed((*FAULTS, "kill")), default="",
-                 help=f"Faults, with commas between them: {', '.join(FAULTS)}."),
+                 help=f"Faults, separated by commas: {', '.join(FAULTS)}."),
     click.option("--nemesis-interval", type=click.FloatRange(0.01, 86_400), default=10, show_default=True,
                  help="Mean time between two changes of a fault, in seconds."),
     click.option("--topology", type=click.Choice(TOPOLOGIES), default="grid", show_default=True,
-                 help="Neighbours that broadcast suggests."),
+                 help="Topology that the broadcast workload sends to the nodes."),
     click.option("--availability", type=Availability(),
-                 help="Part of the requests that must succeed, from 0 to 1, or total."),
+                 help="Fraction of the requests that must succeed, from 0 to 1, or total."),
     click.option("--consistency-models", type=Listed(MODELS), default="strict-serializable",
                  show_default=True,
                  help="What transactions must guarantee."),
@@ -147,7 +147,7 @@ SHARED = (
     click.option("--max-txn-length", type=COUNT, default=4, show_default=True,
                  help="Largest number of operations in a transaction."),
     click.option("--max-writes-per-key", type=COUNT, default=16, show_default=True,
-                 help="After so many writes, a new key takes its place."),
+                 help="Number of writes after which a key is replaced."),
     click.option("--log-stderr", is_flag=True, help="Show what the nodes write to standard error."),
     click.option("--log-net-send", is_flag=True, help="Show each message when it is sent."),
     click.option("--log-net-recv", is_flag=True, help="Show each message when it arrives."),
@@ -156,16 +156,16 @@ SHARED = (
 """Maelstrom's options."""
 OURS = (
     click.option("--seed", type=click.IntRange(min=0), default=0, show_default=True,
-                 help="Seed of everything random."),
+                 help="Seed of all random choices."),
     click.option("--seeds", metavar="COUNT|RANGES", help=SEEDS_HELP),
     click.option("--clock", type=click.Choice(("virtual", "real")),
                  help="Clock of the programs.  [default: virtual for Python, JavaScript and Go]"),
     click.option("--in-containers", is_flag=True,
                  help="Run each node in a container of a live cluster (shoal up -d)."),
     click.option("--jail", is_flag=True,
-                 help="For programs of others: a node sees only its own files, and has no network."),
+                 help="For untrusted programs: a node sees only its own files, and has no network."),
     click.option("--logs", type=click.Path(file_okay=False, path_type=Path),
-                 help="Write what each node writes to standard error to a file in this folder."),
+                 help="Write the standard error of each node to a file in this directory."),
 )  # fmt: skip
 
 
@@ -175,14 +175,14 @@ def _options(function: Any) -> Any:
     return function
 
 
-@command.command("test", cls=Remembering)
+@command.command("test", cls=KeepsArguments)
 @_options
 @name_option
 @json_option
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @click.pass_context
 def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **options: Any) -> int:
-    """Run a program on several nodes, send it requests, and judge its answers.
+    """Run a program on several nodes, send it requests, and check its responses.
 
     \b
     shoal maelstrom test -w echo --bin ./echo.py --node-count 1 --time-limit 10
@@ -191,7 +191,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
     shoal maelstrom test -w lin-kv --bin ./raft -- --fast
     shoal maelstrom test -w broadcast --bin ./gossip.py --in-containers
 
-    ARGUMENTS are for the program. Exit code 0: passed; 1: failed; 2: it cannot start; 3: undecided.
+    ARGUMENTS go to the program. Exit code 0: passed; 1: failed; 2: it cannot start; 3: undecided.
     """
     from shoal.cluster.record import ClusterError
     from shoal.maelstrom.programs.choose import choose
@@ -260,7 +260,7 @@ def _settings(options: dict[str, Any], choice: Choice) -> Settings:
     # Maelstrom's own names: they begin with n0 only if a number of nodes is given.
     nodes = options["nodes"] or tuple(f"n{number}" for number in (range(count) if count else range(1, 6)))
     if len(set(nodes)) != len(nodes) or any(name.startswith("c") for name in nodes):
-        raise click.BadParameter("names of nodes differ, and do not begin with c", param_hint="--nodes")
+        raise click.BadParameter("node names must be unique, and must not begin with c", param_hint="--nodes")
     number, is_for_each = options["concurrency"]
     return Settings(
         workload=options["workload"],

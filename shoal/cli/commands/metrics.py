@@ -24,14 +24,14 @@ USER = "shoal"
 @click.option("--prometheus", is_flag=True, help="Print a configuration for Prometheus with all nodes.")
 @name_option
 def command(node: str | None, prometheus: bool, name: str) -> None:
-    """Show the metrics of a node in the format of Prometheus. See docs/observing.md.
+    """Show the metrics of a node in Prometheus format. See docs/observing.md.
 
     \b
     shoal metrics node-1
     shoal metrics --prometheus > prometheus.yaml
     prometheus --config.file prometheus.yaml
     """
-    cluster = live(name, "port for metrics")
+    cluster = live(name, "metrics endpoint")
     if prometheus:
         click.echo(configuration(cluster), nl=False)
     elif node is None:

@@ -29,7 +29,7 @@ def command() -> None:
 def sub(topics: tuple[str, ...], count: int | None, name: str) -> None:
     """Subscribe to topics. Print each message on a line: first its topic, then its payload."""
     with suppress(KeyboardInterrupt):
-        asyncio.run(_hear(_broker(name), topics, count))
+        asyncio.run(_subscribe(_broker(name), topics, count))
 
 
 @command.command()
@@ -39,7 +39,7 @@ def sub(topics: tuple[str, ...], count: int | None, name: str) -> None:
 @name_option
 def pub(topic: str, message: str, retain: bool, name: str) -> None:
     """Publish a message."""
-    asyncio.run(_say(_broker(name), topic, message, retain=retain))
+    asyncio.run(_publish(_broker(name), topic, message, retain=retain))
 
 
 @command.command()
@@ -55,22 +55,22 @@ def _broker(name: str) -> str:
     raise ClusterError(f'cluster "{name}" has no MQTT broker: it was started without one')
 
 
-async def _hear(place: str, topics: tuple[str, ...], count: int | None) -> None:
+async def _subscribe(place: str, topics: tuple[str, ...], count: int | None) -> None:
     from shoal.cluster.event_stream import connected
 
     async with connected(place) as client:
         for topic in topics:
             await client.subscribe(topic, 1)
-        heard = 0
+        received = 0
         async for message in client.messages:
             assert isinstance(message.payload, bytes)
             click.echo(f"{message.topic} {message.payload.decode(errors='replace')}")
-            heard += 1
-            if heard == count:
+            received += 1
+            if received == count:
                 return
 
 
-async def _say(place: str, topic: str, message: str, *, retain: bool) -> None:
+async def _publish(place: str, topic: str, message: str, *, retain: bool) -> None:
     from shoal.cluster.event_stream import connected
 
     async with connected(place) as client:

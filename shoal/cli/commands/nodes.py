@@ -16,7 +16,7 @@ from shoal.suggestions import suggested
 
 LOOK_S = 0.1
 _for_option = click.option(
-    "--for", "lasts", type=TIME, help="Wait so long, or until Ctrl-C, and bring the node back."
+    "--for", "lasts", type=TIME, help="Bring the node back after this time, or at Ctrl-C."
 )
 
 

@@ -39,8 +39,8 @@ def command(
     shoal play examples/project/lost-host.yaml          with a Compose project
     shoal play mine.yaml --python .venv/bin/python      with packages of your own
 
-    At the end, and after Ctrl-C, Shoal heals the faults, removes the new networks and containers, and starts
-    the killed nodes. Exit code 0: passed; 1: failed; 2: it cannot be played on this cluster; 3: undecided.
+    At the end, and after Ctrl-C, Shoal heals the faults, removes the new networks and containers, and
+    restarts killed nodes. Exit code 0: passed; 1: failed; 2: cannot be played on this cluster; 3: undecided.
     """
     from msgspec import structs
 

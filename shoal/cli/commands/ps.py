@@ -38,7 +38,7 @@ def command(ended: bool, name: str, as_json: bool) -> None:
     for entry, containers in zip(nodes, answers, strict=True):
         if containers is None:
             click.echo(
-                f"{entry.config.name} does not answer. Its containers are missing in the list.", err=True
+                f"{entry.config.name} does not answer. Its containers are missing from the list.", err=True
             )
         found += [_facts(entry.config.name, container) for container in containers or ()]
     if as_json:

@@ -145,7 +145,7 @@ def rendered(gathered: dict[str, Any]) -> Group:
 def command(name: str, as_json: bool) -> None:
     """Show the nodes of a cluster, and the services of its swarm.
 
-    STORE is the newest revision of the store that the node knows. SEEN BY is how many other nodes see it
+    STORE is the latest etcd revision that the node has seen. SEEN BY is how many other nodes see it
     alive. RUNNING counts the containers of a node, and the tasks of a service. An asterisk marks the node
     that your docker commands go to.
 

@@ -21,8 +21,8 @@ from shoal.suggestions import suggested
 def command(node: str, network: str, name: str, as_json: bool) -> None:
     """Show the forwarding tables of a node.
 
-    They say behind which port or node each MAC address is, and which ARP questions the node answers itself.
-    For networks with services, they also say to which tasks the node sends connections.
+    They map each MAC address to a port or a node, and list the ARP requests that the node answers itself.
+    For networks with services, they also show the tasks behind the node's load balancer.
 
     \b
     shoal tables node-1
@@ -61,7 +61,7 @@ def command(node: str, network: str, name: str, as_json: bool) -> None:
                         "  " + one.called,
                         one.service,
                         one.task,
-                        f"{one.connections}{'' if one.takes_new else ', stops'}",
+                        f"{one.connections}{'' if one.takes_new else ', draining'}",
                     )
                     for one in segment.back_ends
                 ],

@@ -23,7 +23,7 @@ from shoal.suggestions import suggested
 @name_option
 @json_option
 def command(source: str, destination: str, name: str, as_json: bool) -> None:
-    """Send one ping, or open one TCP connection, and show every place that its packets pass.
+    """Send one ping, or open one TCP connection, and show every hop of its packets.
 
     \b
     shoal trace node-1/web 10.0.1.4

@@ -33,8 +33,8 @@ from shoal.web.address import serve_later
     help="Seconds after which a silent node counts as down.",
 )
 @click.option("--simulated", is_flag=True, help="Run on virtual time, in one process: no etcd, no ports.")
-@click.option("--seed", type=int, help="Make all ids repeatable.")
-@click.option("--lan-hairpin", is_flag=True, help="Let the LAN send frames back to the host they came from.")
+@click.option("--seed", type=int, help="Seed for reproducible IDs.")
+@click.option("--lan-hairpin", is_flag=True, help="Let the LAN reflect frames to their sender (VEPA).")
 @click.option(
     "--plugin-timeout",
     "plugin_patience_s",
@@ -50,11 +50,11 @@ from shoal.web.address import serve_later
     show_default=True,
     help="Number of etcd members: 1, 3 or 5. With 3, one may fail.",
 )
-@click.option("--tls", is_flag=True, help="Use certificates and passwords. This is the default.")
+@click.option("--tls", is_flag=True, help="Use TLS and passwords. This is the default.")
 @click.option(
     "--insecure",
     is_flag=True,
-    help="Use no certificates and passwords. Every user of this machine has access.",
+    help="Use no TLS and no passwords. Every user of this machine has access.",
 )
 @click.option(
     "--set",
@@ -92,7 +92,7 @@ def command(
     shoal up --hosts 10            start ten, and show them until Ctrl-C
     shoal up -d --name other       start a second cluster
     shoal up -d --no-swarm         form a swarm yourself: docker swarm init
-    shoal up -d --simulated        time stands still, and can be rewound
+    shoal up -d --simulated        on virtual time, which you can rewind
     shoal up --python .venv/bin/python    with your own Python packages
     shoal up --set log_level=debug --set default_addr_pool='["10.20.0.0/16"]'
     """

@@ -25,16 +25,16 @@ TIMEOUT_S = 600.0
 @name_option
 @json_option
 def wait(seconds: float, name: str, as_json: bool) -> None:
-    """Let time pass. In a simulated cluster, it stands still while no command waits.
+    """Advance the virtual time of a simulated cluster, which stands still between commands.
 
-    A live cluster has real time: there, this command sleeps.
+    On a live cluster, this command just sleeps.
 
     \b
     shoal wait 5s
     shoal wait 10m
     """
     if seconds > WAIT_S_MAX:
-        raise click.UsageError("one command waits for an hour at most: give it again")
+        raise click.UsageError("TIME is at most 1h: run the command several times")
     cluster, now_s, left_s = existing(name), None, seconds
     if not cluster.is_simulated:
         time.sleep(seconds)
@@ -55,19 +55,19 @@ def wait(seconds: float, name: str, as_json: bool) -> None:
 @name_option
 @json_option
 def save(moment: str, name: str, as_json: bool) -> None:
-    """Keep this moment of a simulated cluster, until the cluster is stopped.
+    """Save the state of a simulated cluster under the name MOMENT. It is kept until the cluster stops.
 
     \b
     shoal save
     shoal save before-the-cut
     """
     if moment == START:
-        raise click.UsageError(f'"{START}" is the first moment of the cluster: choose another name')
+        raise click.UsageError(f'"{START}" is reserved for the initial state: choose another name')
     now_s = send_command(simulated(name), timeout_s=TIMEOUT_S, command="save", moment=moment)["now_s"]
     if as_json:
         print_json({"moment": moment, "now_s": now_s})
         return
-    click.echo(f'The moment at {now_s:.1f} s has the name "{moment}".', err=True)
+    click.echo(f'Saved the state at {now_s:.1f} s as "{moment}".', err=True)
     next_step(suggested(f"rewind {moment}", name), "to come back to it")
 
 
@@ -76,12 +76,12 @@ def save(moment: str, name: str, as_json: bool) -> None:
 @name_option
 @json_option
 def rewind(moment: str | None, name: str, as_json: bool) -> None:
-    """Bring a saved moment of a simulated cluster back: containers, files, faults and time.
+    """Restore a saved state of a simulated cluster: containers, files, faults and time.
 
     \b
-    shoal rewind                   the moment that was saved last
+    shoal rewind                   the state that was saved last
     shoal rewind before-the-cut
-    shoal rewind start             as the cluster began
+    shoal rewind start             the initial state
     """
     cluster = simulated(name)
     known = saved_names(cluster)
@@ -90,7 +90,7 @@ def rewind(moment: str | None, name: str, as_json: bool) -> None:
     moment = moment or known[-1]
     if moment not in known:
         raise ClusterError(f'no moment has the name "{moment}": choose from {", ".join(known)}')
-    click.echo(f'Playing everything up to "{moment}" again ...', err=True)
+    click.echo(f'Replaying everything up to "{moment}" ...', err=True)
     now_s = send_command(cluster, timeout_s=TIMEOUT_S, command="rewind", moment=moment)["now_s"]
     if as_json:
         print_json({"moment": moment, "now_s": now_s})

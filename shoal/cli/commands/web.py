@@ -13,7 +13,7 @@ from shoal.cli.output import json_option, name_option, print_error, print_json, 
 
 @click.command()
 @click.argument("file", required=False, type=click.Path(path_type=Path))
-@click.option("--read-only", is_flag=True, help="Permit no faults and no terminals, as for a beamer.")
+@click.option("--read-only", is_flag=True, help="Allow no faults and no terminals, as for a projector.")
 @click.option(
     "--port", type=click.IntRange(0, 65535), default=0, help="Use this port.  [default: a free one]"
 )
@@ -30,11 +30,11 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
     """Show a cluster in the browser, or a simulated run of the scenario in FILE.
 
     \b
-    shoal web                             print an address, and serve it
-    shoal web --read-only --name other    only to look at
+    shoal web                             serve the page, and print its URL
+    shoal web --read-only --name other    view only
     shoal web examples/partition.yaml     a simulated run, which you can fork
 
-    Whoever has the address can use the docker command as you, unless the page is read-only.
+    Anyone with the URL can run docker commands as you, unless the page is read-only.
     """
     import asyncio
 
@@ -68,7 +68,7 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
         print_json({"address": url})
     else:
         click.echo(url)
-    click.echo("Open this address in your browser. Ctrl-C ends the page.", err=True)
+    click.echo("Open this address in your browser. Ctrl-C stops the server.", err=True)
     with contextlib.suppress(KeyboardInterrupt):
         asyncio.run(Server(source, token, is_read_only=options["read_only"]).serve(listening))
     return 0

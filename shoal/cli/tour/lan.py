@@ -42,10 +42,10 @@ def on_the_lan(tour: Tour) -> None:
     rows = {row.mac: row.vtep for row in segment.forwarding}
     tour.show(f"node-2 has learned that {macs[0]} is behind the host at {rows.get(macs[0], 'no address')}")
     tour.check("the LAN sees the container's own MAC address", bool(rows.get(macs[0])))
-    _deaf_to_its_host(tour)
+    _isolated_from_its_host(tour)
 
 
-def _deaf_to_its_host(tour: Tour) -> None:
+def _isolated_from_its_host(tour: Tour) -> None:
     assert tour.cluster is not None
     tour.title(
         "Without a VLAN: a macvlan container reaches other hosts, but not its own",

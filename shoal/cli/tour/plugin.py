@@ -36,8 +36,8 @@ def network_plugin(tour: Tour) -> None:
         tour.until((directory / "example.sock").exists, TIMEOUT_S)
         network = {"Name": "shop", "Driver": "example", "IPAM": {"Driver": "example"}, "Attachable": True}
         engine.call("POST", "/networks/create", network)
-        keeper = engine.create("nginx", [], network="shop", name="shopkeeper")
-        engine.call("POST", f"/containers/{keeper}/start")
+        server = engine.create("nginx", [], network="shop", name="shopkeeper")
+        engine.call("POST", f"/containers/{server}/start")
         visitor = other.create("alpine", ["sleep", "100000"], network="shop", name="visitor")
         other.call("POST", f"/containers/{visitor}/start")
         fetch = ["wget", "-qO-", "http://shopkeeper"]
@@ -45,21 +45,21 @@ def network_plugin(tour: Tour) -> None:
         _, page = other.execute(visitor, fetch)
         tour.show(page.partition("\n\n")[0])
         tour.check("a container on another host reads a page over this network", "10.200." in page)
-        _, shown = engine.execute(keeper, ["ip", "addr", "show", "ex0"])
+        _, shown = engine.execute(server, ["ip", "addr", "show", "ex0"])
         tour.show(shown)
         tour.check("its interface has the name and MAC address that the plugin chose", "02:70:" in shown)
         calls = [line.split()[0].partition(".")[2] for line in log.read_text().splitlines() if "->" in line]
         tour.show("The plugin got these calls: " + ", ".join(dict.fromkeys(calls)))
-    tour.title("The plugin stops, but its network goes on", "$ kill %1")
+    tour.title("The plugin stops, but its network keeps working", "$ kill %1")
     code, _ = other.execute(visitor, fetch)
     tour.check("the containers still reach each other", code == 0)
-    engine.call("DELETE", f"/containers/{keeper}", force=1)
+    engine.call("DELETE", f"/containers/{server}", force=1)
     other.call("DELETE", f"/containers/{visitor}", force=1)
     engine.call("DELETE", "/networks/shop")
     left = directory / "example.state"
     with _running(directory, log, tour.cluster.directory):
-        told = tour.until(lambda: '"pools": {}' in left.read_text(), 3 * TIMEOUT_S)
-        tour.check("the plugin starts again, and learns which addresses are free now", told is not None)
+        took = tour.until(lambda: '"pools": {}' in left.read_text(), 3 * TIMEOUT_S)
+        tour.check("the plugin starts again, and learns which addresses are free now", took is not None)
 
 
 @contextmanager

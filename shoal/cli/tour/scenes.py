@@ -59,15 +59,15 @@ def programs(tour: Tour) -> None:
     try:
         _, text = tour.engine("node-1").run("python", ["python", "--version"])
     except EngineError as error:
-        tour.say(f"Not here: {error}. Instead, containers run small simulated programs.")
+        tour.say(f"This machine cannot run them: {error}. Instead, containers run small simulated programs.")
         return
     tour.show(text)
     tour.check("it is the Python that runs this tour", text.split()[-1:] == [platform.python_version()])
     for image in ("alpine", "nginx"):
-        _tell_if_simulated(tour, image)
+        _warn_if_simulated(tour, image)
 
 
-def _tell_if_simulated(tour: Tour, image: str) -> None:
+def _warn_if_simulated(tour: Tour, image: str) -> None:
     """Name the package that an image of the tour lacks. The tour downloads none."""
     engine = tour.engine("node-1")
     created = engine.call("POST", "/containers/create", {"Image": image}, timeout_s=None)
@@ -113,9 +113,9 @@ def isolation(tour: Tour) -> None:
         "alpine", ["ping", "-c", "1", "-W", "1", "10.0.1.2"], network="other"
     )
     tour.show(text)
-    tour.check("an address in app is unreachable from other, as expected", code != 0)
+    tour.check("the network app is unreachable from the network other, as expected", code != 0)
     code, _ = tour.engine("node-2").run("alpine", ["nslookup", "web-1"], network="other")
-    tour.check("its name is unknown there, as expected", code != 0)
+    tour.check("its name does not resolve there, as expected", code != 0)
 
 
 def bridges(tour: Tour) -> None:
@@ -135,10 +135,10 @@ def bridges(tour: Tour) -> None:
         engine.call("POST", f"/containers/{identity}/start")
     code, text = engine.run("alpine", ["ping", "-c", "1", "one"], network="mine")
     tour.show(text)
-    tour.check("the name is known on your own bridge", code == 0)
+    tour.check("the name resolves on your own bridge", code == 0)
     code, text = engine.run("alpine", ["ping", "-c", "1", "plain"])
     tour.show(text)
-    tour.check("the name is unknown on the default bridge, as expected", code != 0)
+    tour.check("the name does not resolve on the default bridge, as expected", code != 0)
     address = engine.call("GET", "/containers/plain/json")["NetworkSettings"]["IPAddress"]
     code, _ = engine.run("alpine", ["ping", "-c", "1", address])
     tour.check(f"but its address, {address}, works", code == 0)
@@ -147,7 +147,7 @@ def bridges(tour: Tour) -> None:
 def host_and_none(tour: Tour) -> None:
     """Show the interfaces in the networks host and none."""
     tour.title(
-        "The networks host and none",
+        "The host and none networks",
         "node-1 $ docker run --rm --network host alpine ip addr",
         "node-1 $ docker run --rm --network none alpine ip addr",
     )
@@ -157,18 +157,18 @@ def host_and_none(tour: Tour) -> None:
     _, of_none = engine.run("alpine", ["ip", "addr"], network="none")
     tour.show(of_none)
     tour.check(
-        "a container in host has the addresses of the host",
+        "a container on the host network has the addresses of the host",
         "192.168.65." in of_host and "172.17.0.1" in of_host,
     )
     tour.check(
-        "a container in none has only a loopback interface",
+        "a container on the none network has only a loopback interface",
         "127.0.0.1" in of_none and "eth0" not in of_none,
     )
 
 
 def packet_walk(tour: Tour) -> None:
     """Show the way of one ping."""
-    tour.title("The way of one ping", tour.shoal("trace node-1/web-1 web-2"))
+    tour.title("The path of one ping", tour.shoal("trace node-1/web-1 web-2"))
     cluster = _cluster(tour)
     walk = trace(cluster, cluster.node("node-1"), "web-1", "web-2")
     tour.show("\n".join(story(walk)))

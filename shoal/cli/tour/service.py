@@ -15,7 +15,7 @@ def service_on_all_hosts(tour: Tour) -> None:
     assert tour.cluster is not None
     address = tour.cluster.node("node-2").config.underlay_address
     tour.title(
-        "A service runs on all hosts, and each host leads to all of them",
+        "A service runs on all hosts, and the routing mesh balances requests over its tasks",
         f"node-1 $ docker service create --name hello --replicas {REPLICAS} -p {PORT}:80 nginx",
         f"$ curl {address}:{PORT}    # again and again",
     )

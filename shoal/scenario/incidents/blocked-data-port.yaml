@@ -15,8 +15,8 @@ diagnosis:
   - {run: shoal drops, shows: "underlay_fault grows: packets leave the host, but do not arrive at the other one."}
   - {run: shoal chaos list, shows: "the reason: a fault on the data plane only (UDP port 4789)"}
 cause: |
-  A firewall blocks port 4789/udp between the hosts, but ports 2377 and 7946 are open. The engine sends its own
-  messages over the open ports, so it does not notice the problem. VXLAN has no acknowledgments.
+  A firewall blocks port 4789/udp between the hosts, but ports 2377 and 7946 are open. The engine's control
+  traffic uses the open ports, so it does not notice the problem. VXLAN has no acknowledgments.
 remedy: |
   Open 4789/udp in both directions (here: `shoal chaos heal`). If another program needs this port, choose a different
   one with `docker swarm init --data-path-port`.

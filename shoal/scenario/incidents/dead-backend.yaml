@@ -17,16 +17,16 @@ diagnosis:
   - {run: shoal tables node-3 app, shows: "The load balancer of node-3 still has three tasks. The one of node-2 has two."}
   - {run: shoal chaos list, shows: "the reason: the load balancer of node-3 does not learn that tasks stop."}
 cause: |
-  The name of a service means one virtual address. Each host has its own load balancer behind it, with its own list of
+  The name of a service resolves to one virtual IP. Each host has its own load balancer behind it, with its own list of
   tasks. The one on node-3 did not learn that a task has stopped. So it still sends every third request there.
 remedy: |
-  Make sure that the host gets the news (`shoal chaos heal`). With a Docker engine, restart the daemon on this host: it
-  then makes a new list. Clients should try again after a timeout: the next request goes to another task.
+  Let the host receive updates again (`shoal chaos heal`). With a Docker engine, restart the daemon on this host: it
+  then rebuilds the list. Clients should retry after a timeout: the next request goes to another task.
 fix:
   - {run: shoal chaos heal}
   - {on: node-3, run: "docker exec far sh -c 'for n in 1 2 3; do timeout 2 wget -q -O - http://web || exit 1; done'", shows: "three answers"}
 fixed:
-  drop: [lost-news]
+  drop: [lost-updates]
 fails: "far could not read web"
 ---
 title: Every third request to a service times out
@@ -37,7 +37,7 @@ containers:
 services:
   web: {image: nginx, network: app, replicas: 3}
 timeline:
-  - {at: 1s, do: backends-kept, on: [node-3], for: 25s, id: lost-news}
+  - {at: 1s, do: backends-kept, on: [node-3], for: 25s, id: lost-updates}
   - {at: 2s, do: scale, service: web, replicas: 2}
   - {at: 3s, do: expect, service: web, converged: true, within: 15s}
   - {at: 18s, do: expect, from: far, fetches: web}

@@ -13,11 +13,11 @@ diagnosis:
   - {on: node-2, run: docker exec two ip addr show eth0, shows: "... and the same IP address again, with another MAC address"}
   - {on: node-1, run: docker network inspect lan, shows: "The network belongs to this host only. Other hosts do not know which addresses are in use."}
 cause: |
-  A macvlan network is local to its host. Each host gives out addresses from the start of the same subnet. On an
+  A macvlan network is local to its host. Each host allocates addresses from the start of the same subnet. On an
   overlay network, the hosts share a list of used addresses. On the LAN, there is no such list.
 remedy: |
   Give each host its own part of the subnet: `--ip-range 192.168.70.32/28` on one host, `--ip-range 192.168.70.64/28`
-  on the next. The DHCP server of the LAN must not give out these addresses.
+  on the next. The DHCP server of the LAN must not assign these addresses.
 fix:
   - {on: node-1, run: docker rm -f one && docker network rm lan}
   - {on: node-2, run: docker rm -f two && docker network rm lan}

@@ -1,7 +1,7 @@
 title: A name disappears, but its container still runs
 issue: moby#53141
 sees: |
-  For some seconds, a name does not resolve (NXDOMAIN). Clients that do not try again fail. But the container has been
+  For some seconds, a name does not resolve (NXDOMAIN). Clients that do not retry fail. But the container has been
   running all the time, and its host has not restarted.
 reproduce:
   - {on: node-1, run: docker network create -d overlay --attachable web}
@@ -16,11 +16,11 @@ diagnosis:
   - {run: shoal logs node-2, shows: "member.lapsed: node-2 was silent for longer than its lease, and joined again."}
 cause: |
   The host was frozen for longer than its lease. This happens, for example, during a snapshot of its virtual machine,
-  or when it has too little memory. The other hosts must assume that it is dead. They remove its names and table rows
+  or when it has too little memory. The other hosts must assume that it is dead. They remove its DNS and FDB entries
   at once, and add them again when the host is back.
 remedy: |
   Use a longer lease: `shoal up --lease 15`. The disadvantage: when a host is really dead, the others notice it later,
-  too. Clients should try again after NXDOMAIN.
+  too. Clients should retry after NXDOMAIN.
 fix:
   - {on: node-1, run: docker exec probe nslookup web2, shows: "the address, because node-2 has joined again"}
 fixed:

@@ -9,7 +9,7 @@ reproduce:
   - {run: shoal kill node-2}
 diagnosis:
   - {on: node-1, run: docker network rm web, fails: true, shows: "has active endpoints, with a name and an id"}
-  - {on: node-1, run: docker network inspect -v web, shows: "no containers. The host is dead, so the others have removed its endpoints from tables and names."}
+  - {on: node-1, run: docker network inspect -v web, shows: "no containers. The host is dead, so the others have removed its endpoints from their forwarding tables and DNS."}
   - {run: shoal status, shows: "node-2 is down. Do these endpoints belong to it?"}
   - {run: shoal etcdctl get --prefix --keys-only /shoal/v1/endpoints/, shows: "The record is still there. A dead host still owns its endpoints."}
 cause: |

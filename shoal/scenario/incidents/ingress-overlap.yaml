@@ -1,7 +1,7 @@
 title: Nobody in the company reaches the service
 issue: moby#24220
 sees: |
-  A service has a published port. On the host of its own, it answers. From all other machines in the company's network,
+  A service has a published port. It answers on its own host. From all other machines in the company's network,
   connections to this host time out. The port is open, and no firewall blocks it.
 reproduce:
   - {on: node-1, run: "echo y | docker network rm ingress && sleep 2"}
@@ -11,12 +11,12 @@ reproduce:
 diagnosis:
   - {on: node-3, run: docker exec client timeout 2 wget -q -O - http://192.168.65.2:8080, fails: true, shows: "no answer from node-1"}
   - {on: node-3, run: docker exec client ping -c 1 192.168.65.2, shows: "node-1 itself can be reached."}
-  - {on: node-1, run: "docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' ingress", shows: "The network that leads to published ports has the addresses 192.168.65.0/24 ..."}
+  - {on: node-1, run: "docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' ingress", shows: "The ingress network, which carries requests to published ports, has the subnet 192.168.65.0/24 ..."}
   - {on: node-1, run: "docker node inspect --format '{{.Status.Addr}}' node-1 node-3", shows: "... and the hosts have addresses from the same subnet."}
 cause: |
-  Requests to published ports of services pass the overlay network `ingress`. Its subnet is also that of the company's
-  network. The request arrives, but the answer does not: its address, 192.168.65.4, seems to be in the ingress network,
-  so it never leaves this network. For the same reason, such a service cannot reach servers in the company.
+  Requests to published ports of services go through the overlay network `ingress`, whose subnet overlaps the
+  company's network. The request arrives, but the reply does not: its destination, 192.168.65.4, is routed into the
+  ingress network, and never leaves it. For the same reason, such a service cannot reach servers in the company.
 remedy: |
   Give the ingress network a subnet that nobody else uses. For this, remove all services with published ports, remove
   the network, and create it again. In a new swarm, `docker swarm init --default-addr-pool` avoids the problem.

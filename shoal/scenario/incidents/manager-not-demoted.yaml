@@ -10,10 +10,10 @@ diagnosis:
   - {on: node-1, run: docker node ls, shows: "node-3 is Down, but still has a manager status: Unreachable."}
   - {on: node-1, run: "docker info --format '{{.Swarm.Managers}} managers'", shows: "The dead host counts as a manager."}
 cause: |
-  The host was a manager. Managers decide by majority, and a dead one still counts. If one of three is dead, the swarm
+  The host was a manager. Managers need a Raft quorum, and a dead one still counts. If one of three is dead, the swarm
   cannot lose another one. So Docker does not remove a manager by accident: it must become a worker first.
 remedy: |
-  Demote the host, then remove it. Do this at once, while most managers are alive: without a majority, Docker refuses
+  Demote the host, then remove it. Do this at once, while most managers are alive: without a quorum, Docker refuses
   it. If you know in advance that a manager goes away, demote it before you switch it off.
 fix:
   - {on: node-1, run: docker node demote node-3}

@@ -15,7 +15,7 @@ diagnosis:
   - {on: node-1, run: docker exec probe ip link show eth0, shows: "The container uses an MTU of 1450."}
   - {run: shoal drops, shows: "underlay_fault: packets that are too long for the path are dropped, and the sender gets no error."}
 cause: |
-  The path between the hosts carries packets of at most 1400 bytes. This is typical for a VPN or for the network of a
+  The path MTU between the hosts is 1400 bytes. This is typical for a VPN or for the network of a
   cloud. The packets of the containers have up to 1450 bytes, and VXLAN adds 50 bytes to each. No ICMP message tells
   the sender that its packets are too long.
 remedy: |

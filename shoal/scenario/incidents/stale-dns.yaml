@@ -14,17 +14,17 @@ diagnosis:
   - {on: node-2, run: docker exec probe nslookup api, shows: "two addresses, but one of them is not in use any more"}
   - {on: node-3, run: docker exec api3 nslookup api, shows: "one address: the name server on another host is up to date"}
   - {run: shoal etcdctl get --prefix --keys-only /shoal/v1/endpoints/, shows: "The record is deleted. node-2 does not know this yet."}
-  - {run: shoal chaos list, shows: "the reason: node-2 gets no news from the store. It still renews its lease, so it counts as alive."}
+  - {run: shoal chaos list, shows: "the reason: node-2 gets no watch events from etcd. It still renews its lease, so it counts as alive."}
 cause: |
-  One host did not get the news that an endpoint was removed. Its name server still answers with the old data.
+  One host missed the update that removed an endpoint. Its name server still answers with the old data.
 remedy: |
-  Make sure that the host gets news again (`shoal chaos heal`). If a name has several addresses, clients should try
+  Let the host receive updates again (`shoal chaos heal`). If a name has several addresses, clients should try
   the next one when a connection fails.
 fix:
   - {run: shoal chaos heal && sleep 2}
   - {on: node-2, run: docker exec probe nslookup api, shows: "one address"}
 fixed:
-  drop: [lost-news]
+  drop: [lost-updates]
 fails: probe resolves api to
 ---
 title: Every second request fails
@@ -35,6 +35,6 @@ containers:
   api3: {on: node-3, network: web, aliases: [api]}
   probe: {on: node-2, network: web}
 timeline:
-  - {at: 1s, do: watch-stalled, on: [node-2], for: 12s, id: lost-news}
+  - {at: 1s, do: watch-stalled, on: [node-2], for: 12s, id: lost-updates}
   - {at: 2s, do: remove, container: api1}
   - {at: 4s, do: expect, from: probe, resolves: api, addresses: [api3], within: 5s}

@@ -18,18 +18,18 @@ diagnosis:
   - {run: shoal tables node-3 web, shows: "The table says that 02:42:0a:00:09:09 is behind node-1. This is wrong."}
   - {run: shoal tables node-1, shows: "node-1 has no container on this network any more."}
   - {run: shoal drops node-1, shows: "unknown_vni: the packets from node-3 arrive at the wrong host."}
-  - {run: shoal chaos list, shows: "the reason: node-3 gets no news from the store. It still renews its lease, so it counts as alive."}
+  - {run: shoal chaos list, shows: "the reason: node-3 gets no watch events from etcd. It still renews its lease, so it counts as alive."}
 cause: |
-  node-3 did not get the news that the endpoint moved from one host to another. IP address and MAC address are still
-  the same. Only one table row is wrong: the one that says behind which host the MAC address is.
+  node-3 missed the update that moved the endpoint from one host to another. IP address and MAC address are still
+  the same. Only one entry of the forwarding database (FDB) is wrong: it maps the MAC address to the old host.
 remedy: |
-  Make sure that the host gets news again (`shoal chaos heal`). Then it corrects its table at once. With a Docker
-  engine, restart the daemon on the host that has the wrong row. (Engines spread this news by gossip.)
+  Let the host receive updates again (`shoal chaos heal`). Then it corrects its table at once. With a Docker
+  engine, restart the daemon on the host that has the stale entry. (Engines spread these updates by gossip.)
 fix:
   - {run: shoal chaos heal && sleep 2}
   - {on: node-3, run: docker exec far ping -c 1 10.0.9.9, shows: "an answer"}
 fixed:
-  drop: [lost-news]
+  drop: [lost-updates]
 fails: far pinged api
 ---
 title: One host cannot reach one address
@@ -40,7 +40,7 @@ containers:
   near: {on: node-2, network: web}
   far: {on: node-3, network: web}
 timeline:
-  - {at: 1s, do: watch-stalled, on: [node-3], for: 12s, id: lost-news}
+  - {at: 1s, do: watch-stalled, on: [node-3], for: 12s, id: lost-updates}
   - {at: 2s, do: remove, container: api}
   - {at: 3s, do: run, name: api, container: {on: node-2, network: web, address: 10.0.9.9}}
   - {at: 5s, do: expect, from: near, to: api, reachable: true}

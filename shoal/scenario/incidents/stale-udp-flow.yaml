@@ -15,16 +15,15 @@ diagnosis:
   - {on: node-1, run: sleep 3 && docker logs new, shows: "nothing"}
   - {on: node-2, run: "docker run --rm nicolaka/netshoot sh -c 'echo hello | nc -u -w 1 192.168.65.2 5140'", shows: "Another sender on the same host ..."}
   - {on: node-1, run: docker logs new, shows: "... reaches the new container. So the port is published, and no firewall blocks it."}
-  - {on: node-1, run: docker run --rm --runtime simulated --network host nicolaka/netshoot conntrack -L -p udp, shows: "Two connections. The new container, 172.30.0.11, answers one of them. The other one still leads to 172.30.0.10, which does not exist any more."}
+  - {on: node-1, run: docker run --rm --runtime simulated --network host nicolaka/netshoot conntrack -L -p udp, shows: "Two conntrack entries. The new container, 172.30.0.11, answers one of them. The other one still leads to 172.30.0.10, which does not exist any more."}
 cause: |
-  When a connection begins, Linux decides where its packets go, and remembers this. A UDP connection has no end. Linux
-  forgets it after two minutes without packets, but a device that sends all the time never pauses. So its packets
-  still go to the address of the removed container. Docker engines since 17.05 tell the kernel to forget the
-  connections of a removed container. Since 23.0, they also do this for connections that began when no container used
-  the port.
+  Linux applies NAT rules to the first packet of a flow, and keeps the result in its conntrack table. A UDP flow is
+  never closed: its entry expires after two minutes without packets, but a device that sends all the time never pauses.
+  So its packets still go to the address of the removed container. Docker engines since 17.05 flush the conntrack
+  entries of a removed container. Since 23.0, they also flush those of flows that began when no container used the port.
 remedy: |
-  Upgrade the engine. On the host, `conntrack -D -p udp --dport 5140` deletes the connections with the published port.
-  The next packet then begins a new one.
+  Upgrade the engine. On the host, `conntrack -D -p udp --dport 5140` deletes the entries of the published port.
+  The next packet then creates a new one.
 fix:
   - {run: shoal chaos heal}
   - {on: node-1, run: docker run --rm --runtime simulated --network host nicolaka/netshoot conntrack -D -p udp --dport 5140}

@@ -37,8 +37,8 @@ def subnet(world: World, name: str) -> str:
 def test_help_says_what_every_setting_means(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["--help"])
-    told = " ".join(capsys.readouterr().out.split())
-    assert "--lease-s VALUE How long a silent node counts as alive." in told
+    text = " ".join(capsys.readouterr().out.split())
+    assert "--lease-s VALUE How long a silent node counts as alive." in text
     assert set(NodeConfig.__struct_fields__) == set(_meanings())
 
 
@@ -46,9 +46,9 @@ def test_the_same_settings_by_file_environment_and_flag(tmp_path: Path) -> None:
     common: dict[str, object] = {"name": "n", "directory": str(tmp_path)}
     pools = [{"base": pool.base, "size": pool.size} for pool in POOLS]
     file = tmp_path / "node.json"
-    told = {"default_address_pools": pools, "default_addr_pool": ["10.128.0.0/9"], "bridge_macs": "address"}
-    file.write_text(json.dumps({**told, "default_addr_pool_mask_length": 26}))
-    environment = {f"SHOAL_NODE_{key.upper()}": json.dumps(value) for key, value in told.items()}
+    given = {"default_address_pools": pools, "default_addr_pool": ["10.128.0.0/9"], "bridge_macs": "address"}
+    file.write_text(json.dumps({**given, "default_addr_pool_mask_length": 26}))
+    environment = {f"SHOAL_NODE_{key.upper()}": json.dumps(value) for key, value in given.items()}
     environment["SHOAL_NODE_DEFAULT_ADDR_POOL_MASK_LENGTH"] = "26"
     words = [
         word for pool in POOLS for word in ("--default-address-pool", f"base={pool.base},size={pool.size}")
@@ -63,7 +63,7 @@ def test_the_same_settings_by_file_environment_and_flag(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("settings", "complaint"),
+    ("settings", "message"),
     [
         ({"default_address_pools": (AddressPool("10.0.0.1/8", 24),)}, "10.0.0.1/8 has host bits set"),
         ({"default_address_pools": (AddressPool("10.0.0.0/16", 8),)}, "choose between /16 and /32"),
@@ -72,12 +72,12 @@ def test_the_same_settings_by_file_environment_and_flag(tmp_path: Path) -> None:
         ({"bridge_macs": "new"}, '"random" or "address"'),
     ],
 )
-def test_settings_that_make_no_sense_are_named(settings: dict[str, object], complaint: str) -> None:
-    with pytest.raises(ConfigError, match=complaint):
+def test_settings_that_make_no_sense_are_named(settings: dict[str, object], message: str) -> None:
+    with pytest.raises(ConfigError, match=message):
         NodeConfig(name="n", directory=Path("x"), **settings)  # type: ignore[arg-type]
 
 
-def test_networks_come_from_the_pools_that_the_node_was_told() -> None:
+def test_networks_come_from_the_pools_in_the_settings() -> None:
     async def scenario(world: World) -> None:
         controller = world.agent("node-1").controller
         for number in range(3):
@@ -106,7 +106,7 @@ def test_networks_come_from_the_pools_that_the_node_was_told() -> None:
     )
 
 
-def test_without_settings_no_pools_are_told() -> None:
+def test_without_settings_no_pools_are_reported() -> None:
     async def scenario(world: World) -> None:
         info = json.loads((await world.request("node-1", "GET", "/info")).body)
         assert "DefaultAddressPools" not in info

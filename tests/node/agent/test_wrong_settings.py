@@ -91,7 +91,7 @@ def test_a_file_that_has_no_settings(tmp_path: Path, text: str, said: str) -> No
     assert line.startswith(said)
 
 
-def test_everything_that_is_wrong_is_told_at_once_as_it_was_written(tmp_path: Path) -> None:
+def test_everything_that_is_wrong_is_reported_at_once_as_it_was_written(tmp_path: Path) -> None:
     variables = {"SHOAL_NODE_LEASE_S": "soon", "SHOAL_NODE_LAN_ADRESS": "10.0.0.1/8"}
     said = refused(tmp_path, {"role": "king"}, variables, "--cable-port", "zero", "--contol-port=1")
     assert said == [

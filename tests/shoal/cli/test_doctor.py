@@ -85,16 +85,16 @@ def test_the_remedy_is_that_of_the_distribution(machine, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("obstacle", "is_wsl", "words"),
+    ("reason", "is_wsl", "words"),
     [
         ("libnftables.so.1: cannot open shared object file", True, "sudo apt install nftables"),
         ("Error: Could not process rule", True, "WSL 2 lacks CONFIG_NFT_FWD_NETDEV (Error: Could not"),
         ("Error: Could not process rule", False, "slower: Error: Could not process rule"),
     ],
 )
-def test_it_says_why_traffic_is_slow(monkeypatch, obstacle, is_wsl, words):
+def test_it_says_why_traffic_is_slow(monkeypatch, reason, is_wsl, words):
     monkeypatch.setattr(System, "current", lambda: System("ubuntu", "noble", is_wsl=is_wsl))
-    monkeypatch.setattr(doctor.fast_path, "try_out", lambda folder: obstacle)
+    monkeypatch.setattr(doctor.fast_path, "try_out", lambda folder: reason)
     assert words in doctor.CHECKS["traffic"]().text
 
 

@@ -63,8 +63,8 @@ def test_no_color_is_obeyed(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_key_of_a_scenario_cannot_write_to_the_terminal(tmp_path: Path) -> None:
     (tmp_path / "x.yaml").write_text('title: x\n"\\e]0;owned\\a\\u202e": 1\n')
     command = [sys.executable, "-m", "shoal", "scenario", "check", str(tmp_path / "x.yaml")]
-    told = subprocess.run(command, capture_output=True, text=True).stderr
-    assert r'"\u001b]0;owned\u0007\u202e" means nothing here' in told
+    errors = subprocess.run(command, capture_output=True, text=True).stderr
+    assert r'"\u001b]0;owned\u0007\u202e" means nothing here' in errors
 
 
 def test_everybody_prints_by_the_guarded_way() -> None:

@@ -94,7 +94,7 @@ def test_facts_for_programs(here: Path) -> None:
         (GOOD + "  - {at: 3s, do: store-member-lost, for: 1s}\n", "shoal play"),
     ],
 )
-def test_what_cannot_be_played_is_told(here: Path, text: str | None, reason: str) -> None:
+def test_what_cannot_be_played_is_reported(here: Path, text: str | None, reason: str) -> None:
     if text is not None:
         (here / "x.yaml").write_text(text)
     result = run("x.yaml")
