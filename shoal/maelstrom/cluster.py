@@ -15,7 +15,7 @@ PREPARATION_S_MAX = 10.0
 
 
 class Cluster:
-    """See the module. It implements Victims (faults.py)."""
+    """Starts, kills and freezes the programs of all nodes."""
 
     def __init__(
         self,
@@ -38,7 +38,7 @@ class Cluster:
 
     @property
     def names(self) -> Sequence[str]:
-        """See Victims."""
+        """The names of all nodes."""
         return tuple(self._nodes)
 
     async def start(self) -> None:
@@ -48,22 +48,22 @@ class Cluster:
         await asyncio.gather(*(self._prepare(node) for node in self._nodes.values()))
 
     async def crash(self, name: str) -> None:
-        """See Victims."""
+        """Kill the program of a node."""
         await self._nodes[name].crash()
 
     async def restart(self, name: str) -> None:
-        """See Victims. Raises NoStart, Failure."""
+        """Start a crashed node. Raises NoStart, Failure."""
         node = self._nodes[name]
         await self._start(node)
         await self._greet(node)
         await self._prepare(node)
 
     async def pause(self, name: str) -> None:
-        """See Victims."""
+        """Freeze a node."""
         await self._nodes[name].pause()
 
     async def resume(self, name: str) -> None:
-        """See Victims."""
+        """Let a frozen node continue."""
         await self._nodes[name].resume()
 
     async def close(self) -> None:

@@ -9,7 +9,7 @@ import random
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
-from typing import Literal
+from typing import Literal, Protocol
 
 from shoal.maelstrom.messages import Message, is_client
 from shoal.node.interfaces import Clock
@@ -28,6 +28,19 @@ REPEATED_MESSAGES_MAX = 1_000
 Distribution = Literal["constant", "uniform", "exponential"]
 Link = tuple[str, str]
 """From whom, to whom."""
+
+
+class Wires(Protocol):
+    """Where faults act on the messages between nodes: a Network, or the packets between containers."""
+
+    async def cut(self, links: frozenset[Link]) -> None:
+        """Drop what is sent over these links, and nothing else."""
+
+    async def lose(self, part: float) -> None:
+        """Drop this fraction of the messages, from 0 to 1."""
+
+    async def duplicate(self, part: float) -> None:
+        """Deliver this fraction of the messages twice, from 0 to 1."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +69,7 @@ def busiest(nodes: int, rate: float) -> int:
 
 
 class Network:
-    """The network of one run. It is Wires (faults.py).
+    """The network of one run. It implements Wires.
 
     It calls ``flooded`` with a sentence when the nodes send too much, and carries nothing from then on.
     """
@@ -108,7 +121,7 @@ class Network:
         self._receivers.pop(name, None)
 
     async def cut(self, links: frozenset[Link]) -> None:
-        """See Wires (faults.py)."""
+        """See Wires."""
         self.cuts = links
 
     async def lose(self, part: float) -> None:

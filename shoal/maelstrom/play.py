@@ -22,9 +22,9 @@ from shoal.judge.history import History
 from shoal.judge.verdict import Finding, MaelstromKind, Verdict
 from shoal.maelstrom.clients import Clients
 from shoal.maelstrom.cluster import Cluster
-from shoal.maelstrom.faults import Faults, Wires
+from shoal.maelstrom.faults import RandomFaults
 from shoal.maelstrom.messages import Message
-from shoal.maelstrom.network import Network, busiest
+from shoal.maelstrom.network import Network, Wires, busiest
 from shoal.maelstrom.node import Failure, Node
 from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.programs.jails import Jails
@@ -38,7 +38,6 @@ from shoal.maelstrom.result import (
     REAL,
     VIRTUAL,
     Change,
-    ChangeKind,
     Result,
     figures_of,
     measures_of,
@@ -175,7 +174,7 @@ def _place(choice: Choice, jails: Jails | None) -> Place:
         return Place(ClockFromZero(), RealTimeLauncher(execute), choice.real_command, REAL)
     clock = VirtualClock(loop)
     if choice.language == "python":
-        assert jails is not None, "the warm Python makes a jail for each of its forks"
+        assert jails is not None, "the fork server makes a jail for each of its forks"
         return Place(clock, PythonLauncher(clock, jails), choice.command, VIRTUAL)
     limits = Limits() if jails is None else jails.limits
     launcher = TurnLauncher(clock, choice.interpreter, execute, limits.timeout_s)
@@ -266,14 +265,20 @@ class Run:
             self._clients.sit_down(settings.options.nodes, settings.options.concurrency)
             until = self._clock.now() + settings.time_limit_s
             wires = self._place.wires or self._network
-            faults = Faults(wires, cluster, self._clock, self._chance("faults"), self._tell)
-            script = Script(self._network, wires, cluster, self._clock, self._clients.new, self._tell)
+            faults = RandomFaults(
+                cluster.names, self._chance("faults"), self._clock.now, settings.fault_interval_s, until
+            )
+            # Two of them: a script's `start` and its default nodes concern only its own faults.
+            script, nemesis = (
+                Script(self._network, wires, cluster, self._clock, self._clients.new, self._changes)
+                for _ in range(2)
+            )
             parts = (
                 self._clients.ask(workload, settings.rate, until, self._scope),
-                *(faults.run(kind, settings.fault_interval_s, until) for kind in settings.faults),
+                *(nemesis.apply(faults.draw(kind)) for kind in settings.faults),
                 script.play(settings.script),
             )
-            await asyncio.gather(*(self._scope.start(self._told(part), "part") for part in parts))
+            await asyncio.gather(*(self._scope.start(self._run_part(part), "part") for part in parts))
             if workload.has_last_requests and (settings.time_limit_s or not settings.script):
                 await self._clock.sleep(REST_S)
                 return await self._clients.ask_last(workload)
@@ -281,7 +286,7 @@ class Run:
             self._fail(str(failure))
         return []
 
-    async def _told(self, part: Awaitable[None]) -> None:
+    async def _run_part(self, part: Awaitable[None]) -> None:
         """Do one part of the run. What a program does wrong ends the whole."""
         try:
             await part
@@ -303,9 +308,6 @@ class Run:
 
     def _chance(self, part: str) -> random.Random:
         return random.Random(f"{self._seed}/{part}")
-
-    def _tell(self, text: str, kind: ChangeKind = "network", node: str = "") -> None:
-        self._changes.append(Change(self._clock.now(), text, kind, node))
 
     def _fail(self, sentence: str, kind: MaelstromKind = BROKEN) -> None:
         now = self._clock.now()

@@ -1,17 +1,18 @@
-"""Does the steps of a script (steps.py). Random faults find a mistake now and then; a script, each time."""
+"""Applies steps (steps.py): those of a lab's script, and the random faults that faults.py draws."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
 import msgspec
 
 from shoal.maelstrom import steps
 from shoal.maelstrom.client import Client
-from shoal.maelstrom.faults import Tell, Victims, Wires
-from shoal.maelstrom.network import Link, Network
+from shoal.maelstrom.cluster import Cluster
+from shoal.maelstrom.network import Link, Network, Wires
 from shoal.maelstrom.questions import Questions, Unexpected
+from shoal.maelstrom.result import Change, ChangeKind
 from shoal.node.interfaces import Clock
 from shoal.node.tasks import TaskScope
 
@@ -24,27 +25,27 @@ def step_name(number: int) -> str:
 
 
 class Script:
-    """``new_client`` makes a client, with the given name or a new one. ``tell`` gets each fault."""
+    """``new_client`` makes a client, with the given name or a new one. ``changes`` gets each fault."""
 
     def __init__(
         self,
         network: Network,
         wires: Wires,
-        victims: Victims,
+        cluster: Cluster,
         clock: Clock,
         new_client: Callable[[str], Client],
-        tell: Tell,
+        changes: list[Change],
     ) -> None:
         self._network = network
         self._wires = wires
-        self._victims = victims
+        self._cluster = cluster
         self._clock = clock
         self._questions = Questions(clock, new_client)
-        self._tell = tell
-        self._names = {name: [name] for name in victims.names}
+        self._changes = changes
+        self._names = {name: [name] for name in cluster.names}
         self._killed: dict[str, None] = {}
         self._frozen: dict[str, None] = {}
-        self._cuts: frozenset[Link] = frozenset()
+        self._cuts: dict[str, frozenset[Link]] = {}
         self._errors: list[BaseException] = []
         """Of the steps and of the requests in the background, the earliest first."""
         self._background = TaskScope(lambda _, error: self._errors.append(error))
@@ -59,7 +60,7 @@ class Script:
                     await self._do(number, step)
                 except Unexpected as unexpected:
                     if isinstance(step, steps.Question) and step.or_end:
-                        self._tell(f"the script ends before its case: {unexpected}", "note")
+                        self._log(f"the script ends before its case: {unexpected}", "note")
                         break
                     self._errors.append(_of_step(number, unexpected))
                 if self._errors:
@@ -69,7 +70,12 @@ class Script:
         if self._errors:
             raise self._errors[0]
 
-    async def _do(self, number: int, step: steps.AnyStep) -> None:
+    async def apply(self, faults: Iterable[steps.DrawnStep]) -> None:
+        """Apply random faults, one after the other. Raises Failure."""
+        for number, step in enumerate(faults, 1):
+            await self._do(number, step)
+
+    async def _do(self, number: int, step: steps.AnyStep | steps.DrawnStep) -> None:
         match step:
             case steps.Wait():
                 await self._clock.sleep(step.lasts)
@@ -80,11 +86,11 @@ class Script:
                 await self._questions.ask(self._with_source(step), self._chosen(step.nodes))
             case steps.Find():
                 await self._find(step)
-            case steps.Kill() | steps.Start() | steps.Pause():
+            case steps.Kill() | steps.Start() | steps.Pause() | steps.Resume():
                 await self._change_nodes(step)
             case steps.Repeat():
                 senders = self._chosen(step.nodes)
-                self._tell(f"the old messages of {', '.join(senders)} arrive once more")
+                self._log(f"the old messages of {', '.join(senders)} arrive once more")
                 await self._network.repeat(senders)
             case _:
                 await self._change_network(step)
@@ -92,7 +98,7 @@ class Script:
     def _chosen(self, names: Sequence[str]) -> list[str]:
         if names:
             return [node for name in names for node in self._names[name]]
-        return [node for node in self._victims.names if node not in self._killed and node not in self._frozen]
+        return [node for node in self._cluster.names if node not in self._killed and node not in self._frozen]
 
     # -- questions --------------------------------------------------------------------------------
 
@@ -114,56 +120,64 @@ class Script:
         asked = self._chosen(step.nodes)
         found = await self._questions.find(step, asked)
         self._names[step.name] = [found]
-        self._names[f"not-{step.name}"] = [node for node in self._victims.names if node != found]
+        self._names[f"not-{step.name}"] = [node for node in self._cluster.names if node != found]
         rest, groups = [node for node in asked if node != found], len(step.others)
         for at, name in enumerate(step.others):
             self._names[name] = rest[at * len(rest) // groups : (at + 1) * len(rest) // groups]
 
     # -- faults -----------------------------------------------------------------------------------
 
-    async def _change_nodes(self, step: steps.Kill | steps.Start | steps.Pause) -> None:
+    async def _change_nodes(self, step: steps.Kill | steps.Start | steps.Pause | steps.Resume) -> None:
         is_start = isinstance(step, steps.Start)
         for node in list(self._killed) if is_start and not step.nodes else self._chosen(step.nodes):
             if not is_start and node in self._killed:
                 continue
             if isinstance(step, steps.Kill):
-                self._tell(f"{node} crashes", "crash", node)
+                self._log(f"{node} crashes", "crash", node)
                 self._killed[node] = None
                 self._frozen.pop(node, None)
-                await self._victims.crash(node)
+                await self._cluster.crash(node)
             elif isinstance(step, steps.Pause):
-                self._tell(f"{node} freezes", "pause", node)
+                self._log(f"{node} freezes", "pause", node)
                 self._frozen[node] = None
-                await self._victims.pause(node)
+                await self._cluster.pause(node)
+            elif isinstance(step, steps.Resume):
+                self._log(f"{node} continues", "resume", node)
+                del self._frozen[node]
+                await self._cluster.resume(node)
             elif node in self._killed:
-                self._tell(f"{node} starts again", "start", node)
+                self._log(f"{node} starts again", "start", node)
                 del self._killed[node]
-                await self._victims.restart(node)
+                await self._cluster.restart(node)
 
     async def _change_network(
-        self, step: steps.Partition | steps.Loss | steps.Duplicate | steps.Heal
+        self, step: steps.Partition | steps.Cut | steps.Loss | steps.Duplicate | steps.Heal
     ) -> None:
         match step:
             case steps.Partition():
                 await self._partition(step)
+            case steps.Cut():
+                await self._cut(step.name, step.links, step.text)
             case steps.Loss():
                 await self._wires.lose(step.rate)
-                self._tell(f"{step.rate:.0%} of the messages are lost")
+                text = f"{step.rate:.0%} of the messages are lost"
+                self._log(text if step.rate else "no message is lost any more")
             case steps.Duplicate():
                 await self._wires.duplicate(step.rate)
-                self._tell(f"{step.rate:.0%} of the messages arrive twice")
+                text = f"{step.rate:.0%} of the messages arrive twice"
+                self._log(text if step.rate else "no message arrives twice any more")
             case steps.Heal():
-                self._cuts, self._network.typed_cuts = frozenset(), frozenset()
-                await self._wires.cut(self._cuts)
+                self._cuts, self._network.typed_cuts = {}, frozenset()
+                await self._wires.cut(frozenset())
                 await self._wires.lose(0.0)
                 await self._wires.duplicate(0.0)
                 while self._frozen:
-                    await self._victims.resume(self._frozen.popitem()[0])
-                self._tell("all is healed", "heal")
+                    await self._cluster.resume(self._frozen.popitem()[0])
+                self._log("all is healed", "heal")
 
     async def _partition(self, step: steps.Partition) -> None:
         some = self._chosen(step.nodes)
-        others = [node for node in self._chosen(step.to or self._victims.names) if node not in some]
+        others = [node for node in self._chosen(step.to or self._cluster.names) if node not in some]
         links = {(one, other) for one in some for other in others}
         if not links:
             return  # a group of `find` can be empty
@@ -172,11 +186,17 @@ class Script:
         text = f"cut {', '.join(some)} {'--x-->' if step.one_way else '|'} {', '.join(others)}"
         if step.type:
             self._network.typed_cuts |= {(link, step.type) for link in links}
-            self._tell(f"{text}, for {step.type}")
+            self._log(f"{text}, for {step.type}")
         else:
-            self._cuts |= links
-            await self._wires.cut(self._cuts)
-            self._tell(text)
+            await self._cut("", self._cuts.get("", frozenset()) | links, text)
+
+    async def _cut(self, name: str, links: frozenset[Link], text: str) -> None:
+        self._cuts[name] = links
+        await self._wires.cut(frozenset().union(*self._cuts.values()))
+        self._log(text)
+
+    def _log(self, text: str, kind: ChangeKind = "network", node: str = "") -> None:
+        self._changes.append(Change(self._clock.now(), text, kind, node))
 
 
 def _of_step(number: int, unexpected: Unexpected) -> Unexpected:

@@ -9,8 +9,6 @@ from shoal.maelstrom.steps import AnyStep
 from shoal.maelstrom.workloads.workload import Options
 
 NODES_MAX = 100
-CLIENTS_MAX = 1_000
-TIME_LIMIT_S_MAX = 86_400
 REST_S = 10.0
 """After the last fault, before the last reads."""
 

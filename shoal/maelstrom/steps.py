@@ -9,6 +9,7 @@ from typing import Annotated, Any
 
 import msgspec
 
+from shoal.maelstrom.network import Link
 from shoal.scenario.containers import Seconds, Struct, seconds
 
 Rate = Annotated[float, msgspec.Meta(ge=0, le=1)]
@@ -126,4 +127,19 @@ class Pause(NodeStep, tag="pause", frozen=True, kw_only=True):
     """Programs are frozen until `heal`."""
 
 
+class Resume(NodeStep, frozen=True, kw_only=True):
+    """These frozen programs continue."""
+
+
+class Cut(Step, frozen=True, kw_only=True):
+    """These links drop all messages, in place of those of the last cut with this name."""
+
+    name: str
+    links: frozenset[Link]
+    text: str
+
+
 AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Repeat | Heal | Kill | Start | Pause
+"""What a lab's file can contain."""
+DrawnStep = Wait | Cut | Loss | Duplicate | Kill | Start | Pause | Resume
+"""What faults.py draws."""

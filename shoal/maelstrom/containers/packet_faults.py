@@ -18,7 +18,7 @@ MESSAGES = (IpProtocol.UDP, IpProtocol.TCP)
 
 
 class PacketFaults:
-    """It is Wires (faults.py). Every method raises ClusterError."""
+    """Implements Wires (network.py) with faults of a live cluster. Every method raises ClusterError."""
 
     def __init__(self, testbed: LiveTestbed, hosts: Mapping[str, str]) -> None:
         """``hosts`` has the host of each node."""
