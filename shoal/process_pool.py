@@ -15,7 +15,7 @@ from concurrent.futures import Executor, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from functools import partial
-from itertools import chain, islice
+from itertools import chain, cycle, islice
 from multiprocessing.queues import SimpleQueue
 from typing import TypeVar
 
@@ -38,20 +38,19 @@ def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: 
     Without ``processes``, each processor has one. Who needs no more outcomes closes the iterator.
     Raises Failed if one of them is killed.
     """
-    processors = sorted(os.sched_getaffinity(0))
     later = iter(seeds)
-    first = list(islice(later, processes or len(processors)))
+    first = list(islice(later, processes or len(processors_for())))
     workers = max(1, len(first))
     context = multiprocessing.get_context("spawn")
     with safe_imports():
         free: SimpleQueue[int] = context.SimpleQueue()
-        pool = ProcessPoolExecutor(workers, context, initializer=_stay_on_one, initargs=(free,))
+        pool = ProcessPoolExecutor(workers, context, initializer=_start_worker, initargs=(free,))
         try:
             for _ in range(workers):
                 pool.submit(int)  # a pool starts a process only for work
         finally:
-            for number in range(workers):  # only now can they become idle
-                free.put(processors[number % len(processors)])
+            for processor in processors_for(workers):  # only now can they become idle
+                free.put(processor)
     try:
         yield from _in_order(pool, play, chain(first, later), workers * AHEAD)
     except BrokenProcessPool:
@@ -66,8 +65,14 @@ def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: 
 def play_seeds_on(
     machines: Executor, play: Callable[[int], Outcome], seeds: Iterable[int]
 ) -> Iterator[Outcome]:
-    """Do the same on other machines (machines.py)."""
+    """Do the same on other machines (dask_pool.py)."""
     return _in_order(machines, partial(_alone, play), seeds, AHEAD_ELSEWHERE)
+
+
+def processors_for(workers: int = 0) -> list[int]:
+    """Return the processor of each worker, round robin. By default there is one worker for each."""
+    allowed = sorted(os.sched_getaffinity(0))
+    return list(islice(cycle(allowed), workers or len(allowed)))
 
 
 def _in_order(
@@ -87,8 +92,8 @@ def _alone(play: Callable[[int], Outcome], seed: int) -> Outcome:
         return play(seed)
 
 
-def _stay_on_one(free: SimpleQueue[int]) -> None:
-    """Keep this process, and those that it starts, on one processor."""
+def _start_worker(free: SimpleQueue[int]) -> None:
+    """Pin this process, and those that it starts, to one processor."""
     end_with_parent()
     os.sched_setaffinity(0, {free.get()})
 

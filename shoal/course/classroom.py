@@ -6,7 +6,6 @@ GRADES/STUDENT/index.html, results.json, junit.xml, grade.json      for each stu
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Mapping
 from concurrent.futures import Executor, ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
@@ -26,6 +25,7 @@ from shoal.course.lab import LabError
 from shoal.course.load import LabFile
 from shoal.course.students import STUDENT, is_same_name, seed_of, student_file
 from shoal.course.submissions import Unreadable, read_files
+from shoal.process_pool import processors_for
 
 GRADE = "grade.json"
 REMOTE_JOBS = 128
@@ -53,11 +53,10 @@ class Classroom:
 
         ``jobs`` submissions are graded at a time; by default, one on each processor.
         """
-        processors = sorted(os.sched_getaffinity(0))
-        count = jobs or (REMOTE_JOBS if machines else len(processors))
+        processors = processors_for(jobs or (REMOTE_JOBS if machines else 0))
         free: SimpleQueue[int] = SimpleQueue()
-        for number in range(count):
-            free.put(processors[number % len(processors)])
+        for processor in processors:
+            free.put(processor)
         stop = Event()
 
         def one(name: str) -> tuple[str, Grade, bool]:
@@ -85,7 +84,7 @@ class Classroom:
             except stored_formats.UnknownFormat as error:
                 raise LabError(str(error)) from None
         self.out.mkdir(mode=0o700, parents=True, exist_ok=True)
-        threads = ThreadPoolExecutor(count)
+        threads = ThreadPoolExecutor(len(processors))
         try:
             for done in as_completed([threads.submit(one, name) for name in submissions]):
                 yield done.result()

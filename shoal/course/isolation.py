@@ -45,7 +45,7 @@ def grade_apart(job: Job, processor: int | None = None, stop: Event | None = Non
     Raises KeyboardInterrupt after Ctrl-C, and as soon as ``stop`` is set.
     """
     multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may have no children
-    context = _warm_python()
+    context = _fork_server()
     ours, theirs = context.Pipe(duplex=False)
     limit_s = TIME_LIMITS * job.time_limit_s * len(job.seeds)
     with ours, tempfile.TemporaryDirectory(prefix="shoal-") as place:
@@ -78,7 +78,7 @@ def grade_apart(job: Job, processor: int | None = None, stop: Event | None = Non
 
 
 @functools.cache
-def _warm_python() -> ForkServerContext:
+def _fork_server() -> ForkServerContext:
     """Start the process of which each judge is a copy."""
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload([__name__])
