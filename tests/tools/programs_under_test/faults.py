@@ -2,22 +2,27 @@
 
 Each seed has its own kinds of faults, its own pace and its own lengths. Many bugs need a certain rhythm, and
 a fixed one would never show them (Groce and others, "Swarm Testing", 2012).
+
+The `chaos` of scenarios lacks what these programs need: clocks at another speed, and cuts between two hosts.
 """
 
 from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
-
-from shoal import Refused, Swarm
+from typing import Any
 
 GAPS_S = (0.5, 1.0, 2.5)
 """Mean times from one fault to the next."""
 LENGTHS_S = (0.3, 1.0, 4.0)
 """Mean times that a fault lasts."""
+SKEWS = (
+    (0.5, 0, "runs at half speed"),
+    (2.0, 0, "runs at double speed"),
+    (1.0, 100, "is 100 s ahead"),
+    (1.0, -100, "is 100 s behind"),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,124 +35,94 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """Something that happens to a member at a time, in seconds since the clients began."""
+    """A step for Swarm.do, and its time in seconds since the clients began."""
 
     at: float
     text: str
-    begin: Callable[[Swarm], object]
+    action: str
+    options: dict[str, Any]
 
 
-Kind = Callable[[random.Random, Sequence[Member], float, float], Iterator[Fault]]
-"""Yields the faults of one kind, for the first of the members, at a time, for so many seconds."""
+@dataclass(frozen=True, slots=True)
+class Slot:
+    """When a fault comes, how long it lasts, and whom it hits."""
+
+    at: float
+    length: float
+    member: Member
+    other: Member
+    hosts: Sequence[str]
+
+    def fault(self, text: str, action: str, *, times: int = 1, **options: Any) -> Fault:
+        """Return a fault that ends by itself, after ``times`` lengths."""
+        seconds = times * self.length
+        return Fault(self.at, f"{text} for {seconds:.1f} s", action, {**options, "seconds": seconds})
 
 
-def cut(chance: random.Random, members: Sequence[Member], at: float, length: float) -> Iterator[Fault]:
+Kind = Callable[[random.Random, Slot], Iterator[Fault]]
+
+
+def cut(rng: random.Random, slot: Slot) -> Iterator[Fault]:
     """Cut a member's host off from all others, or from one; sometimes only what it sends is lost."""
-    member, other = members[:2]
-    is_alone, one_way = chance.random() < 0.5, chance.random() < 0.3
+    is_alone, one_way = rng.random() < 0.5, rng.random() < 0.3
+    name, host = slot.member.name, slot.member.host
     way = "does not reach" if one_way else "is cut off from"
-    yield Fault(
-        at,
-        f"{member.name} {way} {'all others' if is_alone else other.name} for {length:.1f} s",
-        lambda swarm: swarm.do(
-            "partition",
-            groups=[
-                [member.host],
-                [host for host in swarm.hosts if host != member.host] if is_alone else [other.host],
-            ],
-            one_way=one_way,
-            planes=["data"],
-            seconds=length,
-        ),
-    )
+    others = [one for one in slot.hosts if one != host] if is_alone else [slot.other.host]
+    text = f"{name} {way} {'all others' if is_alone else slot.other.name}"
+    yield slot.fault(text, "partition", groups=[[host], others], one_way=one_way, planes=["data"])
 
 
-def crash(chance: random.Random, members: Sequence[Member], at: float, length: float) -> Iterator[Fault]:
+def crash(rng: random.Random, slot: Slot) -> Iterator[Fault]:
     """Kill a member's program. It starts again later, with its files."""
-    member = members[0]
-    yield Fault(at, f"{member.name} crashes", lambda swarm: _try(swarm.containers[member.name].kill))
-    yield Fault(
-        at + length, f"{member.name} starts again", lambda swarm: _try(swarm.containers[member.name].start)
-    )
+    name = slot.member.name
+    yield Fault(slot.at, f"{name} crashes", "kill", {"container": name})
+    yield Fault(slot.at + slot.length, f"{name} starts again", "start", {"container": name})
 
 
-def fail(chance: random.Random, members: Sequence[Member], at: float, length: float) -> Iterator[Fault]:
+def fail(rng: random.Random, slot: Slot) -> Iterator[Fault]:
     """Cut the power of a member's host. What was not synced is lost."""
-    member = members[0]
-    yield Fault(at, f"the power of {member.name} fails", lambda swarm: _try(partial(swarm.kill, member.host)))
-    yield Fault(
-        at + length, f"{member.name} has power again", lambda swarm: _try(partial(swarm.start, member.host))
-    )
+    name, host = slot.member.name, slot.member.host
+    yield Fault(slot.at, f"the power of {name} fails", "kill", {"node": host})
+    yield Fault(slot.at + slot.length, f"{name} has power again", "start", {"node": host})
 
 
-def freeze(chance: random.Random, members: Sequence[Member], at: float, length: float) -> Iterator[Fault]:
+def freeze(rng: random.Random, slot: Slot) -> Iterator[Fault]:
     """Stop a member's program for a while, as a long garbage collection does."""
-    name = members[0].name
-    yield Fault(
-        at,
-        f"{name} stands still for {length:.1f} s",
-        lambda swarm: _try(partial(swarm.containers[name].pause, seconds=length)),
-    )
+    yield slot.fault(f"{slot.member.name} stands still", "pause", container=slot.member.name)
 
 
-def skew(chance: random.Random, members: Sequence[Member], at: float, length: float) -> Iterator[Fault]:
+def skew(rng: random.Random, slot: Slot) -> Iterator[Fault]:
     """Let the clock of a member's host run too fast or too slowly, or be ahead."""
-    member = members[0]
-    rate, offset, text = chance.choice(
-        (
-            (0.5, 0, "runs at half speed"),
-            (2.0, 0, "runs at double speed"),
-            (1.0, 100, "is 100 s ahead"),
-            (1.0, -100, "is 100 s behind"),
-        )
-    )
-    yield Fault(
-        at,
-        f"the clock of {member.name} {text} for {3 * length:.1f} s",
-        lambda swarm: swarm.do("clock-skew", on=[member.host], rate=rate, offset=offset, seconds=3 * length),
-    )
+    rate, offset, how = rng.choice(SKEWS)
+    text = f"the clock of {slot.member.name} {how}"
+    yield slot.fault(text, "clock-skew", times=3, on=[slot.member.host], rate=rate, offset=offset)
 
 
-def slow(chance: random.Random, members: Sequence[Member], at: float, length: float) -> Iterator[Fault]:
+def slow(rng: random.Random, slot: Slot) -> Iterator[Fault]:
     """Let all packets of a member's host be late, by different times."""
-    member = members[0]
-    delay = chance.choice((0.05, 0.3, 1.0))
-    yield Fault(
-        at,
-        f"packets of {member.name} are {delay:g} s late for {length:.1f} s",
-        lambda swarm: swarm.do(
-            "delay", on=[member.host], delay=delay, jitter=delay / 2, planes=["data"], seconds=length
-        ),
-    )
+    delay = rng.choice((0.05, 0.3, 1.0))
+    text = f"packets of {slot.member.name} are {delay:g} s late"
+    yield slot.fault(text, "delay", on=[slot.member.host], delay=delay, jitter=delay / 2, planes=["data"])
 
 
-def lose(chance: random.Random, members: Sequence[Member], at: float, length: float) -> Iterator[Fault]:
+def lose(rng: random.Random, slot: Slot) -> Iterator[Fault]:
     """Lose a part of the packets of a member's host."""
-    member = members[0]
-    rate = chance.choice((0.05, 0.3))
-    yield Fault(
-        at,
-        f"{member.name} loses {rate:.0%} of its packets for {length:.1f} s",
-        lambda swarm: swarm.do("loss", on=[member.host], rate=rate, planes=["data"], seconds=length),
-    )
+    rate = rng.choice((0.05, 0.3))
+    text = f"{slot.member.name} loses {rate:.0%} of its packets"
+    yield slot.fault(text, "loss", on=[slot.member.host], rate=rate, planes=["data"])
 
 
 def draw(
-    chance: random.Random, members: Sequence[Member], kinds: Sequence[Kind], seconds: float
+    rng: random.Random, members: Sequence[Member], hosts: Sequence[str], kinds: Sequence[Kind], seconds: float
 ) -> list[Fault]:
     """Return the faults of one run, in the order of their times. All end within some seconds after it."""
-    chosen = chance.sample(kinds, chance.randint(1, len(kinds)))
-    gap, length = chance.choice(GAPS_S), chance.choice(LENGTHS_S)
+    chosen = rng.sample(kinds, rng.randint(1, len(kinds)))
+    gap, length = rng.choice(GAPS_S), rng.choice(LENGTHS_S)
     faults: list[Fault] = []
-    at = chance.expovariate(1 / gap)
+    at = rng.expovariate(1 / gap)
     while at < seconds:
-        lasts = min(chance.expovariate(1 / length) + 0.05, 3 * length)
-        faults += chance.choice(chosen)(chance, chance.sample(members, len(members)), at, lasts)
-        at += chance.expovariate(1 / gap)
+        lasts = min(rng.expovariate(1 / length) + 0.05, 3 * length)
+        kind, (member, other, *_) = rng.choice(chosen), rng.sample(members, len(members))
+        faults += kind(rng, Slot(at, lasts, member, other, hosts))
+        at += rng.expovariate(1 / gap)
     return sorted(faults, key=lambda fault: fault.at)
-
-
-def _try(change: Callable[[], object]) -> None:
-    """Change a container. What is impossible now, such as to kill one that is down, is left out."""
-    with suppress(Refused):
-        change()

@@ -73,16 +73,20 @@ def play(setup: Setup, seed: int, programs: Path = PROGRAMS) -> Run:
             place = {"on": member.host, "address": address, "restart": "always"}
             swarm.run(member.name, "python", *command, **place, **options)
         swarm.sleep(setup.begin_s)
-        wishes = str(setup.work_s), setup.requests, *names
+        arguments = str(setup.work_s), setup.requests, *names
         clients = [
-            swarm.run(name, "python", "client.py", name, *wishes, on=swarm.hosts[-1], **options)
+            swarm.run(name, "python", "client.py", name, *arguments, on=swarm.hosts[-1], **options)
             for name in [f"c{number}" for number in range(1, setup.clients + 1)]
         ]
         begin = swarm.now
-        faults = draw(swarm.random, members, setup.faults, setup.work_s)
+        faults = draw(swarm.random, members, swarm.hosts, setup.faults, setup.work_s)
         for fault in faults:
             swarm.sleep(max(0.0, begin + fault.at - swarm.now))
-            fault.begin(swarm)
+            try:
+                swarm.do(fault.action, **fault.options)
+            except shoal.Refused:
+                if fault.action not in ("kill", "start", "pause"):  # these can meet a member that is down
+                    raise
         swarm.sleep(max(0.0, begin + setup.work_s - swarm.now))
         for client in clients:
             client.wait(CALM_S_MAX)
