@@ -7,13 +7,14 @@ import errno
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from ...builder.dockerfile import Mistake
 from ...errors import InvalidParameter, NotFound
 from ...images.content import BuiltStep, Folder, Permissions, Selection
 from ...model.image import ImageFiles, Layer, digest_of
 from ..builtin_images.root_trees import RootTree
+from ..keeper.archives import RootSpec
+from ..keeper.layer_requests import LayerRequests
 from ..keeper_client.connection import KeeperError
 from .manifests import file_digest
 from .workspace import DISK_FULL, Workspace, file_in
@@ -59,8 +60,7 @@ class DiskBuildFiles:
         file.rename(file.parent / name).chmod(0o600)
         return str(file.parent), digest
 
-    async def _place(self, source: Folder | ImageFiles) -> dict[str, Any]:
-        """See enter in node/edge/keeper/archives.py."""
+    async def _place(self, source: Folder | ImageFiles) -> RootSpec:
         tree = RootTree((Path(source),), ()) if isinstance(source, str) else await self.tree(source)
         return {
             "directory": str(self.work.new_folder()),
@@ -75,13 +75,13 @@ class DiskBuildFiles:
         archive = f"{place['directory']}/selected"
         try:
             found = await self.work.ask(
-                "select_files", place=place, archive=archive, pattern=pattern, extracts=extracts
+                LayerRequests.select_files, root=place, archive=archive, pattern=pattern, extracts=extracts
             )
         except KeeperError as error:
             if error.number in (errno.ENOENT, errno.ENOTDIR):
                 raise NotFound(str(error)) from None
             raise _explained(error) from None
-        return Selection(archive, **found)
+        return Selection(archive, *found)
 
     async def copy(
         self,
@@ -105,8 +105,8 @@ class DiskBuildFiles:
         place = await self._place(onto)
         try:
             await self.work.ask(
-                "copy_files",
-                place=place,
+                LayerRequests.copy_files,
+                root=place,
                 sources=[one.archive for one in selections],
                 destination=destination,
                 owner=owner,

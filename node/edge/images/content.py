@@ -19,6 +19,7 @@ from ...model.image import ImageRecord, Layer
 from ...model.reference import DOCKER_HUB, Reference
 from ..builtin_images.root_trees import IMAGES_CACHE
 from ..keeper import user_ids
+from ..keeper.requests import FileRequests
 from ..oci.runtime import CrunRuntime
 from ..oci.seccomp import GO_ARCHITECTURES
 from . import archives, web
@@ -115,9 +116,7 @@ class DiskContent:
                     if identity.startswith("sha256:"):
                         size = self._store.read(identity).layer.size
                     else:
-                        size = (await (await self.runtime.keeper()).ask("measure", directory=str(folder)))[0][
-                            "bytes"
-                        ]
+                        size = await (await self.runtime.keeper()).ask(FileRequests.measure, str(folder))
                     found.append((Unused(identity, size, folder.stat().st_mtime), folder))
         return found
 

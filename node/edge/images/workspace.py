@@ -19,6 +19,9 @@ from shoal.linux import syscalls
 
 from ...errors import Failed, InvalidParameter
 from ...model.image import Layer
+from ..keeper.layer_requests import LayerRequests
+from ..keeper.messages import P, Request, T
+from ..keeper.requests import FileRequests
 from ..keeper_client.connection import KeeperClient, KeeperError
 from ..oci.streams import write_input
 from .compression import BYTES_MAX, PIECE_BYTES, compression_of, pieces_of
@@ -57,18 +60,18 @@ class Workspace:
         """Return a layer of the store, and hold it; None if it is not there."""
         return self.store.read(identity).layer if self.lock(self.store.folder("layer", identity)) else None
 
-    async def ask(self, what: str, **fields: Any) -> dict[str, Any]:
+    async def ask(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Ask the keeper, however long it takes. It goes on if this task is cancelled."""
-        return (await asyncio.shield(self._begin(what, (), **fields)))[0]
+        return (await asyncio.shield(self._begin(request, (), *args, **kwargs)))[0]
 
     def _begin(
-        self, what: str, files: Sequence[int], **fields: Any
-    ) -> asyncio.Task[tuple[dict[str, Any], list[int]]]:
-        request = asyncio.create_task(self._keeper.ask(what, files, timeout_s=None, **fields))
-        self._requests.add(request)
-        for file in files:
-            asyncio.get_running_loop().call_soon(os.close, file)  # by then, the request has a copy
-        return request
+        self, request: Request[T, P], fds: Sequence[int], /, *args: P.args, **kwargs: P.kwargs
+    ) -> asyncio.Task[tuple[T, list[int]]]:
+        task = asyncio.create_task(self._keeper.exchange(request, fds, None, *args, **kwargs))
+        self._requests.add(task)
+        for fd in fds:
+            asyncio.get_running_loop().call_soon(os.close, fd)  # by then, the request has a copy
+        return task
 
     async def spool(self, pieces: AsyncIterator[bytes]) -> Path:
         """Write a temporary file."""
@@ -85,7 +88,7 @@ class Workspace:
         os.set_blocking(write, False)
         with contextlib.suppress(PermissionError):  # the user has many large pipes
             fcntl.fcntl(write, syscalls.F_SETPIPE_SZ, PIECE_BYTES)
-        unpacking = self._begin("unpack_layer", [read], directory=str(folder), is_layer=is_layer)
+        unpacking = self._begin(LayerRequests.unpack_layer, [read], directory=str(folder), is_layer=is_layer)
         try:
             try:
                 async with contextlib.aclosing(pieces_of(archive, compression, digest.update)) as pieces:
@@ -95,12 +98,12 @@ class Workspace:
                 pass  # the answer says why
             finally:
                 os.close(write)
-            answer, _ = await asyncio.shield(unpacking)
+            size, _ = await asyncio.shield(unpacking)
         except (KeeperError, InvalidParameter) as error:
             if isinstance(error, KeeperError) and error.number in DISK_FULL:
                 raise
             raise InvalidParameter(f"{what} is refused: {error}") from None
-        return Layer(f"sha256:{digest.hexdigest()}", answer["bytes"])
+        return Layer(f"sha256:{digest.hexdigest()}", size)
 
     async def receive(self, pieces: AsyncIterator[bytes], what: str) -> Path:
         """Extract a tar archive that is no layer, and return its folder."""
@@ -138,8 +141,10 @@ class Workspace:
         if not (upper := directory / "upper").exists():
             return None
         blob = self.new_folder() / "blob"
-        packed = await self.ask("pack_layer", directory=str(upper), archive=str(blob), left_out=left_out)
-        return await self.add_layer(blob, "the new layer") if packed["files"] else None
+        packed = await self.ask(
+            LayerRequests.pack_layer, directory=str(upper), archive=str(blob), left_out=list(left_out)
+        )
+        return await self.add_layer(blob, "the new layer") if packed else None
 
     async def close(self) -> None:
         """Delete the temporary files, also those of hosts that were killed, and give up all locks."""
@@ -147,7 +152,7 @@ class Workspace:
             await asyncio.gather(*self._requests, return_exceptions=True)  # who asked has heard of errors
             for folder in list(self.store.root.glob("work-*")):
                 if self.lock(folder, is_exclusive=True) and not self._keeper.is_closed:
-                    await self._keeper.ask("delete", timeout_s=None, directory=str(folder))
+                    await self._keeper.exchange(FileRequests.delete, (), None, directory=str(folder))
         finally:
             for opened in self._locks.values():
                 os.close(opened)

@@ -11,11 +11,22 @@ import itertools
 import os
 import stat
 import sys
-from typing import IO, Any
+from typing import IO, Literal, TypedDict
 
 from shoal.linux import syscalls
 
 from . import files
+
+Change = Literal["changed", "added", "deleted"]
+
+
+class RootSpec(TypedDict):
+    """Says where the files of a container are: the arguments of ``enter``."""
+
+    directory: str
+    process: int
+    layers: list[str]
+    binds: list[tuple[str, str, bool]]
 
 
 def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str, str, bool]]) -> None:
@@ -69,22 +80,17 @@ def _open_place(root: int, path: str, *, is_folder: bool) -> int:
     return syscalls.open_in_root(root, path, syscalls.O_PATH)
 
 
-def describe(path: str) -> dict[str, Any]:
-    """What stat(2) says of a path; empty if it does not exist. A link is not followed."""
+def describe(path: str) -> tuple[str, int, int, float, str] | None:
+    """Return name, size, mode, mtime and link target of a path (lstat(2)); None if it does not exist."""
     try:
         found = os.lstat(path)
     except (FileNotFoundError, NotADirectoryError):
-        return {}
-    return {
-        "name": os.path.basename(path.rstrip("/")) or "/",
-        "size": found.st_size,
-        "mode": found.st_mode,
-        "modified_s": found.st_mtime,
-        "link_target": os.readlink(path) if stat.S_ISLNK(found.st_mode) else "",
-    }
+        return None
+    target = os.readlink(path) if stat.S_ISLNK(found.st_mode) else ""
+    return os.path.basename(path.rstrip("/")) or "/", found.st_size, found.st_mode, found.st_mtime, target
 
 
-def pack(path: str, archive: IO[bytes]) -> dict[str, Any]:
+def pack(path: str, archive: IO[bytes]) -> None:
     """Write a path with all that is in it as a tar archive, under its own name.
 
     The whole container is packed without what it mounts.
@@ -98,10 +104,9 @@ def pack(path: str, archive: IO[bytes]) -> dict[str, Any]:
         for each in itertools.chain([path], below):
             with contextlib.suppress(FileNotFoundError):  # it was removed meanwhile
                 tar.add(each, os.path.relpath(each, above), recursive=False)
-    return {}
 
 
-def unpack(path: str, archive: IO[bytes]) -> dict[str, Any]:
+def unpack(path: str, archive: IO[bytes]) -> None:
     """Extract a tar archive into a directory."""
     import tarfile
 
@@ -114,15 +119,14 @@ def unpack(path: str, archive: IO[bytes]) -> dict[str, Any]:
                 with contextlib.suppress(OSError):  # replace also a link or a pipe, but not what is mounted
                     os.unlink(os.path.join(path, entry.name))
             tar.extract(entry, path, numeric_owner=True)
-    return {}
 
 
-def differences(upper: str, layers: list[str]) -> dict[str, str]:
+def differences(upper: str, layers: list[str]) -> dict[str, Change]:
     """What a container has changed, by path: "added", "changed" or "deleted".
 
     ``upper`` is its own layer, ``layers`` are those of the image.
     """
-    found: dict[str, str] = {}
+    found: dict[str, Change] = {}
     copied: set[str] = set()
     for entry in files.walk(upper):
         path = entry.path.removeprefix(upper)

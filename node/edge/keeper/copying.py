@@ -14,7 +14,7 @@ import os
 import re
 import tarfile
 from collections.abc import Sequence
-from typing import IO, Any
+from typing import IO
 
 from . import files, layers
 
@@ -26,8 +26,8 @@ for _name in ("gzip", "bz2", "lzma"):  # tarfile would import them when that is 
         importlib.import_module(_name)
 
 
-def select(pattern: str, archive: IO[bytes], *, extracts: bool) -> dict[str, Any]:
-    """Pack the files that a pattern names, and the contents of its folders. See Selection."""
+def select(pattern: str, archive: IO[bytes], *, extracts: bool) -> tuple[str, int, bool]:
+    """Pack the files and folders that a pattern names; return digest, matches and is_file of a Selection."""
     pattern = os.path.normpath(f"/{pattern.lstrip('/')}")
     matches = sorted(glob.glob(pattern.replace("[^", "[!"), include_hidden=True))
     if not matches and (os.path.exists(pattern) or not glob.has_magic(pattern)):
@@ -50,7 +50,7 @@ def select(pattern: str, archive: IO[bytes], *, extracts: bool) -> dict[str, Any
             else:
                 layers.add(tar, path, os.path.basename(match))
                 is_file = len(matches) == 1
-    return {"digest": f"{_digest(archive)}{is_file}", "matches": len(matches), "is_file": is_file}
+    return f"{_digest(archive)}{is_file}", len(matches), is_file
 
 
 def _is_archive(path: str) -> bool:

@@ -29,7 +29,7 @@ Without this option, each container that ends would wait until the machine has w
 """
 
 
-def mount_root(directory: str, layers: list[str]) -> dict[str, Any]:
+def mount_root(directory: str, layers: list[str]) -> dict[str, str]:
     """Mount the layers, the top one first, at DIRECTORY/root; returns its users and groups.
 
     Changes go to DIRECTORY/upper.
@@ -63,7 +63,7 @@ def try_out(directory: str) -> None:
         shutil.rmtree(directory, ignore_errors=True)
 
 
-def read_users(directory: str) -> dict[str, Any]:
+def read_users(directory: str) -> dict[str, str]:
     """Read the files of a mounted container that say which users and groups it has."""
     return {name: read(f"{directory}/root", name) for name in USER_FILES}
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
-from typing import Any
 
 from . import archives
-from .programs import Answer, Programs
+from .archives import RootSpec
+from .messages import Reply
+from .programs import Programs
 
 # The methods import what they need: a keeper that runs only built-in images stays small.
 
@@ -17,54 +18,58 @@ class LayerRequests:
     def __init__(self, programs: Programs) -> None:
         self._programs = programs
 
-    def unpack_layer(self, answer: Answer, opened: list[int], directory: str, is_layer: bool) -> None:
+    def unpack_layer(self, reply: Reply[int], directory: str, is_layer: bool) -> None:
         """Extract what comes from a pipe into a new directory. Answers with the size of its files."""
         from . import layers
 
-        def work() -> dict[str, Any]:
+        def work() -> int:
             os.mkdir(directory)
             archives.confine(directory)
-            with os.fdopen(opened[0], "rb", layers.PIECE_BYTES) as pipe:
+            with os.fdopen(reply.received_fds[0], "rb", layers.PIECE_BYTES) as pipe:
                 return layers.unpack(pipe, is_layer=is_layer)
 
-        self._programs.fork(work, answer)
+        self._programs.fork(work, reply)
 
-    def pack_layer(
-        self, answer: Answer, _: list[int], directory: str, archive: str, left_out: list[str]
-    ) -> None:
+    def pack_layer(self, reply: Reply[int], directory: str, archive: str, left_out: list[str]) -> None:
         """Write what a container has changed into a file. Answers with the number of files."""
         from . import layers
 
-        def work() -> dict[str, Any]:
+        def work() -> int:
             with open(archive, "wb") as file:
                 archives.confine(directory)
                 return layers.pack(file, left_out)
 
-        self._programs.fork(work, answer)
+        self._programs.fork(work, reply)
 
     def select_files(
-        self, answer: Answer, _: list[int], place: dict[str, Any], archive: str, **wanted: Any
+        self, reply: Reply[tuple[str, int, bool]], root: RootSpec, archive: str, pattern: str, extracts: bool
     ) -> None:
         """Pack files of an image or folder. Answers with what it has found."""
         from . import copying
 
-        def work() -> dict[str, Any]:
+        def work() -> tuple[str, int, bool]:
             with open(archive, "w+b") as file:
-                archives.enter(**place)
-                return copying.select(archive=file, **wanted)
+                archives.enter(**root)
+                return copying.select(pattern, file, extracts=extracts)
 
-        self._programs.fork(work, answer)
+        self._programs.fork(work, reply)
 
     def copy_files(
-        self, answer: Answer, _: list[int], place: dict[str, Any], sources: list[str], **wanted: Any
+        self,
+        reply: Reply[None],
+        root: RootSpec,
+        sources: list[str],
+        destination: str,
+        owner: str,
+        mode: int | str | None,
+        is_file: bool,
     ) -> None:
         """Extract what select_files has packed onto an image."""
         from . import copying
 
-        def work() -> dict[str, Any]:
+        def work() -> None:
             opened = [open(source, "rb") for source in sources]  # noqa: SIM115 - this process ends
-            archives.enter(**place)
-            copying.copy(opened, **wanted)
-            return {}
+            archives.enter(**root)
+            copying.copy(opened, destination, owner, mode, is_file=is_file)
 
-        self._programs.fork(work, answer)
+        self._programs.fork(work, reply)

@@ -18,7 +18,7 @@ import shutil
 import stat
 import tarfile
 from collections.abc import Collection, Iterator
-from typing import IO, Any, cast
+from typing import IO, cast
 
 from . import files
 
@@ -104,7 +104,7 @@ def _relative(name: str) -> str:
     return path
 
 
-def unpack(pipe: IO[bytes], *, is_layer: bool) -> dict[str, Any]:
+def unpack(pipe: IO[bytes], *, is_layer: bool) -> int:
     """Extract an archive into the root directory; return the size of its files.
 
     Unless it is a layer, all files belong to root, and no name has a special meaning.
@@ -132,7 +132,7 @@ def unpack(pipe: IO[bytes], *, is_layer: bool) -> dict[str, Any]:
             os.utime(path, (modified_s, modified_s))
     while pipe.read(PIECE_BYTES):  # the zeros at its end belong to its digest
         pass
-    return {"bytes": size}
+    return size
 
 
 def create(tar: tarfile.TarFile, entry: tarfile.TarInfo, path: str, root: str) -> None:
@@ -174,7 +174,7 @@ def change_owner(path: str, uid: int, gid: int) -> None:
             raise
 
 
-def pack(archive: IO[bytes], left_out: Collection[str]) -> dict[str, Any]:
+def pack(archive: IO[bytes], left_out: Collection[str]) -> int:
     """Write the root directory, a layer, as an archive; return the number of its files."""
     paths = [
         path
@@ -192,7 +192,7 @@ def pack(archive: IO[bytes], left_out: Collection[str]) -> dict[str, Any]:
                 add(tar, path, path[1:])
                 if stat.S_ISDIR(found.st_mode) and _attribute(path, _OPAQUE_ATTRIBUTE) == b"y":
                     tar.addfile(tarfile.TarInfo(f"{path[1:]}/{OPAQUE}"))
-    return {"files": len(paths)}
+    return len(paths)
 
 
 def _is_filled(path: str, left_out: Collection[str]) -> bool:

@@ -12,6 +12,7 @@ import os
 import select
 import signal
 import socket
+from collections.abc import Sequence
 from typing import Any
 
 from shoal.linux import syscalls
@@ -37,7 +38,7 @@ class Keeper:
             ProgramRequests(networks, self._programs),
         )
 
-    def _send(self, message: dict[str, Any], opened: list[int]) -> None:
+    def _send(self, message: dict[str, Any], opened: Sequence[int]) -> None:
         try:
             messages.send(self._connection, message, opened)
         except OSError as error:
@@ -71,15 +72,15 @@ class Keeper:
         request, opened = messages.receive(self._connection)
         if request is None:
             return False
-        number, verb = request.pop("number"), request.pop("do")
+        number, verb = request["number"], request["do"]
 
-        def answer(result: dict[str, Any], files: list[int]) -> None:
+        def answer(result: dict[str, Any], fds: Sequence[int]) -> None:
             if number:  # else nobody waits
-                self._send({"number": number, **result}, files)
+                self._send({"number": number, **result}, fds)
 
         try:
             (handler,) = (getattr(part, verb) for part in self._requests if hasattr(part, verb))
-            handler(answer, opened, **request)
+            handler(messages.Reply(answer, opened), *request["args"], **request["kwargs"])
         except Exception as error:  # noqa: BLE001 - also a bug: it must not end all containers
             answer(messages.described(error), [])
         for file in opened:

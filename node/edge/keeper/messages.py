@@ -8,8 +8,9 @@ from __future__ import annotations
 import json
 import os
 import socket
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
 from shoal.linux import syscalls
 
@@ -17,6 +18,27 @@ PACKET_BYTES_MAX = 65_536
 FILES_MAX = 64
 """Open files that one message may carry."""
 _IN_FILE = b"file"
+
+T = TypeVar("T")
+P = ParamSpec("P")
+
+
+@dataclass(slots=True)
+class Reply(Generic[T]):
+    """Answers one request, at once or later. ``T`` is the type of its result."""
+
+    transmit: Callable[[dict[str, Any], Sequence[int]], None]
+    """Sends a raw message with "result" or "error", and closes the file descriptors that go with it."""
+    received_fds: list[int]
+    """Came with the request. They are closed when its handler returns."""
+
+    def send(self, result: T, fds: Sequence[int] = ()) -> None:
+        """Send the result, and hand over these file descriptors."""
+        self.transmit({"result": result}, fds)
+
+
+Request = Callable[Concatenate[Any, Reply[T], P], None]
+"""A method in requests.py or layer_requests.py. Clients pass it, so that mypy checks arguments and result."""
 
 
 def described(error: Exception) -> dict[str, Any]:

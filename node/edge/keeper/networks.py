@@ -16,7 +16,7 @@ import os
 import socket
 import struct
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TypedDict
 
 from shoal.linux import syscalls
 
@@ -48,6 +48,15 @@ table ip shoal {{
 """
 
 
+class InterfaceSpec(TypedDict):
+    """An interface that a container should have. Its addresses have a prefix length."""
+
+    name: str
+    mac: str
+    mtu: int
+    addresses: list[str]
+
+
 @dataclass(slots=True)
 class Network:
     """A container's network namespace, and what the node has asked for."""
@@ -56,7 +65,7 @@ class Network:
     """An open file: it keeps the namespace while no process is in it."""
     made: int = 1
     """The number of the newest interface; lo is 1."""
-    interfaces: dict[str, dict[str, Any]] = field(default_factory=dict)
+    interfaces: dict[str, InterfaceSpec] = field(default_factory=dict)
     routes: list[list[str]] = field(default_factory=list)
 
 
@@ -123,12 +132,11 @@ class Networks:
         return f"/proc/{os.getpid()}/fd/{self._networks[name].namespace}"
 
     def configure(
-        self, name: str, interfaces: list[dict[str, Any]], routes: list[list[str]]
+        self, name: str, interfaces: list[InterfaceSpec], routes: list[list[str]]
     ) -> list[tuple[str, int]]:
         """Make interfaces and routes as wanted; returns name and number of each new one's outer end.
 
-        An interface has name, mac, mtu and addresses (with prefix length); a route destination, gateway and
-        interface, the first two as ip-route(8) writes them.
+        A route has destination, gateway and interface, the first two as ip-route(8) writes them.
         """
         network = self._networks[name]
         wanted = {interface["name"]: interface for interface in interfaces}

@@ -23,6 +23,7 @@ from shoal.linux import syscalls
 
 from . import control_groups, messages
 from .files import PLACE
+from .messages import Reply, T
 
 STATE = f"{PLACE}/state"
 STRANGERS_MAX = 100
@@ -31,9 +32,6 @@ COMPLAINT_BYTES_MAX = 4096
 FINISH_S = 30
 """How long work may go on when the node has ended."""
 
-Answer = Callable[[dict[str, Any], list[int]], None]
-"""Sends an answer, and open files with it."""
-
 
 @dataclass(slots=True)
 class Start:
@@ -41,7 +39,7 @@ class Start:
 
     name: str
     """The container's, or that of a command of `docker exec`."""
-    answer: Answer
+    reply: Reply[int]
     listener: socket.socket | None
     """Receives the terminal from crun."""
 
@@ -56,7 +54,7 @@ class Programs:
         self._flags = (f"--cgroup-manager={manager}", "--root", STATE)
         self._starting: dict[int, Start] = {}
         self._running: dict[int, str] = {}
-        self._working: dict[int, tuple[int, Answer]] = {}
+        self._working: dict[int, tuple[int, Reply[Any]]] = {}
         self._ended: dict[int, int] = {}
         """Exit codes of processes that ended before crun had told their number."""
         self._paused: set[int] = set()
@@ -68,13 +66,13 @@ class Programs:
         name: str,
         command: list[str],
         streams: list[int],
-        answer: Answer,
+        reply: Reply[int],
         *files: int,
         terminal: bool,
     ) -> None:
-        """Run a command of crun, such as ["run", "--bundle", DIRECTORY, ID], and answer when it is done.
+        """Run a command of crun, such as ["run", "--bundle", DIRECTORY, ID], and reply with the PID.
 
-        ``streams`` are the program's stdin, stdout and stderr. With a terminal there are none: the answer
+        ``streams`` are the program's stdin, stdout and stderr. With a terminal there are none: the reply
         carries the terminal's other end. crun may read the further ``files``.
         """
         self._left_groups.discard(name)
@@ -97,18 +95,18 @@ class Programs:
                 start_new_session=True,
             )
         crun.returncode = 0  # this module waits for it, not the object
-        self._starting[crun.pid] = Start(name, answer, listener)
+        self._starting[crun.pid] = Start(name, reply, listener)
 
-    def fork(self, work: Callable[[], dict[str, Any]], answer: Answer) -> None:
+    def fork(self, work: Callable[[], T], reply: Reply[T]) -> None:
         """Do work in a process of its own, and answer with what it returns. It may raise OSError."""
         results = syscalls.memfd_create("results")
         process = os.fork()
         if process:
-            self._working[process] = results, answer
+            self._working[process] = results, reply
             return
         signal.set_wakeup_fd(-1)
         try:
-            result = work()
+            result: dict[str, Any] = {"result": work()}
         except Exception as error:  # noqa: BLE001 - this process ends here, and the node must hear why
             result = messages.described(error)
         with os.fdopen(results, "w") as file:
@@ -131,11 +129,11 @@ class Programs:
             code = os.waitstatus_to_exitcode(status)
             code = code if code >= 0 else 128 - code
             if process in self._working:
-                results, answer = self._working.pop(process)
+                results, reply = self._working.pop(process)
                 with os.fdopen(results) as file:
                     file.seek(0)
                     failed = f'{{"error": "it ended with exit code {code}"}}'
-                    answer(json.loads(file.read() or (failed if code else "{}")), [])
+                    reply.transmit(json.loads(file.read() or (failed if code else "{}")), [])
             elif (start := self._starting.pop(process, None)) is not None:
                 self._started(start, code)
             elif (name := self._running.pop(process, None)) is not None:
@@ -167,12 +165,12 @@ class Programs:
         if code:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(f"{base}.pid")
-            start.answer({"error": complaint.strip() or f"crun ended with exit code {code}"}, [])
+            start.reply.transmit({"error": complaint.strip() or f"crun ended with exit code {code}"}, [])
             return
         with open(f"{base}.pid") as file:
             process = int(file.read())
         os.unlink(f"{base}.pid")
-        start.answer({"pid": process}, terminal)
+        start.reply.send(process, terminal)
         if process in self._ended:
             self._tell_end(start.name, self._ended.pop(process))
         else:
@@ -182,10 +180,10 @@ class Programs:
         full = control_groups.was_full(name)
         self._tell({"event": "ended", "name": name, "code": code, "out_of_memory": full})
 
-    def limit(self, name: str, resources: dict[str, Any], answer: Answer) -> None:
+    def limit(self, name: str, resources: dict[str, Any], reply: Reply[None]) -> None:
         """Change the limits of a container that runs; ``resources`` are as in its config.json."""
 
-        def work() -> dict[str, Any]:
+        def work() -> None:
             command = ["crun", *self._flags, "update", "--resources", "-", name]
             done = subprocess.run(
                 command,
@@ -195,9 +193,10 @@ class Programs:
                 text=True,
                 check=False,
             )
-            return {"error": done.stderr.strip()} if done.returncode else {}
+            if done.returncode:
+                raise OSError(done.stderr.strip())
 
-        self.fork(work, answer)
+        self.fork(work, reply)
 
     def kill(self, process: int, number: int) -> None:
         """Send a signal to a program that runs; without effect if it has ended."""

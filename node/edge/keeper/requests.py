@@ -1,19 +1,22 @@
-"""What a node can ask for. Every method is a request; its parameters are the message's fields."""
+"""Handles the requests of a node. Every method is one; its arguments and its result travel as JSON."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 import time
+from collections.abc import Sequence
 from typing import Any
 
 from shoal.linux import syscalls
 
 from . import archives, control_groups, files
+from .archives import Change, RootSpec
 from .files import PLACE
 from .interfaces import open_packet_sockets
-from .networks import Networks
-from .programs import Answer, Programs, described, end_left, handles, members
+from .messages import Reply
+from .networks import InterfaceSpec, Networks
+from .programs import Programs, described, end_left, handles, members
 
 
 class NetworkRequests:
@@ -22,48 +25,52 @@ class NetworkRequests:
     def __init__(self, networks: Networks) -> None:
         self._networks = networks
 
-    def open_packet_sockets(self, answer: Answer, _: list[int]) -> None:
+    def open_packet_sockets(self, reply: Reply[None]) -> None:
         """Answers with two sockets that hear all interfaces."""
-        answer({}, open_packet_sockets(self._networks.node))
+        reply.send(None, open_packet_sockets(self._networks.node))
 
-    def configure_network(self, answer: Answer, _: list[int], name: str, **wanted: Any) -> None:
+    def configure_network(
+        self,
+        reply: Reply[list[tuple[str, int]]],
+        name: str,
+        interfaces: list[InterfaceSpec],
+        routes: list[list[str]],
+    ) -> None:
         """Answers with the name and number of each new interface's outer end, in their order.
 
         If the network is new, a UDP and a TCP socket for its name server come with the answer.
         """
         sockets = [] if self._networks.exists(name) else self._networks.create(name)
         try:
-            ends = self._networks.configure(name, **wanted)
+            ends = self._networks.configure(name, interfaces, routes)
         except OSError:
             for each in sockets:
                 os.close(each)
             raise
-        answer({"ends": ends}, sockets)
+        reply.send(ends, sockets)
 
-    def leave_to_hardware(
-        self, answer: Answer, _: list[int], name: str, interface: str, is_much: bool
-    ) -> None:
+    def leave_to_hardware(self, reply: Reply[None], name: str, interface: str, is_much: bool) -> None:
         """Let an interface of a container send up to 64 KB as one frame, or frames as on a wire."""
         self._networks.leave_to_hardware(name, interface, is_much=is_much)
-        answer({}, [])
+        reply.send(None)
 
-    def end_direct_traffic(self, answer: Answer, _: list[int]) -> None:
+    def end_direct_traffic(self, reply: Reply[None]) -> None:
         """Lead all frames of the cluster to the packet sockets: the fabric has ended, and cannot do it."""
         self._networks.end_direct_traffic()
-        answer({}, [])
+        reply.send(None)
 
-    def open_socket(self, answer: Answer, _: list[int], name: str, kind: int) -> None:
+    def open_socket(self, reply: Reply[None], name: str, kind: int) -> None:
         """Answers with a socket of the container."""
-        answer({}, [self._networks.open_socket(name, kind)])
+        reply.send(None, [self._networks.open_socket(name, kind)])
 
-    def listening(self, answer: Answer, _: list[int], name: str) -> None:
+    def listening(self, reply: Reply[list[tuple[str, str, int]]], name: str) -> None:
         """Answers with protocol, address and number of each port that programs serve."""
-        answer({"ports": self._networks.listening(name)}, [])
+        reply.send(self._networks.listening(name))
 
-    def remove_network(self, answer: Answer, _: list[int], name: str) -> None:
+    def remove_network(self, reply: Reply[None], name: str) -> None:
         """Let go of a network."""
         self._networks.remove(name)
-        answer({}, [])
+        reply.send(None)
 
 
 class FileRequests:
@@ -72,20 +79,20 @@ class FileRequests:
     def __init__(self, programs: Programs) -> None:
         self._programs = programs
 
-    def mount_root(self, answer: Answer, _: list[int], directory: str, layers: list[str]) -> None:
+    def mount_root(self, reply: Reply[dict[str, str]], directory: str, layers: list[str]) -> None:
         """Answers with the files that say which users the container has."""
-        answer(files.mount_root(directory, layers), [])
+        reply.send(files.mount_root(directory, layers))
 
-    def read_users(self, answer: Answer, _: list[int], directory: str) -> None:
+    def read_users(self, reply: Reply[dict[str, str]], directory: str) -> None:
         """Answers with the files that say which users the container has now."""
-        answer(files.read_users(directory), [])
+        reply.send(files.read_users(directory))
 
-    def measure(self, answer: Answer, _: list[int], directory: str) -> None:
+    def measure(self, reply: Reply[int], directory: str) -> None:
         """Answers with the size of all files in a directory, in bytes."""
-        self._programs.fork(lambda: {"bytes": files.size(directory)}, answer)
+        self._programs.fork(lambda: files.size(directory), reply)
 
     def prepare_mounts(
-        self, answer: Answer, _: list[int], directory: str, folders: list[str], copies: list[list[str]]
+        self, reply: Reply[None], directory: str, folders: list[str], copies: list[list[str]]
     ) -> None:
         """Create folders that a container mounts, and fill volumes from the image: [path there, volume]."""
         for folder in folders:
@@ -93,43 +100,45 @@ class FileRequests:
                 os.makedirs(folder)
         for path, volume in copies:
             files.copy_up(f"{directory}/root", path, volume)
-        answer({}, [])
+        reply.send(None)
 
-    def write_private(self, answer: Answer, _: list[int], name: str, private: list[dict[str, Any]]) -> None:
+    def write_private(self, reply: Reply[None], name: str, private: list[dict[str, Any]]) -> None:
         """Write the secrets and configs of a container that starts."""
         files.write_private(name, private)
-        answer({}, [])
+        reply.send(None)
 
-    def delete(self, answer: Answer, _: list[int], directory: str) -> None:
+    def delete(self, reply: Reply[None], directory: str) -> None:
         """Delete a directory in which files belong to users of containers."""
         gone = f"{directory}.{time.monotonic_ns()}"  # a new volume can have its name at once
         with contextlib.suppress(FileNotFoundError):
             os.rename(directory, gone)
         command = ["rm", "-rf", "--", gone]  # shutil.rmtree goes only 1,000 levels deep
-        self._programs.fork(lambda: os.execvp("rm", command), answer)  # noqa: S606 - there is no shell
+        self._programs.fork(lambda: os.execvp("rm", command), reply)  # noqa: S606 - there is no shell
 
-    def describe(self, answer: Answer, _: list[int], path: str, **place: Any) -> None:
+    def describe(
+        self, reply: Reply[tuple[str, int, int, float, str] | None], path: str, root: RootSpec
+    ) -> None:
         """Answers with what stat(2) says of a path in a container; see archives.py."""
 
-        def work() -> dict[str, Any]:
-            archives.enter(**place)
+        def work() -> tuple[str, int, int, float, str] | None:
+            archives.enter(**root)
             return archives.describe(path)
 
-        self._programs.fork(work, answer)
+        self._programs.fork(work, reply)
 
-    def archive(self, answer: Answer, opened: list[int], path: str, packs: bool, **place: Any) -> None:
+    def archive(self, reply: Reply[None], path: str, packs: bool, root: RootSpec) -> None:
         """Pack a path of a container into a pipe, or extract what comes from it into the path."""
 
-        def work() -> dict[str, Any]:
-            archives.enter(**place)
-            with os.fdopen(opened[0], "wb" if packs else "rb") as pipe:
-                return archives.pack(path, pipe) if packs else archives.unpack(path, pipe)
+        def work() -> None:
+            archives.enter(**root)
+            with os.fdopen(reply.received_fds[0], "wb" if packs else "rb") as pipe:
+                (archives.pack if packs else archives.unpack)(path, pipe)
 
-        self._programs.fork(work, answer)
+        self._programs.fork(work, reply)
 
-    def differences(self, answer: Answer, _: list[int], upper: str, layers: list[str]) -> None:
+    def differences(self, reply: Reply[dict[str, Change]], upper: str, layers: list[str]) -> None:
         """Answers with what a container has changed."""
-        self._programs.fork(lambda: {"changes": archives.differences(upper, layers)}, answer)
+        self._programs.fork(lambda: archives.differences(upper, layers), reply)
 
 
 class ProgramRequests:
@@ -139,63 +148,61 @@ class ProgramRequests:
         self._networks = networks
         self._programs = programs
 
-    def run(
-        self, answer: Answer, streams: list[int], name: str, bundle: str, network: str, terminal: bool
-    ) -> None:
+    def run(self, reply: Reply[int], name: str, terminal: bool, bundle: str, network: str) -> None:
         """Start a container; ``bundle`` has its config.json, which complete_config completes."""
         parts = f"{PLACE}/{name}.part"
         files.complete_config(f"{bundle}/config.json", self._networks.path(network), parts)
 
-        def started(said: dict[str, Any], opened: list[int]) -> None:
+        def started(message: dict[str, Any], fds: Sequence[int]) -> None:
             files.unmount_parts(parts)  # else each later container would begin with a copy of these mounts
-            answer(said, opened)
+            reply.transmit(message, fds)
 
         command = ["run", "--no-new-keyring", "--bundle", bundle, name]
-        self._programs.start(name, command, streams, started, terminal=terminal)
+        self._programs.start(name, command, reply.received_fds, Reply(started, []), terminal=terminal)
 
-    def exec(self, answer: Answer, opened: list[int], name: str, container: str, terminal: bool) -> None:
-        """Start a further program in a container; the first open file describes it."""
-        described, *streams = opened
+    def exec(self, reply: Reply[int], name: str, terminal: bool, container: str) -> None:
+        """Start a further program in a container; the first file descriptor describes it."""
+        described, *streams = reply.received_fds
         command = ["exec", "--process", f"/proc/self/fd/{described}", container]
-        self._programs.start(name, command, streams, answer, described, terminal=terminal)
+        self._programs.start(name, command, streams, reply, described, terminal=terminal)
 
-    def kill(self, answer: Answer, _: list[int], pid: int, signal: int) -> None:
+    def kill(self, reply: Reply[None], pid: int, signal: int) -> None:
         """Send a signal to a program."""
         self._programs.kill(pid, signal)
-        answer({}, [])
+        reply.send(None)
 
-    def limit(self, answer: Answer, _: list[int], name: str, resources: dict[str, Any]) -> None:
+    def limit(self, reply: Reply[None], name: str, resources: dict[str, Any]) -> None:
         """Change the limits of a container that runs."""
-        self._programs.limit(name, resources, answer)
+        self._programs.limit(name, resources, reply)
 
-    def pause(self, answer: Answer, _: list[int], pid: int) -> None:
+    def pause(self, reply: Reply[None], pid: int) -> None:
         """Freeze all processes of a container."""
         self._programs.pause(pid)
-        answer({}, [])
+        reply.send(None)
 
-    def resume(self, answer: Answer, _: list[int], pid: int) -> None:
+    def resume(self, reply: Reply[None], pid: int) -> None:
         """Let all processes of a container go on."""
         self._programs.resume(pid)
-        answer({}, [])
+        reply.send(None)
 
-    def heeds(self, answer: Answer, _: list[int], pid: int, signal: int) -> None:
+    def heeds(self, reply: Reply[bool], pid: int, signal: int) -> None:
         """Answers whether a container's main program handles a signal; process 1 ignores all others."""
-        answer({"heeds": handles(pid, signal)}, [])
+        reply.send(handles(pid, signal))
 
-    def controllers(self, answer: Answer, _: list[int]) -> None:
+    def controllers(self, reply: Reply[list[str]]) -> None:
         """Answers with what control groups can limit."""
-        answer({"controllers": control_groups.available()}, [])
+        reply.send(control_groups.available())
 
-    def clean_up(self, answer: Answer, _: list[int], name: str, directory: str) -> None:
+    def clean_up(self, reply: Reply[None], name: str, directory: str) -> None:
         """A container has ended: unmount its files, and forget it."""
         end_left(f"{directory}/root")
         syscalls.unmount_if_mounted(f"{directory}/root")
         files.unmount_parts(f"{PLACE}/{name}.part")
         files.remove_private(name)
         self._programs.forget(name)
-        answer({}, [])
+        reply.send(None)
 
-    def processes(self, answer: Answer, _: list[int], pid: int) -> None:
+    def processes(self, reply: Reply[list[dict[str, Any]]], pid: int) -> None:
         """List the processes of a container."""
         rows = [described(each) for each in members(pid)]
-        answer({"processes": [row for row in rows if row is not None]}, [])
+        reply.send([row for row in rows if row is not None])

@@ -8,10 +8,11 @@ import socket
 from collections import deque
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from ...errors import Failed
 from ..keeper import messages
+from ..keeper.messages import P, Request, T
 from . import start as keeper_start
 
 if TYPE_CHECKING:  # who only deletes files needs no packets
@@ -70,15 +71,28 @@ class KeeperClient:
         connection = await keeper_start.join(directory, fast_path)
         return None if connection is None else cls(connection, fast_path.lacking)
 
-    async def ask(
-        self, what: str, files: Sequence[int] = (), timeout_s: float | None = ANSWER_S, **fields: Any
-    ) -> tuple[dict[str, Any], list[int]]:
-        """Ask for something; returns the answer, and the open files that come with it. Raises KeeperError."""
+    async def ask(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Send a request, such as ``FileRequests.measure``, and return its result. Raises KeeperError."""
+        return (await self.exchange(request, (), ANSWER_S, *args, **kwargs))[0]
+
+    async def exchange(
+        self,
+        request: Request[T, P],
+        fds: Sequence[int],
+        timeout_s: float | None,
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> tuple[T, list[int]]:
+        """Like ``ask``, but with a timeout of its own, and with file descriptors in both directions."""
         self._number += 1
         number = self._number
         future: asyncio.Future[tuple[dict[str, Any], list[int]]] = asyncio.get_running_loop().create_future()
         self._waiting[number] = future
-        self._send({"do": what, "number": number, **fields}, files)
+        self._send(
+            {"do": getattr(request, "__name__", request), "number": number, "args": args, "kwargs": kwargs},
+            fds,
+        )
         try:
             async with asyncio.timeout(timeout_s):
                 answer, opened = await future
@@ -88,11 +102,11 @@ class KeeperClient:
             self._waiting.pop(number, None)
         if "error" in answer:
             raise KeeperError(answer["error"], answer.get("errno"))
-        return answer, opened
+        return cast(T, answer.get("result")), opened
 
-    def tell(self, what: str, **fields: Any) -> None:
-        """Ask for something, in order with all requests, and do not wait for it."""
-        self._send({"do": what, "number": 0, **fields}, ())
+    def notify(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """Send a request, in order with all others, and do not wait for its result."""
+        self._send({"do": request.__name__, "number": 0, "args": args, "kwargs": kwargs}, ())
 
     def _send(self, message: dict[str, Any], files: Sequence[int]) -> None:
         if self.is_closed:

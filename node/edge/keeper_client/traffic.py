@@ -13,8 +13,9 @@ from ...errors import Unavailable
 from ...interfaces import Clock
 from ..fast_path.client import DirectTraffic, FastPathConnection
 from ..fast_path.process import SOCKET
+from ..keeper.requests import NetworkRequests
 from ..veth.wire import End, Wires
-from .connection import KeeperClient, KeeperError
+from .connection import ANSWER_S, KeeperClient, KeeperError
 
 
 async def start_keeper(
@@ -49,7 +50,7 @@ async def start_keeper(
 async def _connect(keeper: KeeperClient, clock: Clock, counters: Counters) -> Wires:
     """Let the frames of the keeper's containers reach the switchboard. Raises Unavailable."""
     try:
-        _, opened = await keeper.ask("open_packet_sockets")
+        _, opened = await keeper.exchange(NetworkRequests.open_packet_sockets, (), ANSWER_S)
         ipv4, arp = (socket.socket(fileno=each) for each in opened)
         keeper.wires = Wires(ipv4, arp, clock.now, counters.drop)
     except (KeeperError, OSError) as error:
@@ -64,11 +65,13 @@ def _abilities(
     """What direct traffic needs of the keeper: see DirectTraffic."""
 
     def use_hardware(end: End, is_much: bool) -> None:
-        keeper.tell("leave_to_hardware", name=end.network, interface=end.interface.name, is_much=is_much)
+        keeper.notify(
+            NetworkRequests.leave_to_hardware, name=end.network, interface=end.interface.name, is_much=is_much
+        )
 
     def lost(reason: str) -> None:
         with contextlib.suppress(KeeperError):  # then its interfaces have gone, too
-            keeper.tell("end_direct_traffic")
+            keeper.notify(NetworkRequests.end_direct_traffic)
         no_fast_path(reason)
 
     return use_hardware, lost

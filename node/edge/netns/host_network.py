@@ -20,6 +20,7 @@ from ...stack.sandbox import Sandbox, join_guest
 from ...wire import arp, ethernet, ipv4
 from ...wire.ipv4 import Packet
 from ...wire.malformed import Malformed
+from ..keeper.requests import NetworkRequests
 from ..keeper_client.connection import KeeperClient
 from .host_ports import HostPorts, Served
 from .sandbox import KernelSandbox
@@ -95,8 +96,8 @@ class HostNetwork(KernelSandbox):
     async def _listening(self) -> list[Served]:
         """The ports that real programs serve. Raises OSError."""
         keeper = await self._keeper()
-        answer, _ = await keeper.ask("listening", name=self.network)
-        return [(protocol, address, port) for protocol, address, port in answer["ports"]]
+        ports = await keeper.ask(NetworkRequests.listening, name=self.network)
+        return [(protocol, address, port) for protocol, address, port in ports]
 
     def close(self) -> None:
         """See Sandbox."""

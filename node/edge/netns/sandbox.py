@@ -15,7 +15,6 @@ import random
 import socket
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
-from typing import Any
 
 from ...datapath.counters import Counters
 from ...errors import Failed
@@ -24,7 +23,9 @@ from ...model.address import format_ipv4, format_mac
 from ...stack.interface import LOOPBACK, Interface, Transmit
 from ...stack.name_sockets import NameSockets
 from ...stack.sandbox import Sandbox
-from ..keeper_client.connection import KeeperClient, KeeperError
+from ..keeper.networks import InterfaceSpec
+from ..keeper.requests import NetworkRequests
+from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
 from ..keeper_client.files import write
 from ..veth.wire import End, Wire
 from .name_sockets import KernelNameSockets
@@ -101,16 +102,18 @@ class KernelSandbox(Sandbox):
         keeper = self._made[0] if self._made else await self._keeper()
         if not self._made:
             self._made.append(keeper)
-        wish = self._wish()
-        new = [one for one in wish["interfaces"] if one["name"] not in self._wires]
+        interfaces, routes = self._spec()
+        new = [one for one in interfaces if one["name"] not in self._wires]
         try:
-            answer, opened = await keeper.ask("configure_network", name=self.network, **wish)
+            ends, opened = await keeper.exchange(
+                NetworkRequests.configure_network, (), ANSWER_S, self.network, interfaces, routes
+            )
         except KeeperError as error:
             raise Failed(f"cannot set up the container's network: {error}") from None
         if opened:
             self._name_sockets.open(*(socket.socket(fileno=each) for each in opened))
         assert keeper.wires is not None, "the runtime connects a keeper before others use it"
-        for one, (end, number) in zip(new, answer["ends"], strict=True):
+        for one, (end, number) in zip(new, ends, strict=True):
             name = one["name"]
             port, transmit = self._transmits[name]
             interface = self.stack.interfaces[name]
@@ -119,9 +122,9 @@ class KernelSandbox(Sandbox):
             )
         self._write(etc_files)
 
-    def _wish(self) -> dict[str, Any]:
+    def _spec(self) -> tuple[list[InterfaceSpec], list[list[str]]]:
         """All interfaces and routes that the container should have."""
-        interfaces = [
+        interfaces: list[InterfaceSpec] = [
             {
                 "name": one.name,
                 "mac": format_mac(one.mac),
@@ -140,7 +143,7 @@ class KernelSandbox(Sandbox):
             for route in self.stack.routes.listing()
             if route.protocol != "kernel"
         ]
-        return {"interfaces": interfaces, "routes": routes}
+        return interfaces, routes
 
     def _write(self, etc_files: Mapping[str, str]) -> None:
         """Write in place, because the container has mounted each file."""
@@ -149,7 +152,9 @@ class KernelSandbox(Sandbox):
 
     async def _open_socket(self, kind: int) -> socket.socket:
         """Open a socket inside the container. Raises OSError."""
-        _, (opened,) = await self._made[0].ask("open_socket", name=self.network, kind=kind)
+        _, (opened,) = await self._made[0].exchange(
+            NetworkRequests.open_socket, (), ANSWER_S, self.network, kind
+        )
         return socket.socket(fileno=opened)
 
     def close(self) -> None:
@@ -163,4 +168,4 @@ class KernelSandbox(Sandbox):
             wire.close()
         self._wires.clear()
         with contextlib.suppress(KeeperError):  # then the network has gone with the keeper
-            keeper.tell("remove_network", name=self.network)
+            keeper.notify(NetworkRequests.remove_network, name=self.network)

@@ -9,13 +9,14 @@ import shutil
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from ...errors import Failed, InvalidParameter, NotFound, Unavailable
 from ...model.container import ContainerRecord
 from ...model.mount import VolumeRecord
 from ...runtime.runtime import Change, PathStat
 from ..builtin_images.root_trees import RootTree
+from ..keeper.archives import RootSpec
+from ..keeper.requests import FileRequests
 from ..keeper_client.connection import KeeperClient, KeeperError
 from .bind_sources import in_keeper
 from .streams import read_pieces, write_input
@@ -49,17 +50,16 @@ class KernelVolumes:
         """See VolumeFiles."""
         directory = Path(volume.mountpoint).parent
         try:
-            await (await self._keeper()).ask("delete", directory=str(directory))
+            await (await self._keeper()).ask(FileRequests.delete, directory=str(directory))
         except Unavailable:  # no program ever ran here, so all files belong to the user
             await asyncio.to_thread(shutil.rmtree, directory, ignore_errors=True)
 
     async def size(self, volume: VolumeRecord) -> int:
         """See VolumeFiles."""
         try:
-            answer, _ = await (await self._keeper()).ask("measure", directory=volume.source)
+            return await (await self._keeper()).ask(FileRequests.measure, directory=volume.source)
         except (Unavailable, KeeperError):
             return 0
-        return int(answer["bytes"])
 
 
 @dataclass(slots=True, eq=False)
@@ -76,8 +76,7 @@ class KernelFiles:
     process: int = 0
     """The container's main process; 0 while none runs."""
 
-    async def _place(self) -> dict[str, Any]:
-        """Where the keeper finds the files: see enter (node/edge/keeper/archives.py)."""
+    async def _place(self) -> RootSpec:
         tree = await self.tree()
         binds = [(str(bind.source), bind.destination, True) for bind in tree.binds]
         binds += [
@@ -90,13 +89,12 @@ class KernelFiles:
 
     async def stat(self, path: str) -> PathStat | None:
         """See ContainerFiles."""
-        found, _ = await (await self.keeper()).ask("describe", path=path, **await self._place())
-        return PathStat(**found) if found else None
+        found = await (await self.keeper()).ask(FileRequests.describe, path=path, root=await self._place())
+        return PathStat(*found) if found else None
 
     async def size(self) -> int:
         """See ContainerFiles."""
-        answer, _ = await (await self.keeper()).ask("measure", directory=f"{self.directory}/upper")
-        return int(answer["bytes"])
+        return await (await self.keeper()).ask(FileRequests.measure, directory=f"{self.directory}/upper")
 
     async def pack(self, path: str) -> AsyncGenerator[bytes, None]:
         """See ContainerFiles."""
@@ -104,7 +102,7 @@ class KernelFiles:
         read, write = os.pipe()
         os.set_blocking(read, False)
         packing = asyncio.get_running_loop().create_task(
-            keeper.ask("archive", [write], timeout_s=None, path=path, packs=True, **place)
+            keeper.exchange(FileRequests.archive, [write], None, path=path, packs=True, root=place)
         )
         try:
             await asyncio.sleep(0)  # the task has sent the pipe
@@ -122,7 +120,7 @@ class KernelFiles:
         read, write = os.pipe()
         os.set_blocking(write, False)
         unpacking = asyncio.get_running_loop().create_task(
-            keeper.ask("archive", [read], timeout_s=None, path=path, packs=False, **place)
+            keeper.exchange(FileRequests.archive, [read], None, path=path, packs=False, root=place)
         )
         try:
             await asyncio.sleep(0)
@@ -148,14 +146,12 @@ class KernelFiles:
         """See ContainerFiles."""
         upper = f"{self.directory}/upper"
         layers = [str(layer) for layer in (await self.tree()).layers]
-        answer, _ = await (await self.keeper()).ask("differences", upper=upper, layers=layers)
-        found: Mapping[str, Change] = answer["changes"]
-        return found
+        return await (await self.keeper()).ask(FileRequests.differences, upper=upper, layers=layers)
 
     async def discard(self) -> None:
         """See ContainerFiles. Nobody has to wait."""
         if self.directory.exists():
-            (await self.keeper()).tell("delete", directory=str(self.directory))
+            (await self.keeper()).notify(FileRequests.delete, directory=str(self.directory))
 
     def written(self) -> Mapping[str, bytes]:
         """Nothing: the files are on the disk."""

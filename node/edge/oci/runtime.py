@@ -28,6 +28,7 @@ from ...runtime.runtime import Limit, ProgramSpec
 from ...stack.sandbox import Sandbox
 from ..builtin_images.programs import find_init
 from ..builtin_images.root_trees import RootTrees
+from ..keeper.requests import FileRequests, ProgramRequests
 from ..keeper_client.connection import KeeperClient, KeeperError
 from ..keeper_client.files import write
 from ..keeper_client.start import expected_controllers
@@ -114,8 +115,8 @@ class CrunRuntime:
                 self._keeper = await start_keeper(
                     self._directory, self._clock, self._counters, self._fast_path_policy, self._no_fast_path
                 )
-                found, _ = await self._keeper.ask("controllers")
-                self._machine = replace(self._machine, controllers=tuple(found["controllers"]))
+                found = await self._keeper.ask(ProgramRequests.controllers)
+                self._machine = replace(self._machine, controllers=tuple(found))
             except Unavailable as error:
                 self._failure, self._next_try_s = error, self._clock.now() + PAUSE_S
                 raise
@@ -180,7 +181,7 @@ class CrunRuntime:
         def clean_up(_: object = None) -> None:
             files.process = 0
             with contextlib.suppress(KeeperError):  # then there is nothing left to clean up
-                keeper.tell("clean_up", name=name, directory=str(directory))
+                keeper.notify(ProgramRequests.clean_up, name=name, directory=str(directory))
 
         try:
             prepared = await self._prepare(keeper, program, directory)
@@ -192,9 +193,10 @@ class CrunRuntime:
         task = KernelTask(keeper, name, directory, config["process"], prepared.user)
         task.ended.add_done_callback(clean_up)
         await task.run(
-            "run",
+            ProgramRequests.run,
             program.console,
-            open_stdin=program.container.spec.open_stdin,
+            (),
+            program.container.spec.open_stdin,
             bundle=str(directory),
             network=sandbox.network,
         )
@@ -205,7 +207,9 @@ class CrunRuntime:
         """See Runtime."""
         resources = group_limits(container.spec.host_config, self._machine)
         if resources:
-            await (await self.keeper()).ask("limit", name=short(container.id), resources=resources)
+            await (await self.keeper()).ask(
+                ProgramRequests.limit, name=short(container.id), resources=resources
+            )
 
     async def _prepare(self, keeper: KeeperClient, program: ProgramSpec, directory: Path) -> bundle.Prepared:
         """Mount the container's files, create folders that it mounts, and fill its new volumes."""
@@ -214,15 +218,17 @@ class CrunRuntime:
         layers = [str(layer) for layer in tree.layers]
         folders = [one.source for one in in_keeper(container.mounts) if one.create_source or one.name]
         copies = [[one.destination, one.source] for one in container.mounts if one.copy_up]
-        found, _ = await keeper.ask("mount_root", directory=str(directory), layers=layers)
+        found = await keeper.ask(FileRequests.mount_root, directory=str(directory), layers=layers)
         await self._bind_sources.check(container.mounts)  # again, for links may have changed
-        await keeper.ask("prepare_mounts", directory=str(directory), folders=folders, copies=copies)
+        await keeper.ask(
+            FileRequests.prepare_mounts, directory=str(directory), folders=folders, copies=copies
+        )
         if program.private_files:
             private = [
                 {"data": b64encode(one.data).decode(), "uid": one.uid, "gid": one.gid, "mode": one.mode}
                 for one in program.private_files
             ]
-            await keeper.ask("write_private", name=directory.name, private=private)
+            await keeper.ask(FileRequests.write_private, name=directory.name, private=private)
         try:
             groups = tuple(host.get("GroupAdd") or ())
             user = users.find(container.spec.user, found["etc/passwd"], found["etc/group"], groups)

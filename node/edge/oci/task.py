@@ -11,10 +11,10 @@ import re
 import struct
 import termios
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, Concatenate
 
 from shoal.linux import syscalls
 
@@ -26,7 +26,9 @@ from ...runtime.console import Console
 from ...runtime.runtime import NotExecutable, cannot_enter
 from ...runtime.users import User
 from ...tasks import start_task
-from ..keeper_client.connection import KeeperClient, KeeperError
+from ..keeper.messages import P, Reply, Request
+from ..keeper.requests import FileRequests, ProgramRequests
+from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
 from .bundle import capability_sets, merged, user_ids
 from .confinement import allowed
 from .machine import Machine
@@ -66,9 +68,16 @@ class KernelTask:
         """Done when the program has ended; cancelled if the program could not start."""
 
     async def run(
-        self, what: str, console: Console, files: Sequence[int] = (), *, open_stdin: bool, **fields: Any
+        self,
+        request: Callable[Concatenate[Any, Reply[int], str, bool, P], None],
+        console: Console,
+        fds: Sequence[int],
+        open_stdin: bool,
+        /,
+        *args: P.args,
+        **kwargs: P.kwargs,
     ) -> None:
-        """Start the program by a request to the keeper, with open files. Raises NotExecutable, Failed."""
+        """Send the keeper a request that starts the program, with ``fds``. Raises NotExecutable, Failed."""
         tty = self._process["terminal"]
         theirs, ours = ([], []) if tty else _pipes()
         if theirs and not open_stdin:
@@ -79,19 +88,20 @@ class KernelTask:
             console.pipes[ours[-2]] = partial(empty_pipe, ours[-2], STDOUT, console)
             console.pipes[ours[-1]] = partial(empty_pipe, ours[-1], STDERR, console)
         try:
-            answer, opened = await self._keeper.ask(
-                what, [*files, *theirs], name=self._name, terminal=tty, **fields
+            self.pid, opened = await self._keeper.exchange(
+                request, [*fds, *theirs], ANSWER_S, self._name, tty, *args, **kwargs
             )
         except KeeperError as error:
             for each in ours:
                 console.pipes.pop(each, None)
                 os.close(each)
             self.ended.cancel()
-            raise _refusal(str(error), self._process, EXEC if what == "exec" else CREATE) from None
+            raise _refusal(
+                str(error), self._process, EXEC if request.__name__ == "exec" else CREATE
+            ) from None
         finally:
             for each in theirs:
                 os.close(each)
-        self.pid = answer["pid"]
         if tty:
             (terminal,) = opened
             os.set_blocking(terminal, False)
@@ -122,29 +132,28 @@ class KernelTask:
 
     def kill(self, signal: int) -> None:
         """See Task."""
-        self._tell("kill", signal=signal)
+        self._notify(ProgramRequests.kill, self.pid, signal)
 
     async def heeds(self, signal: int) -> bool:
         """See Task."""
         try:
-            answer, _ = await self._keeper.ask("heeds", pid=self.pid, signal=signal)
+            return await self._keeper.ask(ProgramRequests.heeds, pid=self.pid, signal=signal)
         except KeeperError:
             return False
-        return bool(answer["heeds"])
 
     def pause(self) -> None:
         """See Task."""
         self.paused = True
-        self._tell("pause")
+        self._notify(ProgramRequests.pause, self.pid)
 
     def resume(self) -> None:
         """See Task."""
         self.paused = False
-        self._tell("resume")
+        self._notify(ProgramRequests.resume, self.pid)
 
-    def _tell(self, what: str, **fields: Any) -> None:
+    def _notify(self, request: Request[None, P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         with contextlib.suppress(KeeperError):  # then the program has ended, too
-            self._keeper.tell(what, pid=self.pid, **fields)
+            self._keeper.notify(request, *args, **kwargs)
 
     def resize(self, height: int, width: int) -> None:
         """See Task."""
@@ -170,7 +179,7 @@ class KernelTask:
 
     async def find_user(self, text: str, groups: tuple[str, ...]) -> User:
         """See Task."""
-        found, _ = await self._keeper.ask("read_users", directory=str(self._directory))
+        found = await self._keeper.ask(FileRequests.read_users, directory=str(self._directory))
         return users.find(text, found["etc/passwd"], found["etc/group"], groups)
 
     async def exec(self, spec: ExecSpec, user: User, console: Console) -> KernelTask:
@@ -195,7 +204,9 @@ class KernelTask:
         try:
             with os.fdopen(os.dup(described), "w") as file:
                 json.dump(process, file)
-            await task.run("exec", console, [described], open_stdin=spec.attach_stdin, container=self._name)
+            await task.run(
+                ProgramRequests.exec, console, [described], spec.attach_stdin, container=self._name
+            )
         finally:
             os.close(described)
         return task
@@ -203,11 +214,11 @@ class KernelTask:
     async def processes(self) -> list[ProcessRow]:
         """See Task."""
         try:
-            answer, _ = await self._keeper.ask("processes", pid=self.pid)
+            rows = await self._keeper.ask(ProgramRequests.processes, pid=self.pid)
         except KeeperError:
             return []
         boot = time.time() - time.clock_gettime(syscalls.CLOCK_BOOTTIME)
-        return [ProcessRow(started_s=boot + row.pop("after_boot_s"), **row) for row in answer["processes"]]
+        return [ProcessRow(started_s=boot + row.pop("after_boot_s"), **row) for row in rows]
 
 
 def _pipes() -> tuple[list[int], list[int]]:

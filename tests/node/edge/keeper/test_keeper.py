@@ -22,6 +22,7 @@ AS_NOBODY = ("unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}")
 TRY = """
 import asyncio, pathlib, sys
 sys.path.append(sys.argv[1])
+from shoal.node.edge.keeper.requests import FileRequests, NetworkRequests, ProgramRequests
 from shoal.node.edge.keeper_client.connection import KeeperClient
 from shoal.node.errors import NodeError
 
@@ -32,17 +33,17 @@ async def main():
     except NodeError as error:
         print("refused:", error)
         return
-    wish = {"name": "eth0", "mac": "02:00:00:00:00:01", "mtu": 1500, "addresses": ["10.9.0.1/24"]}
-    _, packets = await keeper.ask("open_packet_sockets")
-    await keeper.ask("remove_network", name="never made")
-    _, name_sockets = await keeper.ask("configure_network", name="one", interfaces=[wish], routes=[])
+    eth0 = {"name": "eth0", "mac": "02:00:00:00:00:01", "mtu": 1500, "addresses": ["10.9.0.1/24"]}
+    _, packets = await keeper.exchange(NetworkRequests.open_packet_sockets, (), 60)
+    await keeper.ask(NetworkRequests.remove_network, name="never made")
+    _, name_sockets = await keeper.exchange(NetworkRequests.configure_network, (), 60, "one", [eth0], [])
     print("made:", len(name_sockets), len(packets), "lacking:", keeper.lacking)
     volume = directory / "volume"
     volume.mkdir()
     for number in range(5000):
         (volume / str(number)).touch()
-    keeper.tell("delete", directory=str(volume))
-    await keeper.ask("controllers")
+    keeper.notify(FileRequests.delete, directory=str(volume))
+    await keeper.ask(ProgramRequests.controllers)
     print("others wait:", not list(directory.glob("volume.*")))
     volume.mkdir()
     keeper.close()
