@@ -1,10 +1,4 @@
-"""Applies a fault to one packet, call or operation; netem calls these effects impairments (tc-netem(8)).
-
-Several faults apply in this order, so that what is lost is not delayed, and what waits for bandwidth is
-delayed after it:
-
-    Partition, MtuLimit, Loss, Corrupt, Duplicate, Bandwidth, Delay, Reorder
-"""
+"""Applies a fault to one packet, call or operation; netem calls these effects impairments (tc-netem(8))."""
 
 from __future__ import annotations
 
@@ -12,15 +6,13 @@ import math
 import random
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from typing import assert_never, get_args
 
 from . import kinds
 from .faults import Fault, Traffic
 from .kinds import OWN_PLANES, Flows, Mode
 
-ORDER = (
-    *(kinds.Partition, kinds.MtuLimit, kinds.Loss, kinds.Corrupt, kinds.Duplicate, kinds.Bandwidth),
-    *(kinds.Delay, kinds.Reorder, kinds.StalledWatch, kinds.ClockSkew),
-)
+ORDER = get_args(kinds.Kind)
 LINKS_MAX = 4096
 """Links for which one fault keeps state. Beyond this number, the oldest is forgotten."""
 
@@ -111,7 +103,11 @@ class Impairment:
             case kinds.Reorder(rate, hold_s):
                 if rng.random() < rate:
                     return verdict.until(comes + hold_s, now)
-        return verdict  # the clock and the watches ask the table for their faults themselves
+            case kinds.StalledWatch() | kinds.ClockSkew():
+                pass  # watches and clocks ask the table for their faults themselves
+            case unknown:
+                assert_never(unknown)
+        return verdict
 
     def _loses(self, rate: float, burst: float, traffic: Traffic, rng: random.Random) -> bool:
         if burst == 1:

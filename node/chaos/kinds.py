@@ -1,9 +1,6 @@
-"""Defines the kinds of faults, and the traffic to which each can apply.
+"""Defines the effects that a node can apply to traffic: their parameters, limits, planes and descriptions.
 
-    gets lost        Partition, Loss, MtuLimit           late          Delay, Reorder, Bandwidth
-    gets changed     Corrupt, Duplicate                  no news       StalledWatch
-    counts wrongly   ClockSkew
-
+impairments.py applies them. Users ask for them with the steps of shoal/scenario/fault_steps.py.
 The names are those of Linux netem, if it has one (tc-netem(8)).
 """
 
@@ -16,6 +13,7 @@ from typing import ClassVar
 
 from ..errors import InvalidParameter
 from ..interfaces import Channel
+from .durations import span
 
 DELAY_S_MAX = 60.0
 FLAP_S_MIN, FLAP_S_MAX = 0.01, 1800.0
@@ -102,6 +100,15 @@ class Partition:
                 f"not {self.period_s:g}"
             )
 
+    def describe(self, cut: str = "no traffic") -> str:
+        """Describe the effect."""
+        return cut if self.flows is Flows.ALL else f"{cut} for {self.flows} connections"
+
+    def manner(self) -> str:
+        """Say whether it rejects and flaps; "" if it does neither."""
+        rejects = ", refused at once" if self.mode is Mode.REJECT else ""
+        return rejects + (f", flapping every {span(self.period_s)}" if self.period_s else "")
+
 
 @dataclass(frozen=True, slots=True)
 class Loss:
@@ -118,6 +125,11 @@ class Loss:
         if self.burst > 1 and self.rate >= 1:
             raise InvalidParameter("everything is lost already: a burst needs a loss rate below 1")
 
+    def describe(self) -> str:
+        """Describe the effect."""
+        bursts = f" in bursts of {self.burst:g}" if self.burst > 1 else ""
+        return f"{_of_packets(self.rate)} are lost{bursts}"
+
 
 @dataclass(frozen=True, slots=True)
 class Delay:
@@ -132,6 +144,11 @@ class Delay:
         if not 0 <= self.jitter_s <= self.delay_s:
             raise InvalidParameter(f"jitter is 0 to the delay ({self.delay_s:g} s), not {self.jitter_s:g} s")
 
+    def describe(self) -> str:
+        """Describe the effect."""
+        jitter = f" +/- {span(self.jitter_s)}" if self.jitter_s else ""
+        return f"traffic is delayed by {span(self.delay_s)}{jitter}"
+
 
 @dataclass(frozen=True, slots=True)
 class Reorder:
@@ -145,6 +162,10 @@ class Reorder:
         _check_rate("reordering", self.rate)
         _check_seconds("holding back", self.hold_s)
 
+    def describe(self) -> str:
+        """Describe the effect."""
+        return f"{_of_packets(self.rate)} are reordered (held for {span(self.hold_s)})"
+
 
 @dataclass(frozen=True, slots=True)
 class Duplicate:
@@ -156,6 +177,10 @@ class Duplicate:
     def __post_init__(self) -> None:
         _check_rate("duplication", self.rate)
 
+    def describe(self) -> str:
+        """Describe the effect."""
+        return f"{_of_packets(self.rate)} are duplicated"
+
 
 @dataclass(frozen=True, slots=True)
 class Corrupt:
@@ -166,6 +191,10 @@ class Corrupt:
 
     def __post_init__(self) -> None:
         _check_rate("corruption", self.rate)
+
+    def describe(self) -> str:
+        """Describe the effect."""
+        return f"{_of_packets(self.rate)} are corrupted"
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,6 +213,10 @@ class Bandwidth:
         if not 0 < self.queue_bytes <= QUEUE_BYTES_MAX:
             raise InvalidParameter(f"a queue holds 1 to {QUEUE_BYTES_MAX} bytes, not {self.queue_bytes}")
 
+    def describe(self) -> str:
+        """Describe the effect."""
+        return f"traffic is limited to {self.bits_per_s / 1e6:g} Mbit/s (queue of {self.queue_bytes} bytes)"
+
 
 @dataclass(frozen=True, slots=True)
 class MtuLimit:
@@ -196,12 +229,20 @@ class MtuLimit:
         if not MTU_MIN <= self.mtu <= MTU_MAX:
             raise InvalidParameter(f"an MTU is {MTU_MIN} to {MTU_MAX} bytes, not {self.mtu}")
 
+    def describe(self) -> str:
+        """Describe the effect."""
+        return f"packets longer than {self.mtu} bytes are dropped"
+
 
 @dataclass(frozen=True, slots=True)
 class StalledWatch:
-    """Holds back the news of the store's watches until it ends. Other operations of the store work."""
+    """Holds back the events of the store's watches until it ends. Other operations of the store work."""
 
     planes: ClassVar[tuple[Plane, ...]] = (Plane.STORE,)
+
+    def describe(self) -> str:
+        """Describe the effect."""
+        return "no watch events from the store"
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,10 +261,15 @@ class ClockSkew:
         if not abs(self.offset_s) <= CLOCK_OFFSET_S_MAX:
             raise InvalidParameter("a clock is at most a year ahead or behind")
 
+    def describe(self) -> str:
+        """Describe the effect."""
+        return f"clocks run {self.rate:g} times as fast, {self.offset_s:+g}s"
+
 
 Kind = (
-    Partition | Loss | Delay | Reorder | Duplicate | Corrupt | Bandwidth | MtuLimit | StalledWatch | ClockSkew
+    Partition | MtuLimit | Loss | Corrupt | Duplicate | Bandwidth | Delay | Reorder | StalledWatch | ClockSkew
 )
+"""Faults apply in this order: what is lost is not delayed, and a delay follows the wait for bandwidth."""
 
 
 def default_planes(kind: Kind | type[Kind], *, selects_packets: bool = False) -> tuple[Plane, ...]:
@@ -234,6 +280,10 @@ def default_planes(kind: Kind | type[Kind], *, selects_packets: bool = False) ->
     if selects_packets and Plane.CLOCK not in kind.planes:
         return (Plane.CONTAINERS,)
     return tuple(plane for plane in kind.planes if plane in BETWEEN_NODES) or kind.planes
+
+
+def _of_packets(rate: float) -> str:
+    return f"{100 * rate:.4g}% of packets"
 
 
 def _check_rate(what: str, rate: float) -> None:

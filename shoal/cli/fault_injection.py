@@ -8,26 +8,58 @@ options --> FaultStep --> (node, injection), ... --> the first node chooses the 
 from __future__ import annotations
 
 import functools
+import inspect
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Annotated, Any, get_args, get_origin, get_type_hints
 from urllib.parse import quote
 
 import click
+from msgspec.structs import fields
 
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.output import Command, json_option, name_option, next_step, print_json, say_what_watching_costs
-from shoal.cli.parameter_types import CONTAINER, NODE, TIME
+from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NODE, SPAN, TIME
 from shoal.cluster.engine_client import Engine, EngineError, containers_of, name_of, task_names
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, existing
+from shoal.node.chaos.durations import span
 from shoal.node.chaos.faults import Direction, Injection, IpProtocol
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.errors import InvalidParameter
 from shoal.node.swarm.address_book import LAN
+from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
+from shoal.scenario.fault_steps import ClockSkewStep, PartitionStep
 from shoal.scenario.faults import injections, sides
-from shoal.scenario.model import ClockSkewStep, FaultStep, PartitionStep
+from shoal.scenario.step import ChaosCommand, FaultStep, Param
 from shoal.suggestions import suggested
+
+_TYPES = {Seconds: SPAN, "fraction": FRACTION, "bandwidth": BANDWIDTH, "bytes": BYTES}
+
+
+def command_of(row: type[FaultStep], spec: ChaosCommand) -> click.Command:
+    """Make the command for a row of the table of faults."""
+    types: dict[str, Any] = {}
+
+    def step_of(**values: Any) -> FaultStep:
+        return row(**values | {name: convert(values[name]) for name, convert in types.items()})
+
+    effect = get_type_hints(row.effect)["return"]
+    run = fault(effect, wire=not row.only_planes, after=spec.after)(step_of)
+    for field in reversed([one for one in fields(row) if one.name not in FaultStep.__struct_fields__]):
+        plain, param = get_args(field.type) if get_origin(field.type) is Annotated else (field.type, Param())
+        types[field.name] = plain
+        name, parser = param.name or field.name.replace("_", "-"), _TYPES.get(param.unit or plain, plain)
+        if field.required:
+            run = click.argument(field.name, type=parser, metavar=name.upper())(run)
+            continue
+        default = field.default_factory() if callable(field.default_factory) else field.default
+        if default and (plain is Seconds or parser is BYTES):  # with its unit, as users write it
+            default = span(default) if plain is Seconds else f"{default >> 10}k"
+        option = functools.partial(click.option, type=parser, default=default, help=param.help)
+        run = option(f"--{name}", field.name, show_default=isinstance(default, str))(run)
+    about, _, examples = inspect.cleandoc(spec.help).rpartition("\n\n")
+    return click.command(spec.name.split()[-1], help=f"{about}\n\n\b\n{examples}")(run)
 
 
 def fault(
@@ -132,8 +164,8 @@ def inject(
         return
     words = f"only for the hosts' own leases and timers, {words}" if unreached else words
     click.echo(f"{words[0].upper()}{words[1:]} (fault {identity}).", err=True)
-    for sentence in filter(None, (note, *warnings)):
-        click.echo(sentence, err=True)
+    for message in filter(None, (note, *warnings)):
+        click.echo(message, err=True)
     if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
         say_what_watching_costs(cluster)
     command, why = after or ("chaos heal", "to end it now; it also ends by itself")

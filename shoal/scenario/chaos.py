@@ -12,6 +12,7 @@ from __future__ import annotations
 import math
 import random
 from collections.abc import Iterator
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -19,6 +20,7 @@ from shoal.node.chaos.faults import Direction
 from shoal.scenario import model
 from shoal.scenario.chaos_kinds import ChaosKind, ScenarioChaos
 from shoal.scenario.containers import Seconds
+from shoal.scenario.fault_steps import FAULT_STEPS, ClockSkewStep, PartitionStep
 from shoal.scenario.model import Scenario
 from shoal.scenario.variant import Variant
 
@@ -27,7 +29,7 @@ ALL_KINDS_RATE = 0.5
 DELAY_S_MAX = 0.5
 SKEW_S_MAX = 30.0
 RATE_MIN, RATE_MAX = 0.02, 0.5
-"""How many packets are lost, doubled or overtaken."""
+"""The fraction of packets that are lost, duplicated or reordered."""
 
 
 def drawn(scenario: Scenario, seed: int) -> Scenario:
@@ -78,22 +80,16 @@ class _Drawing:
         one = (self._rng.choice(self._targets),)
         on, containers = (one, ()) if self._chaos.nodes else ((), one)
         match kind:
-            case "delay":
-                return model.DelayStep(at=at, lasts=lasts, on=on, containers=containers, delay=late)
-            case "loss":
-                return model.LossStep(at=at, lasts=lasts, on=on, containers=containers, rate=rate)
-            case "reorder":
-                return model.ReorderStep(
-                    at=at, lasts=lasts, on=on, containers=containers, rate=rate, hold=late
-                )
-            case "duplicate":
-                return model.DuplicateStep(at=at, lasts=lasts, on=on, containers=containers, rate=rate)
             case "clock-skew":
                 offset = Seconds(round(self._rng.uniform(-SKEW_S_MAX, SKEW_S_MAX), 1) or 0.1)  # 0 is no fault
-                return model.ClockSkewStep(at=at, lasts=lasts, on=on, containers=containers, offset=offset)
+                return ClockSkewStep(at=at, lasts=lasts, on=on, containers=containers, offset=offset)
             case "slow-disk" | "full-disk":
                 step = model.DiskStep(at=at, lasts=lasts, node="".join(on), container="".join(containers))
                 return replace(step, delay=late) if kind == "slow-disk" else replace(step, full=True)
+        row = next(row for row in FAULT_STEPS if row.__struct_config__.tag == kind)
+        values = {"rate": rate, "delay": late, "hold": late}
+        own: dict[str, Any] = {name: value for name, value in values.items() if name in row.__struct_fields__}
+        return row(at=at, lasts=lasts, on=on, containers=containers, **own)
 
     def _cut(self, at: Seconds, lasts: Seconds, *, one_way: bool) -> model.AnyStep | None:
         """Cut some off from the others: often a single one, and never more than half."""
@@ -103,9 +99,9 @@ class _Drawing:
         cut = tuple(name for name in self._targets if name in some)
         rest = tuple(name for name in self._targets if name not in some)
         if self._chaos.nodes:
-            return model.PartitionStep(at=at, lasts=lasts, groups=(cut, rest), one_way=one_way)
+            return PartitionStep(at=at, lasts=lasts, groups=(cut, rest), one_way=one_way)
         direction = Direction.OUTGOING if one_way else Direction.BOTH
-        return model.PartitionStep(at=at, lasts=lasts, containers=cut, to=rest, direction=direction)
+        return PartitionStep(at=at, lasts=lasts, containers=cut, to=rest, direction=direction)
 
     def _life(self, kind: ChaosKind, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
         """End or freeze one that runs at that time; None if there is none."""

@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
-from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.kinds import Flows, Mode
+from shoal.node.chaos.durations import span as span
 from shoal.scenario import model
 from shoal.scenario import swarm_steps as swarm
-from shoal.scenario.step import Step
-
-_WAYS = {Direction.BOTH: "", Direction.OUTGOING: ", outgoing only", Direction.INCOMING: ", incoming only"}
+from shoal.scenario.fault_text import describe_scope
+from shoal.scenario.step import FaultStep, Step
 
 
 def describe(step: Step) -> str:
-    """Describe a step. The simulation derives random delays from this text, so a new text gives a new run."""
-    if isinstance(step, model.FaultStep):
-        return _fault(step)
+    """Describe a step."""
+    if isinstance(step, FaultStep):
+        return f"{step.describe()}{describe_scope(step)} for {span(step.lasts)}"
     if isinstance(step, model.ExpectStep):
         return _expectation(step)
     if isinstance(step, swarm.SwarmStep):
@@ -47,7 +43,7 @@ def describe(step: Step) -> str:
         case model.ExecStep():
             within = f" within {span(step.within)}" if step.within else ""
             return f"docker exec {step.container} {' '.join(step.command)}{within}"
-    raise AssertionError(f"{type(step).__name__} has no words")
+    raise AssertionError(f"{type(step).__name__} has no description")
 
 
 def _life(step: model.LifeStep) -> str:
@@ -61,100 +57,7 @@ def _life(step: model.LifeStep) -> str:
             return f"{step.subject} freezes for {span(step.lasts)}"
         case model.RestartStep():
             return f"{step.subject} is restarted{' without its files' if step.loses_files else ''}"
-    raise AssertionError(f"{type(step).__name__} has no words")
-
-
-def span(seconds: float) -> str:
-    """Write a duration as in scenario files: "250ms", "10s", "2m", "1h"."""
-    if seconds != 0 and abs(seconds) < 1:
-        return f"{seconds * 1000:g}ms"
-    for unit, size in (("h", 3600), ("m", 60)):
-        if seconds >= size and seconds % size == 0:
-            return f"{seconds / size:g}{unit}"
-    return f"{seconds:g}s"
-
-
-def percent(fraction: float) -> str:
-    """Write a fraction as a percentage: "10%"."""
-    return f"{100 * fraction:.4g}%"
-
-
-def _fault(step: model.FaultStep) -> str:
-    return f"{_what(step)}{_where(step)} for {span(step.lasts)}"
-
-
-def _what(step: model.FaultStep) -> str:
-    match step:
-        case model.PartitionStep():
-            return _partition(step)
-        case model.LossStep():
-            runs = f" in runs of {step.burst:g}" if step.burst > 1 else ""
-            return f"{percent(step.rate)} of all is lost{runs}"
-        case model.DelayStep():
-            give = f" give or take {span(step.jitter)}" if step.jitter else ""
-            return f"everything is late by {span(step.delay)}{give}"
-        case model.ReorderStep():
-            return f"{percent(step.rate)} of all is overtaken"
-        case model.DuplicateStep():
-            return f"{percent(step.rate)} of all comes twice"
-        case model.CorruptStep():
-            return f"{percent(step.rate)} of all has a wrong bit"
-        case model.BandwidthStep():
-            return f"at most {step.bits_per_second / 1e6:g} Mbit/s get through"
-        case model.MtuStep():
-            return f"packets longer than {step.mtu} bytes vanish"
-        case model.SlowNodeStep():
-            return f"everything is late by {span(step.delay)} on all planes"
-        case model.ClockSkewStep():
-            return f"clocks run {step.rate:g} times as fast, {step.offset:+g}s"
-        case model.StoreUnavailableStep():
-            return "the store cannot be reached"
-        case model.StoreSlowStep():
-            return f"the store answers {span(step.delay)} late"
-        case model.StoreMemberLostStep():
-            return f"member {step.member} of the store is lost"
-        case model.WatchStalledStep():
-            return "the store brings no news"
-        case model.NameServerSilentStep():
-            return "name servers are silent"
-        case model.PortDeadStep():
-            return "published ports are dead"
-        case model.FlowsKeptStep():
-            return "connection tracking forgets nothing"
-        case model.BackendsKeptStep():
-            return "balancers keep tasks that have stopped"
-    raise AssertionError(f"{type(step).__name__} has no words")
-
-
-def _partition(step: model.PartitionStep) -> str:
-    flaps = f", flapping every {span(step.flap)}" if step.flap else ""
-    how = " (refused at once)" if step.mode is Mode.REJECT else ""
-    flows = "" if step.flows is Flows.ALL else f" for {step.flows.value} conversations"
-    if step.groups:
-        sides = [",".join(group) for group in step.groups]
-        between = f"{sides[0]} --x--> {' '.join(sides[1:])}" if step.one_way else " | ".join(sides)
-        return f"cut {between}{flows}{how}{flaps}"
-    return f"cut{flows}{how}{flaps}"
-
-
-def _where(step: model.FaultStep) -> str:
-    on = f" on {','.join(step.on)}" if step.on else ""
-    peers = f" towards {','.join(step.peers)}" if step.peers else ""
-    planes = f" ({', '.join(step.planes)})" if step.planes else ""
-    networks = f" in {','.join(step.networks)}" if step.networks else ""
-    packets = packets_selected(step.containers, step.to, step.protocols, step.ports)
-    return f"{on}{peers}{packets}{networks}{planes}{_WAYS[step.direction]}"
-
-
-def packets_selected(
-    containers: Sequence[str], to: Sequence[str], protocols: Sequence[str], ports: Sequence[int]
-) -> str:
-    """Say which packets of containers a fault is for: " at web with db, only tcp port 80"."""
-    at = f" at {','.join(containers)}" if containers else " at containers" if to else ""
-    other = f" with {','.join(to)}" if to else ""
-    numbers = f"port {','.join(map(str, ports))}" if ports else ""
-    kinds = " ".join(part for part in (",".join(protocols), numbers) if part)
-    return f"{at}{other}" + (f", only {kinds}" if kinds else "")
+    raise AssertionError(f"{type(step).__name__} has no description")
 
 
 def _swarm(step: swarm.SwarmStep) -> str:
@@ -173,7 +76,7 @@ def _swarm(step: swarm.SwarmStep) -> str:
             return f"docker node update{_update_node(step)} {step.node}"
         case swarm.RemoveNodeStep():
             return f"docker node rm {'--force ' if step.force else ''}{step.node}"
-    raise AssertionError(f"{type(step).__name__} has no words")
+    raise AssertionError(f"{type(step).__name__} has no description")
 
 
 def _update(step: swarm.UpdateServiceStep) -> str:

@@ -18,7 +18,9 @@ from shoal.node.chaos.table import ENDED_MAX, FaultCount
 from shoal.scenario import model
 from shoal.scenario.descriptions import describe
 from shoal.scenario.fault_effects import FaultEffect, Unit
+from shoal.scenario.fault_steps import ClockSkewStep
 from shoal.scenario.faults import CLOCK_ADVICE, sides, skews_only_hosts
+from shoal.scenario.step import FaultStep
 from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import User
@@ -112,7 +114,7 @@ class FaultCounter:
     # -- what happens -----------------------------------------------------------------------------
 
     async def injected(
-        self, number: int, step: model.FaultStep, node: str, injection: Injection, warning: str
+        self, number: int, step: FaultStep, node: str, injection: Injection, warning: str
     ) -> None:
         """Note that a node was given a fault. ``warning`` says what it does not reach."""
         fault = self._fault(number, step)
@@ -157,7 +159,7 @@ class FaultCounter:
 
     def _needs(self, step: model.AnyStep, node: str) -> bool:
         """Return whether a node applies a fault. All nodes get one between containers, but only theirs do."""
-        if not (isinstance(step, model.FaultStep) and step.containers and step.to):
+        if not (isinstance(step, FaultStep) and step.containers and step.to):
             return True
         placed = (self._user.containers.get(name) for name in (*step.containers, *step.to))
         return any(one is None or one.node == node for one in placed)
@@ -192,7 +194,7 @@ class FaultCounter:
         in_force = {share.fault for shares in self._unread.values() for share in shares if share.is_exact}
         effects = []
         for number, fault in sorted(self._faults.items()):
-            if isinstance(fault.step, model.FaultStep) and fault.planes:
+            if isinstance(fault.step, FaultStep) and fault.planes:
                 effect = _of_nodes(fault, fault.step, subject, is_over=fault not in in_force)
             else:
                 effect = _of_others(fault, subject, self._testbed.now())
@@ -233,7 +235,7 @@ def _of_others(fault: _Fault, subject: Subject, now: float) -> FaultEffect:
     return effect if touched else replace(effect, notes=())
 
 
-def _of_nodes(fault: _Fault, step: model.FaultStep, subject: Subject, *, is_over: bool) -> FaultEffect:
+def _of_nodes(fault: _Fault, step: FaultStep, subject: Subject, *, is_over: bool) -> FaultEffect:
     """Return the effect of a fault from the counts of its nodes."""
     packets, calls, uncounted = _Sum(), _Sum(), _Sum()
     for share in fault.shares:
@@ -255,14 +257,14 @@ def _of_nodes(fault: _Fault, step: model.FaultStep, subject: Subject, *, is_over
     effect = replace(
         effect,
         hits=counted.hits,
-        swarm_hits=0 if isinstance(step, model.ClockSkewStep) else swarm_hits,
+        swarm_hits=0 if isinstance(step, ClockSkewStep) else swarm_hits,
         is_lower_bound=not all(share.is_exact for share in fault.shares),
         is_over=is_over,
     )
     warning = "; ".join(dict.fromkeys(fault.warnings))
     if not warning:
         return effect
-    if not isinstance(step, model.ClockSkewStep):
+    if not isinstance(step, ClockSkewStep):
         return replace(effect, unreached=warning)
     if skews_only_hosts(step):
         return replace(effect, notes=(warning, *effect.notes))
@@ -279,7 +281,7 @@ class _Sum:
         self.hits += hits
 
 
-def _own_counts(fault: _Fault, step: model.FaultStep, node: str, subject: Subject) -> bool:
+def _own_counts(fault: _Fault, step: FaultStep, node: str, subject: Subject) -> bool:
     """Return whether what a fault does to a node's own calls or clock tests anything."""
     if not subject.containers or set(fault.planes) <= OWN_PLANES or skews_only_hosts(step):
         return True
@@ -287,7 +289,7 @@ def _own_counts(fault: _Fault, step: model.FaultStep, node: str, subject: Subjec
     return bool({Plane.STORE, Plane.CLOCK} & {*fault.planes}) and (subject.services or node in fault.hosts)
 
 
-def _advice(fault: _Fault, step: model.FaultStep, subject: Subject) -> str:
+def _advice(fault: _Fault, step: FaultStep, subject: Subject) -> str:
     """Return why a fault may have touched nothing, and what to do."""
     if not fault.shares:
         return "its nodes were down: choose another time"

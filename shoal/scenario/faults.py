@@ -6,11 +6,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from shoal.node.chaos import kinds
 from shoal.node.chaos.faults import Direction, Injection, Scope, cut_from
-from shoal.node.chaos.kinds import Flows, Kind, Plane
+from shoal.node.chaos.kinds import Flows, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario import model
+from shoal.scenario.fault_steps import ClockSkewStep, PartitionStep
+from shoal.scenario.step import FaultStep
 
-EVERYWHERE = (Plane.DATA, Plane.CABLE, Plane.CONTROL, Plane.STORE)
 WITHOUT_PEERS = {Plane.NAMES, Plane.TELEMETRY, Plane.TRACKING, Plane.BALANCERS}
 """The traffic of these planes goes to no other node."""
 _WITH_NETWORKS = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
@@ -28,7 +29,7 @@ CLOCK_ADVICE = (
 
 
 def injections(
-    step: model.FaultStep, nodes: Sequence[str], homes: Mapping[str, Collection[str]]
+    step: FaultStep, nodes: Sequence[str], homes: Mapping[str, Collection[str]]
 ) -> Iterator[tuple[str, Injection]]:
     """Yield each node that gets the fault, with its injection. Raises InvalidParameter.
 
@@ -38,8 +39,7 @@ def injections(
         if not set(homes.get(name, ())) & set(step.on or nodes):
             where = f" on {', '.join(step.on)}" if step.on else ""
             raise InvalidParameter(f'there is no container "{name}"{where}')
-    kind, planes = _kind_of(step)
-    chosen = step.planes or planes or kinds.default_planes(kind, selects_packets=step.selects_packets)
+    kind, chosen = step.effect(), step.planes or step.default_planes()
     if reason := _empty_scope(step, chosen):
         raise InvalidParameter(reason)
     ends = list(_ends(step, nodes))
@@ -62,16 +62,16 @@ def injections(
 
 def skews_only_hosts(step: model.AnyStep) -> bool:
     """Return whether a step is meant for the leases and timers of hosts, which every world can skew."""
-    return isinstance(step, model.ClockSkewStep) and bool(step.planes) and not step.containers
+    return isinstance(step, ClockSkewStep) and bool(step.planes) and not step.containers
 
 
-def sides(step: model.FaultStep) -> list[tuple[str, ...]]:
+def sides(step: FaultStep) -> list[tuple[str, ...]]:
     """Return the groups of nodes that a fault names: `on`, `peers`, or those of a partition."""
-    groups = step.groups if isinstance(step, model.PartitionStep) else ()
+    groups = step.groups if isinstance(step, PartitionStep) else ()
     return [side for side in (step.on, step.peers, *groups) if side]
 
 
-def _empty_scope(step: model.FaultStep, planes: Sequence[Plane]) -> str:
+def _empty_scope(step: FaultStep, planes: Sequence[Plane]) -> str:
     """Return why no traffic of its planes can meet a fault, or ""."""
     direction = Direction.OUTGOING if getattr(step, "one_way", False) else step.direction
     for plane in planes:
@@ -88,9 +88,9 @@ def _empty_scope(step: model.FaultStep, planes: Sequence[Plane]) -> str:
     return ""
 
 
-def _ends(step: model.FaultStep, nodes: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...], Direction]]:
+def _ends(step: FaultStep, nodes: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...], Direction]]:
     """Yield each node that gets the fault, with its peers and the direction."""
-    if isinstance(step, model.PartitionStep) and step.groups:
+    if isinstance(step, PartitionStep) and step.groups:
         if step.selects_packets:
             raise InvalidParameter("a partition is between groups of nodes, or of containers: not both")
         having = step.groups[0] if step.one_way else [name for group in step.groups for name in group]
@@ -104,7 +104,7 @@ def _ends(step: model.FaultStep, nodes: Sequence[str]) -> Iterator[tuple[str, tu
         yield node, step.peers, step.direction
 
 
-def _is_everywhere(step: model.FaultStep, planes: Sequence[Plane]) -> bool:
+def _is_everywhere(step: FaultStep, planes: Sequence[Plane]) -> bool:
     """Return whether all nodes get the fault towards all others. Then each only affects what it sends, so
     that no packet is affected twice."""
     return (
@@ -113,46 +113,6 @@ def _is_everywhere(step: model.FaultStep, planes: Sequence[Plane]) -> bool:
         and not step.containers
         and not step.to
         and step.direction is Direction.BOTH
-        and not isinstance(step, model.PartitionStep)
+        and not isinstance(step, PartitionStep)
         and all(plane in (*kinds.BETWEEN_NODES, Plane.CONTAINERS) for plane in planes)
     )
-
-
-def _kind_of(step: model.FaultStep) -> tuple[Kind, tuple[Plane, ...]]:
-    """Return the kind of fault of a step, and the planes that its name implies."""
-    match step:
-        case model.PartitionStep():
-            return kinds.Partition(step.mode, step.flows, step.flap), ()
-        case model.LossStep():
-            return kinds.Loss(step.rate, step.burst), ()
-        case model.DelayStep():
-            return kinds.Delay(step.delay, step.jitter), ()
-        case model.ReorderStep():
-            return kinds.Reorder(step.rate, step.hold), ()
-        case model.DuplicateStep():
-            return kinds.Duplicate(step.rate), ()
-        case model.CorruptStep():
-            return kinds.Corrupt(step.rate), ()
-        case model.BandwidthStep():
-            return kinds.Bandwidth(step.bits_per_second, step.queue_bytes), ()
-        case model.MtuStep():
-            return kinds.MtuLimit(step.mtu), ()
-        case model.SlowNodeStep():
-            return kinds.Delay(step.delay), () if step.selects_packets else EVERYWHERE
-        case model.ClockSkewStep():
-            return kinds.ClockSkew(step.rate, step.offset), ()
-        case model.StoreUnavailableStep():
-            return kinds.Partition(), (Plane.STORE,)
-        case model.StoreSlowStep():
-            return kinds.Delay(step.delay), (Plane.STORE,)
-        case model.WatchStalledStep():
-            return kinds.StalledWatch(), ()
-        case model.NameServerSilentStep():
-            return kinds.Partition(), (Plane.NAMES,)
-        case model.PortDeadStep():
-            return kinds.Partition(step.mode), (Plane.PORTS,)
-        case model.FlowsKeptStep():
-            return kinds.Partition(), (Plane.TRACKING,)
-        case model.BackendsKeptStep():
-            return kinds.Partition(), (Plane.BALANCERS,)
-    raise AssertionError(f"{type(step).__name__} is not injected into a table")

@@ -9,8 +9,9 @@ from msgspec.structs import replace
 
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.containers import Seconds
-from shoal.scenario.model import AnyStep, FaultStep, HealStep, KillStep, PauseStep, Scenario, StartStep
+from shoal.scenario.model import AnyStep, HealStep, KillStep, PauseStep, Scenario, StartStep
 from shoal.scenario.recovery import end_of, last_end
+from shoal.scenario.step import FaultStep
 from shoal.scenario.variant import Variant
 
 

@@ -19,8 +19,9 @@ import msgspec
 import yaml
 from msgspec.structs import replace
 
+from shoal.node.chaos import durations
 from shoal.node.errors import NodeError
-from shoal.scenario import descriptions
+from shoal.node.model.times import DURATION_PATTERN, parse_duration
 from shoal.scenario.containers import Program, Seconds
 from shoal.scenario.load_errors import explain
 from shoal.scenario.model import AnyStep, RunStep, Scenario
@@ -33,8 +34,6 @@ from shoal.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 FILE_BYTES_MAX = 1 << 20
 REASON_LENGTH_MAX = 300
 
-_UNITS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
-_SPAN = re.compile(r"(-?\d+(?:\.\d+)?)(ms|s|m|h)")
 _PATH = re.compile(r" - at `\$([^`]*)`$")
 _PART = re.compile(r"\[(\d+)\]|(\[\.\.\.\])|\.([^.\[]+)")
 
@@ -199,10 +198,7 @@ def _special(kind: type[Any], value: object) -> object:
 
 def span(value: object) -> Seconds:
     """ "250ms", "10s", "2m", "1h" in seconds. Raises ValueError (msgspec makes a ValidationError of it)."""
-    match = _SPAN.fullmatch(value) if isinstance(value, str) else None
-    if match is None:
-        raise ValueError(f'"{value}" is no time: write a number and a unit, as in 250ms, 10s or 2m')
-    return Seconds(round(float(match[1]) * _UNITS[match[2]], 9))
+    return Seconds(parse_duration(value))
 
 
 # -- where ----------------------------------------------------------------------------------------
@@ -251,7 +247,7 @@ def schema() -> dict[str, Any]:
         assert kind is Seconds
         return {
             "type": "string",
-            "pattern": f"^{_SPAN.pattern}$",
+            "pattern": f"^{DURATION_PATTERN}$",
             "description": 'A time with its unit: "250ms", "10s", "2m", "1h".',
         }
 
@@ -323,7 +319,7 @@ def _plain(value: object) -> Any:
         case msgspec.Struct():
             return _fields(value)
         case Seconds():
-            return descriptions.span(value)
+            return durations.span(value)
         case Enum():
             return value.value
         case dict():

@@ -16,7 +16,7 @@ from typing import Any, get_args
 from msgspec import inspect, structs
 
 from shoal.scenario import model
-from shoal.scenario.step import Step
+from shoal.scenario.step import FaultStep, Step
 from shoal.suggestions import suggested
 
 _FIELD = re.compile(r"Object (contains unknown|missing required) field `([^`]+)`")
@@ -32,7 +32,7 @@ _KINDS = {
 }
 
 FAULT_KEYS = tuple(
-    field.encode_name for field in structs.fields(model.FaultStep) if field.name not in Step.__struct_fields__
+    field.encode_name for field in structs.fields(FaultStep) if field.name not in Step.__struct_fields__
 )
 """The keys that all faults have. The first one, `for`, is required."""
 
@@ -75,7 +75,7 @@ def steps() -> Iterator[StepShape]:
             str(shape.tag),
             tuple(field.encode_name for field in fields if field.required),
             tuple(field.encode_name for field in fields if not field.required),
-            issubclass(kind, model.FaultStep),
+            issubclass(kind, FaultStep),
             " ".join((kind.__doc__ or "").split()),
         )
 

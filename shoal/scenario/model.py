@@ -6,6 +6,7 @@
     judge                                     says at the end whether containers have printed the right things
     invariants                                are checked all the time; if one is violated, the run fails
 
+More steps are in fault_steps.py and swarm_steps.py.
 The file is YAML (load.py). Unknown keys are errors, and every time has a unit ("10s", "250ms", "2m").
 """
 
@@ -15,8 +16,6 @@ from typing import TYPE_CHECKING, Literal, TypeAlias, Union
 
 import msgspec
 
-from shoal.node.chaos.faults import Direction, IpProtocol
-from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.scenario.chaos_kinds import ScenarioChaos
 from shoal.scenario.containers import (
     ScenarioContainer,
@@ -26,8 +25,11 @@ from shoal.scenario.containers import (
     Seconds,
     seconds,
 )
+from shoal.scenario.fault_steps import *  # noqa: F403
+from shoal.scenario.fault_steps import FAULT_STEPS
 from shoal.scenario.judge_rules import ScenarioRule
 from shoal.scenario.services import ScenarioService
+from shoal.scenario.step import FaultStep as FaultStep
 from shoal.scenario.step import Step
 from shoal.scenario.swarm_steps import SwarmStep
 
@@ -37,145 +39,6 @@ DURATION_S_MAX = 86_400.0
 
 
 # -- the timeline ---------------------------------------------------------------------------------
-
-
-class FaultStep(Step, frozen=True, kw_only=True):
-    """A fault: on which nodes, towards which peers, for which traffic, and how long."""
-
-    lasts: Seconds = msgspec.field(name="for")
-    on: tuple[str, ...] = ()
-    """The nodes that have the fault; without this, all."""
-    peers: tuple[str, ...] = ()
-    direction: Direction = Direction.BOTH
-    planes: tuple[Plane, ...] = ()
-    networks: tuple[str, ...] = ()
-    containers: tuple[str, ...] = ()
-    """Only these containers have the fault, on whichever nodes they are. It is also between containers of one
-    node."""
-    to: tuple[str, ...] = ()
-    """Only their packets to and from these containers are affected."""
-    protocols: tuple[IpProtocol, ...] = ()
-    ports: tuple[int, ...] = ()
-    """Only packets with one of these TCP or UDP ports, at either end."""
-    id: str = ""
-    """A name, for `heal`. If it begins with "hidden", `shoal chaos list` does not show the fault."""
-
-    @property
-    def selects_packets(self) -> bool:
-        """Return whether it is only for some containers, protocols or ports."""
-        return bool(self.containers or self.to or self.protocols or self.ports)
-
-
-class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
-    """Groups of nodes cannot reach each other. Without groups, `on` cannot reach `peers`, or nobody."""
-
-    groups: tuple[tuple[str, ...], ...] = ()
-    one_way: bool = False
-    """Only packets from the first group to the others are lost."""
-    mode: Mode = Mode.DROP
-    flows: Flows = Flows.ALL
-    flap: Seconds = seconds(0.0)
-    """The partition starts and stops again and again, each time after this duration; 0: it does not stop."""
-
-
-class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets is lost.
-
-    With `burst` above 1, several in a row; `burst` is their mean number.
-    """
-
-    rate: float
-    burst: float = 1.0
-
-
-class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
-    """All packets are late by `delay`, plus or minus up to `jitter`. Their order does not change."""
-
-    delay: Seconds
-    jitter: Seconds = seconds(0.0)
-
-
-class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets is held back for `hold`, so that later packets overtake them."""
-
-    rate: float
-    hold: Seconds = seconds(0.01)
-
-
-class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets arrives twice."""
-
-    rate: float
-
-
-class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets arrives with one wrong bit."""
-
-    rate: float
-
-
-class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
-    """Each peer gets at most this many bits per second. If the queue is full, packets are lost."""
-
-    bits_per_second: float
-    queue_bytes: int = 256 << 10
-
-
-class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
-    """Packets longer than `mtu` bytes are lost, without an error message."""
-
-    mtu: int
-
-
-class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
-    """Everything that the nodes send and receive is late, on all planes."""
-
-    delay: Seconds
-
-
-class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
-    """The clocks of nodes, or of single `containers`, run `rate` times as fast, and are `offset` ahead."""
-
-    rate: float = 1.0
-    offset: Seconds = seconds(0.0)
-
-
-class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_only=True):
-    """The nodes cannot reach the store."""
-
-
-class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
-    """The store answers late."""
-
-    delay: Seconds
-
-
-class StoreMemberLostStep(FaultStep, tag="store-member-lost", frozen=True, kw_only=True):
-    """One member of the store's cluster is lost. Only for live clusters."""
-
-    member: int = 1
-
-
-class WatchStalledStep(FaultStep, tag="watch-stalled", frozen=True, kw_only=True):
-    """The store answers, but sends no changes."""
-
-
-class NameServerSilentStep(FaultStep, tag="name-server-silent", frozen=True, kw_only=True):
-    """The name servers of the nodes do not answer their containers."""
-
-
-class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
-    """The published ports of the nodes do not work."""
-
-    mode: Mode = Mode.DROP
-
-
-class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
-    """The connection tracking of the nodes keeps the connections of removed containers."""
-
-
-class BackendsKeptStep(FaultStep, tag="backends-kept", frozen=True, kw_only=True):
-    """The balancers of the nodes still send requests to tasks that have stopped."""
 
 
 class LifeStep(Step, frozen=True, kw_only=True):
@@ -342,9 +205,7 @@ if TYPE_CHECKING:
 else:  # msgspec chooses one of these by its tag
     _groups = (FaultStep, LifeStep, SwarmStep)
     _others = (kind for kind in Step.__subclasses__() if kind not in _groups)
-    AnyStep = Union[
-        (*FaultStep.__subclasses__(), *LifeStep.__subclasses__(), *_others, *SwarmStep.__subclasses__())
-    ]
+    AnyStep = Union[(*FAULT_STEPS, *LifeStep.__subclasses__(), *_others, *SwarmStep.__subclasses__())]
 
 
 class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

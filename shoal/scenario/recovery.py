@@ -12,12 +12,12 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from shoal.scenario import model
-from shoal.scenario.invariants.checker import AgreementChecker
+from shoal.scenario.invariants.invariant import ConvergenceInvariant
 from shoal.scenario.invariants.names import Names
 from shoal.scenario.invariants.snapshot import SWARM, SwarmSnapshot
 from shoal.scenario.invariants.tables import Tables
 from shoal.scenario.invariants.views import Members, Views
-from shoal.scenario.step import Step
+from shoal.scenario.step import FaultStep, Step
 from shoal.scenario.testbed import Testbed
 from shoal.scenario.user import User
 
@@ -28,7 +28,7 @@ NO_PING = (126, 127)
 """The exit codes of a container that has no `ping`: nobody can tell whether it reaches others."""
 MAY_NOT_PING = re.compile(r"^(?!.*send(to|msg)).*(permission denied|operation not permitted)", re.I | re.M)
 """The same, for a container without the right to do it. If only sending fails, a firewall is the cause."""
-LASTING = (model.FaultStep, model.PauseStep, model.KillStep, model.DiskStep)
+LASTING = (FaultStep, model.PauseStep, model.KillStep, model.DiskStep)
 """These steps have an end: the time after which it starts again, for what was killed."""
 PAIRS_MAX = 64
 """Pings in one round."""
@@ -37,13 +37,12 @@ PAIRS_MAX = 64
 class Convergence:
     """Finds out whether all nodes of a swarm agree with its store.
 
-    The rules are those of the checkers. A checker gives nodes some time and excuses those with faults; this
-    does not.
+    The rules are those of the invariants, but without their grace period or their exemption of faulty nodes.
     """
 
     def __init__(self) -> None:
-        self._tables: tuple[AgreementChecker, ...] = (Members(), Views(), Tables())
-        self._names: tuple[AgreementChecker, ...] = (Names(),)
+        self._tables: tuple[ConvergenceInvariant, ...] = (Members(), Views(), Tables())
+        self._names: tuple[ConvergenceInvariant, ...] = (Names(),)
 
     def tables(self, snapshot: SwarmSnapshot, living: Collection[str]) -> str:
         """Describe one wrong member, view or forwarding table; "" if there is none.
@@ -58,9 +57,9 @@ class Convergence:
         return _first_problem(self._names, snapshot)
 
 
-def _first_problem(checkers: Collection[AgreementChecker], snapshot: SwarmSnapshot) -> str:
+def _first_problem(invariants: Collection[ConvergenceInvariant], snapshot: SwarmSnapshot) -> str:
     nodes = tuple(snapshot.nodes.values())
-    problems = (problem for one in checkers for problem in one.problems(snapshot, nodes).values())
+    problems = (problem for one in invariants for problem in one.problems(snapshot, nodes).values())
     return next(problems, "")
 
 
@@ -159,7 +158,7 @@ def end_of(timeline: Sequence[Step], number: int) -> float:
     step = timeline[number]
     assert isinstance(step, LASTING), "only these last"
     heals = [one for one in timeline[number + 1 :] if isinstance(one, model.HealStep)]
-    if not isinstance(step, model.FaultStep):
+    if not isinstance(step, FaultStep):
         heals = []
     return min(
         [step.at + step.lasts, *(h.at for h in heals if not h.ids or getattr(step, "id", "") in h.ids)]

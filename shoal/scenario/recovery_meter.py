@@ -9,6 +9,7 @@ from shoal.scenario import model
 from shoal.scenario.descriptions import describe
 from shoal.scenario.recovery import LASTING, Recovery, end_of
 from shoal.scenario.result import Recovered
+from shoal.scenario.step import FaultStep
 from shoal.scenario.testbed import Testbed
 
 MEASURED_MAX = 20
@@ -35,7 +36,7 @@ class RecoveryMeter:
         """Return when the disturbance by a step ends; None if it has no such end."""
         if self._faults > MEASURED_MAX or (isinstance(step, model.LifeStep) and step.container):
             return None
-        if isinstance(step, (model.FaultStep, model.PauseStep)):
+        if isinstance(step, (FaultStep, model.PauseStep)):
             return end_of(self._scenario.timeline, number) + began - step.at
         if isinstance(step, (model.StartStep, model.RestartStep)):
             return self._testbed.now()

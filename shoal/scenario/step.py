@@ -1,7 +1,14 @@
-"""Defines what all steps of a timeline have."""
+"""Defines what all steps of a timeline have, and what all faults have."""
 
 from __future__ import annotations
 
+from typing import ClassVar, Literal, NamedTuple
+
+import msgspec
+
+from shoal.node.chaos import kinds
+from shoal.node.chaos.faults import Direction, IpProtocol
+from shoal.node.chaos.kinds import Plane
 from shoal.scenario.containers import Seconds, Struct
 
 
@@ -9,3 +16,66 @@ class Step(Struct, tag_field="do", frozen=True, kw_only=True):
     """Something that happens at a time after the start."""
 
     at: Seconds
+
+
+class ChaosCommand(NamedTuple):
+    """A subcommand of `shoal chaos`. The last paragraph of ``help`` has its examples."""
+
+    name: str
+    help: str
+    after: tuple[str, str] | None = None
+    """A command to type next, and what for."""
+
+
+class Param(NamedTuple):
+    """How a field appears on the command line, if its name and type do not say it all."""
+
+    help: str = ""
+    name: str = ""
+    unit: Literal["fraction", "bandwidth", "bytes"] | None = None
+
+
+class FaultStep(Step, frozen=True, kw_only=True):
+    """A fault: on which nodes, towards which peers, for which traffic, and how long."""
+
+    command: ClassVar[ChaosCommand | None] = None
+    """None if it has none, or if its flags are not its fields: see shoal/cli/commands/chaos_custom.py."""
+    only_planes: ClassVar[tuple[Plane, ...]] = ()
+    """The planes that its name implies. Then its command has no flags that select traffic."""
+    text: ClassVar[str] = ""
+    """Its description, if that of its effect does not fit."""
+
+    lasts: Seconds = msgspec.field(name="for")
+    on: tuple[str, ...] = ()
+    """The nodes that have the fault; without this, all."""
+    peers: tuple[str, ...] = ()
+    direction: Direction = Direction.BOTH
+    planes: tuple[Plane, ...] = ()
+    networks: tuple[str, ...] = ()
+    containers: tuple[str, ...] = ()
+    """Only these containers have the fault, on whichever nodes they are. It is also between containers of one
+    node."""
+    to: tuple[str, ...] = ()
+    """Only their packets to and from these containers are affected."""
+    protocols: tuple[IpProtocol, ...] = ()
+    ports: tuple[int, ...] = ()
+    """Only packets with one of these TCP or UDP ports, at either end."""
+    id: str = ""
+    """A name, for `heal`. If it begins with "hidden", `shoal chaos list` does not show the fault."""
+
+    @property
+    def selects_packets(self) -> bool:
+        """Return whether it is only for some containers, protocols or ports."""
+        return bool(self.containers or self.to or self.protocols or self.ports)
+
+    def effect(self) -> kinds.Kind:
+        """Return what the nodes apply. Raises InvalidParameter."""
+        raise NotImplementedError(f"no node applies {type(self).__name__}")
+
+    def default_planes(self) -> tuple[Plane, ...]:
+        """Return the planes that it applies to if `planes` is empty."""
+        return self.only_planes or kinds.default_planes(self.effect(), selects_packets=self.selects_packets)
+
+    def describe(self) -> str:
+        """Say what it does, without its scope and duration."""
+        return self.text or self.effect().describe()

@@ -11,10 +11,12 @@ from shoal.node.runtime import catalogue
 from shoal.scenario import model
 from shoal.scenario.chaos_kinds import ScenarioChaos
 from shoal.scenario.containers import Program
+from shoal.scenario.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
 from shoal.scenario.faults import CLOCK_ADVICE, injections, skews_only_hosts
 from shoal.scenario.judge_rules import wrong_rule
-from shoal.scenario.model import FaultStep, Scenario, StoreMemberLostStep
+from shoal.scenario.model import Scenario
 from shoal.scenario.services import ScenarioService
+from shoal.scenario.step import FaultStep
 from shoal.scenario.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep
 from shoal.suggestions import suggested
 
@@ -167,14 +169,14 @@ class _Names:
             )
 
     def _fault(self, key: Key, step: FaultStep) -> Iterator[Problem]:
-        if isinstance(step, model.PartitionStep):
+        if isinstance(step, PartitionStep):
             if step.groups and (step.on or step.peers):
                 yield key, "a partition has either groups, or on and peers"
             if step.one_way and len(step.groups) < 2:
                 yield (*key, "one_way"), "a one-way partition needs two groups"
-        if isinstance(step, model.ClockSkewStep) and step.rate == 1 and not step.offset:
+        if isinstance(step, ClockSkewStep) and step.rate == 1 and not step.offset:
             yield key, "it does nothing: add rate or offset"
-        if isinstance(step, model.StoreMemberLostStep):
+        if isinstance(step, StoreMemberLostStep):
             return  # this affects the store, not a node
         yield from self._each((*key, "containers"), step.containers, self._containers, "container")
         yield from self._each((*key, "to"), step.to, self._containers, "container")
@@ -197,10 +199,10 @@ class _Names:
 def nodes_of(step: model.AnyStep) -> Iterator[tuple[Key, str]]:
     """Yield the name of every node that a step mentions, with the path to it."""
     match step:
-        case model.FaultStep():
+        case FaultStep():
             yield from ((("on", number), name) for number, name in enumerate(step.on))
             yield from ((("peers", number), name) for number, name in enumerate(step.peers))
-            for number, group in enumerate(step.groups if isinstance(step, model.PartitionStep) else ()):
+            for number, group in enumerate(step.groups if isinstance(step, PartitionStep) else ()):
                 yield from ((("groups", number, place), name) for place, name in enumerate(group))
         case model.LifeStep(node=node) | model.DiskStep(node=node) if node:
             yield ("node",), node
@@ -360,7 +362,7 @@ def _clock_faults(scenario: Scenario) -> Iterator[Target]:
         if "clock-skew" in chaos.kinds:
             yield ("chaos", number, "do"), chaos.nodes, chaos.containers
     for number, step in enumerate(scenario.timeline):
-        if isinstance(step, model.ClockSkewStep) and not skews_only_hosts(step):
+        if isinstance(step, ClockSkewStep) and not skews_only_hosts(step):
             nodes = () if step.containers else step.on or node_names(scenario)
             yield ("timeline", number, "do"), nodes, step.containers
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import asdict, replace
 
-from shoal.scenario.model import AnyStep, FaultStep, Scenario
+from shoal.scenario.model import AnyStep, Scenario
+from shoal.scenario.step import FaultStep
 
 
 class Variant(Scenario, frozen=True, kw_only=True):

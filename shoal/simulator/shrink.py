@@ -24,6 +24,7 @@ from shoal.scenario.containers import Seconds
 from shoal.scenario.judge_rules import describe_rule
 from shoal.scenario.model import Scenario
 from shoal.scenario.recovery import LASTING
+from shoal.scenario.step import FaultStep
 from shoal.scenario.validation import problems
 from shoal.simulator.play import play
 
@@ -164,7 +165,7 @@ class Shrinker:
 
 def _ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
     """Return a step whose fault does not outlive the scenario."""
-    if isinstance(step, model.FaultStep) and step.at + step.lasts > end:
+    if isinstance(step, FaultStep) and step.at + step.lasts > end:
         return replace(step, lasts=Seconds(round(end - step.at, 3)))
     return step
 

@@ -18,6 +18,7 @@ import pytest
 import shoal
 from shoal.node.chaos import kinds
 from shoal.scenario import model
+from shoal.scenario.step import FaultStep
 from tests.contract.fault_bench import COUNT, SIZE, Arrival, Bench
 from tests.support.session import need_command
 
@@ -306,7 +307,7 @@ def backends_kept(bench: Bench) -> None:
 
 
 def test_every_kind_of_fault_has_a_contract() -> None:
-    steps = [one for one in get_args(model.AnyStep) if issubclass(one, model.FaultStep | model.DiskStep)]
+    steps = [one for one in get_args(model.AnyStep) if issubclass(one, FaultStep | model.DiskStep)]
     assert {step.__struct_config__.tag for step in steps} == {step for step, _ in CONTRACTS.values()}
     assert set(STEP_OF) == set(get_args(kinds.Kind))
     assert set(STEP_OF.values()) <= {step for step, _ in CONTRACTS.values()}

@@ -72,44 +72,44 @@ KINDS: list[tuple[list[str], str, int]] = [
     (["partition", "node-1", "--unplug"], "node-2,node-3 (data, cable, control, store)", 1),
     (["partition", "node-1", "node-2", "--one-way"], f"no traffic to node-2 {ALL_ON_WIRE}", 1),
     (["partition", "node-1", "--plane", "store", "--reject"], "no traffic, refused at once (store)", 1),
-    (["partition", "node-1", "node-2", "--flap", "2s", "--plane", "data"], "on and off every 2s (data)", 2),
-    (["loss", "10%", "--burst", "4", "--on", "node-2"], "loses 10% in runs of 4 (data", 1),
-    (["loss", "0.5"], "loses 50%, outgoing only (data", 3),
-    (["delay", "50ms", "--jitter", "10ms", "--on", "node-1"], "delays by 50 ms +/- 10 ms (data", 1),
+    (["partition", "node-1", "node-2", "--flap", "2s", "--plane", "data"], "flapping every 2s (data)", 2),
+    (["loss", "10%", "--burst", "4", "--on", "node-2"], "10% of packets are lost in bursts of 4 (data", 1),
+    (["loss", "0.5"], "50% of packets are lost, outgoing only (data", 3),
+    (["delay", "50ms", "--jitter", "10ms", "--on", "node-1"], "delayed by 50ms +/- 10ms (data", 1),
     (
         ["reorder", "25%", "--on", "node-1", "--peer", "node-2"],
-        "holds 25% back for 10 ms to and from node-2",
+        "25% of packets are reordered (held for 10ms) to and from node-2",
         1,
     ),
     (
         ["duplicate", "5%", "--on", "node-1", "--direction", "incoming"],
-        "duplicates 5%, incoming only (data",
+        "5% of packets are duplicated, incoming only (data",
         1,
     ),
-    (["corrupt", "1%", "--on", "node-1", "--plane", "data"], "corrupts 1% (data)", 1),
+    (["corrupt", "1%", "--on", "node-1", "--plane", "data"], "1% of packets are corrupted (data)", 1),
     (
         ["bandwidth", "10mbit", "--on", "node-1", "--queue", "64k"],
-        "limits traffic to 10 Mbit/s with a queue of 65536 bytes",
+        "traffic is limited to 10 Mbit/s (queue of 65536 bytes)",
         1,
     ),
-    (["mtu", "1400", "--on", "node-1", "--network", "lan"], "drops packets longer than 1400 bytes", 1),
+    (["mtu", "1400", "--on", "node-1", "--network", "lan"], "packets longer than 1400 bytes are dropped", 1),
     (
         ["slow", "20ms", "--on", "node-2"],
-        "delays by 20 ms (data, cable, control, store)",
+        "delayed by 20ms (data, cable, control, store)",
         1,
     ),
     (
         ["skew", "--rate", "0.5", "--offset", "-1h", "--on", "node-3"],
-        "clock runs 0.5 times as fast, -3600 s",
+        "clocks run 0.5 times as fast, -3600s",
         1,
     ),
     (["store", "away", "--on", "node-3"], "no traffic (store)", 1),
-    (["store", "slow", "20ms"], "delays by 20 ms (store)", 3),
-    (["watch", "--on", "node-3"], "no news from the store (store)", 1),
+    (["store", "slow", "20ms"], "delayed by 20ms (store)", 3),
+    (["watch", "--on", "node-3"], "no watch events from the store (store)", 1),
     (["names", "--on", "node-1"], "no traffic (names)", 1),
-    (["names", "--delay", "1s"], "delays by 1000 ms (names)", 3),
+    (["names", "--delay", "1s"], "delayed by 1s (names)", 3),
     (["ports", "--reject", "--on", "node-1"], "no traffic, refused at once (ports)", 1),
-    (["loss", "1%", "--protocol", "udp"], "loses 1%, outgoing only, only udp (containers)", 3),
+    (["loss", "1%", "--protocol", "udp"], "1% of packets are lost, outgoing only, only udp (containers)", 3),
 ]
 
 
@@ -144,7 +144,7 @@ def test_every_kind_is_injected_listed_and_healed(shoal: Shoal) -> None:
 def test_what_it_says_and_what_comes_next(shoal: Shoal) -> None:
     done = shoal("loss", "10%", "--on", "node-1", "--for", "1m")
     assert re.fullmatch(
-        r"10% of all is lost on node-1 for 1m \(fault [a-z0-9]{4}\)\.\n"
+        r"10% of packets are lost on node-1 for 1m \(fault [a-z0-9]{4}\)\.\n"
         r"Watched and broken packets pass through the hosts: large transfers are slower now\.\n"
         r"Next: shoal chaos heal --name e2e  \(to end it now; it also ends by itself\)\n",
         done.stderr,

@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
-from shoal.cli.commands import chaos_node, chaos_wire
-from shoal.cli.fault_injection import inject, running_nodes, scope_of, scope_options
+from shoal.cli.commands import chaos_custom
+from shoal.cli.fault_injection import command_of, inject, running_nodes, scope_of, scope_options
 from shoal.cli.node_calls import call_nodes
 from shoal.cli.output import CommandGroup, json_option, name_option, next_step, print_json, print_table
 from shoal.cli.parameter_types import NODE, TIME
@@ -17,9 +17,9 @@ from shoal.cluster.record import ClusterError, existing
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Partition, Plane
 from shoal.scenario.containers import Seconds
+from shoal.scenario.fault_steps import EVERYWHERE, FAULT_STEPS, PartitionStep
 from shoal.scenario.fault_text import describe
-from shoal.scenario.faults import EVERYWHERE, WITHOUT_PEERS
-from shoal.scenario.model import PartitionStep
+from shoal.scenario.faults import WITHOUT_PEERS
 from shoal.suggestions import suggested
 
 STILL_READY = "The store is still reached, so the swarm shows Ready: --unplug cuts that, too."
@@ -187,5 +187,9 @@ def heal(ids: tuple[str, ...], name: str, as_json: bool) -> None:
         click.echo(f"Healed {len(healed)} {'fault' if len(healed) == 1 else 'faults'}.", err=True)
 
 
-for verb in (*chaos_wire.COMMANDS, *chaos_node.COMMANDS):
+for verb in chaos_custom.COMMANDS:
     command.add_command(verb)
+for row in FAULT_STEPS:
+    if row.command is not None:
+        group = chaos_custom.store if row.command.name.startswith("store ") else command
+        group.add_command(command_of(row, row.command))

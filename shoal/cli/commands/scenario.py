@@ -89,7 +89,7 @@ def list_invariants(as_json: bool) -> None:
     from shoal.cli.output import print_json, print_table
     from shoal.scenario.invariants.catalogue import KINDS
 
-    rows = [(kind.name, kind.sentence) for kind in KINDS]
+    rows = [(kind.name, kind.description) for kind in KINDS]
     if as_json:
         print_json([{"name": name, "sentence": sentence} for name, sentence in rows])
     else:

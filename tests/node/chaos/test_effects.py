@@ -97,11 +97,11 @@ def test_a_delay_with_jitter_stays_within_it_and_keeps_the_order() -> None:
     assert len({round(v.delay_s, 6) for v in seen}) > 100
 
 
-def test_reordering_lets_a_fraction_be_overtaken() -> None:
+def test_a_fraction_is_reordered() -> None:
     seen = verdicts(table(Reorder(0.2, hold_s=0.0035)), 2000)
     arrivals = [number * 0.001 + v.delay_s for number, v in enumerate(seen)]
-    overtaken = sum(one > other for one, other in pairwise(arrivals))
-    assert overtaken / len(seen) == pytest.approx(0.16, abs=0.05)
+    reordered = sum(one > other for one, other in pairwise(arrivals))
+    assert reordered / len(seen) == pytest.approx(0.16, abs=0.05)
 
 
 @pytest.mark.slow

@@ -14,8 +14,9 @@ from shoal.node.chaos.kinds import Mode
 from shoal.node.chaos.senders import MARK, Senders, split_trailer
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
-from shoal.scenario import model
+from shoal.scenario.fault_steps import DelayStep, PartitionStep
 from shoal.scenario.faults import injections
+from shoal.scenario.step import FaultStep
 from shoal.simulator.world import World
 from tests.node.services.asking import ask, create
 from tests.shoal.simulator.breaking import heal, sandbox
@@ -167,7 +168,7 @@ async def swarm(world: World) -> list[Path]:
 
 
 @contextlib.contextmanager
-def fault(world: World, step: type[model.FaultStep], **fields: object) -> Iterator[None]:
+def fault(world: World, step: type[FaultStep], **fields: object) -> Iterator[None]:
     made = step(at=0.0, lasts=600.0, id="f", **fields)
     nodes = list(world.hosts)
     for node, injection in injections(made, nodes, dict.fromkeys(made.containers, nodes)):
@@ -225,7 +226,7 @@ def test_a_delay_applies_once_on_every_path_in_the_directions_that_it_names() ->
                 ({"containers": two}, (DELAY_S, DELAY_S)),
             ):
                 await legs(world, path)  # ARP would be delayed, too
-                with fault(world, model.DelayStep, delay=DELAY_S, **scope):
+                with fault(world, DelayStep, delay=DELAY_S, **scope):
                     if (seen := await legs(world, path)) != right:
                         wrong.append((path.name, scope, seen))
                     if path.other and "to" in scope and await legs(world, path, path.other) != (0, 0):
@@ -240,7 +241,7 @@ def test_a_cut_holds_for_the_first_packet_and_for_fragments() -> None:
     async def scenario(world: World) -> None:
         wrong = []
         for path in await swarm(world):
-            with fault(world, model.PartitionStep, containers=(path.client,), to=(path.server,)):
+            with fault(world, PartitionStep, containers=(path.client,), to=(path.server,)):
                 seen = [await legs(world, path, size=size) for size in (10, 4000)]
                 if seen != [(None, None)] * 2:
                     wrong.append((path.name, seen))
@@ -267,7 +268,7 @@ def test_a_cut_holds_for_a_connection_that_existed_before_and_counts_its_packets
         wrong = []
         for path in [one for one in await swarm(world) if one.name != "broadcast"]:
             async with connection(world, path) as ends:
-                with fault(world, model.PartitionStep, containers=(path.client,), to=(path.server,)):
+                with fault(world, PartitionStep, containers=(path.client,), to=(path.server,)):
                     for end in ends:
                         await end.write(b"during")
                     await settle(world, 2.0)
@@ -290,7 +291,7 @@ def test_a_rejecting_cut_tells_the_client_on_every_path() -> None:
                     contextlib.closing(box(world, path.server).listen_tcp("0.0.0.0", 80)),
                     fault(
                         world,
-                        model.PartitionStep,
+                        PartitionStep,
                         mode=Mode.REJECT,
                         containers=ends[:1],
                         to=ends[1:],
@@ -310,7 +311,7 @@ def test_a_rejecting_cut_tells_the_client_on_every_path() -> None:
 def test_a_fault_of_the_host_network_spares_what_the_host_passes_on() -> None:
     async def scenario(world: World) -> None:
         paths = [path for path in await warm(world) if path.client == "web" and path.address[:3] == "192"]
-        with fault(world, model.PartitionStep, containers=("agent", "daemon")):
+        with fault(world, PartitionStep, containers=("agent", "daemon")):
             cut = {path.name for path in paths if await legs(world, path) != (0, 0)}
             async with connection(world, next(path for path in paths if path.name == "docker-proxy")):
                 pass
@@ -338,9 +339,9 @@ def test_a_fault_of_one_task_spares_the_others_and_one_of_a_service_meets_later_
         await service(world, "web")
         vip, _ = await service(world, "db", replicas=3, publish=8080)
         ways = ((vip, 80), (lan(world, "node-2"), 8080))
-        with fault(world, model.PartitionStep, containers=("web",), to=("db.2",)):
+        with fault(world, PartitionStep, containers=("web",), to=("db.2",)):
             assert [await reached(world, *way) for way in ways] == [{"db.1", "db.3"}] * 2
-        with fault(world, model.PartitionStep, containers=("web",), to=("db",)):
+        with fault(world, PartitionStep, containers=("web",), to=("db",)):
             before = {*tasks(world, "web"), *tasks(world, "db")}
             for node, name in before:
                 containers = world.agent(node).containers
@@ -362,7 +363,7 @@ def test_a_cut_outlasts_the_restart_of_the_other_ends_host() -> None:
         def path(client: str, server: str) -> Path:
             return Path("", client, server, address_of(world, *tasks(world, server)[0]))
 
-        with fault(world, model.PartitionStep, containers=("web",), to=("db",)):
+        with fault(world, PartitionStep, containers=("web",), to=("db",)):
             await world.kill("node-2")
             await world.start("node-2")
             await settle(world, 5.0)

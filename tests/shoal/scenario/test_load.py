@@ -13,8 +13,9 @@ from click.testing import CliRunner
 
 from shoal.cli.commands.scenario import list_steps
 from shoal.scenario.containers import ScenarioTraffic
+from shoal.scenario.fault_steps import PartitionStep
 from shoal.scenario.load import ScenarioError, load, parse, read, schema, written
-from shoal.scenario.model import ExpectStep, PartitionStep
+from shoal.scenario.model import ExpectStep
 
 GOOD = """\
 title: Two hosts part

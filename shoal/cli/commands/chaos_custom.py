@@ -1,4 +1,4 @@
-"""Faults of a node: its clock, its connection to the store, its name servers and published ports."""
+"""The commands of `shoal chaos` whose flags are not the fields of one step. chaos.py has `partition`."""
 
 from __future__ import annotations
 
@@ -13,28 +13,24 @@ from shoal.cluster.lifecycle import send_command
 from shoal.cluster.record import ClusterError, live
 from shoal.node.chaos import kinds
 from shoal.node.chaos.kinds import Mode, Plane
-from shoal.scenario import model
 from shoal.scenario.containers import Seconds
+from shoal.scenario.fault_steps import (
+    ClockSkewStep,
+    DelayStep,
+    LossStep,
+    NameServerSilentStep,
+    PartitionStep,
+    PortDeadStep,
+)
+from shoal.scenario.step import FaultStep
 from shoal.suggestions import suggested
-
-
-@click.command()
-@click.argument("delay", type=SPAN)
-@fault(kinds.Delay, wire=False)
-def slow(delay: float, **scope: Any) -> model.FaultStep:
-    """Make nodes slow: delay all their packets and calls, also those to the store.
-
-    \b
-    shoal chaos slow 200ms --on node-2 --for 1m
-    """
-    return model.SlowNodeStep(delay=Seconds(delay), **scope)
 
 
 @click.command()
 @click.option("--rate", type=float, default=1.0, help="Speed of the clock: 0.2 is five times too slow.")
 @click.option("--offset", default="0s", help="Set the time forward, or with a minus back.")
 @fault(kinds.ClockSkew, wire=False, after=("status", "to see which nodes count as alive"))
-def skew(rate: float, offset: str, **scope: Any) -> model.FaultStep:
+def skew(rate: float, offset: str, **scope: Any) -> FaultStep:
     """Make the clocks of nodes too fast, too slow, or wrong.
 
     \b
@@ -45,7 +41,7 @@ def skew(rate: float, offset: str, **scope: Any) -> model.FaultStep:
     ahead = sign * TIME.convert(offset.lstrip("+-"), None, None)
     if rate == 1.0 and ahead == 0.0:
         raise ClusterError("say what is wrong with the clock: --rate or --offset")
-    return model.ClockSkewStep(rate=rate, offset=Seconds(ahead), **scope)
+    return ClockSkewStep(rate=rate, offset=Seconds(ahead), **scope)
 
 
 @click.group(cls=CommandGroup)
@@ -57,31 +53,6 @@ def store() -> None:
     shoal chaos store slow 500ms
     shoal chaos store lose 2                    kill one member of three
     """
-
-
-@store.command()
-@fault(kinds.Partition, wire=False, after=("status", "to see which nodes are connected to the store"))
-def away(**scope: Any) -> model.FaultStep:
-    """Cut nodes off from the store.
-
-    Their containers still talk to each other, but networks cannot change. The nodes lose their lease.
-
-    \b
-    shoal chaos store away --on node-1 --for 10s
-    """
-    return model.StoreUnavailableStep(**scope)
-
-
-@store.command("slow")
-@click.argument("delay", type=SPAN)
-@fault(kinds.Delay, wire=False)
-def slow_store(delay: float, **scope: Any) -> model.FaultStep:
-    """Delay every request to the store, and every answer, by this time.
-
-    \b
-    shoal chaos store slow 500ms --on node-2
-    """
-    return model.StoreSlowStep(delay=Seconds(delay), **scope)
 
 
 @store.command()
@@ -113,26 +84,15 @@ def lose(member: int, lasts: float, name: str, as_json: bool) -> None:
 
 
 @click.command()
-@fault(kinds.StalledWatch, wire=False, after=("status", "to compare the revisions of the nodes"))
-def watch(**scope: Any) -> model.FaultStep:
-    """Stop news from the store. Nodes can still read and write it, but do not learn of changes.
-
-    \b
-    shoal chaos watch --on node-2 --for 20s
-    """
-    return model.WatchStalledStep(**scope)
-
-
-@click.command()
-@click.option("--refuse", is_flag=True, help="Refuse every question.")
-@click.option("--delay", type=SPAN, help="Delay every question, and every answer, by this time.")
-@click.option("--loss", type=FRACTION, help="Lose a part of the questions and answers.")
+@click.option("--refuse", is_flag=True, help="Refuse every query.")
+@click.option("--delay", type=SPAN, help="Delay every query, and every answer, by this time.")
+@click.option("--loss", type=FRACTION, help="Lose a fraction of the queries and answers.")
 @fault(
     kinds.Partition,
     wire=False,
     after=("docker exec CONTAINER nslookup NAME", "to ask the name server of a container"),
 )
-def names(refuse: bool, delay: float | None, loss: float | None, **scope: Any) -> model.FaultStep:
+def names(refuse: bool, delay: float | None, loss: float | None, **scope: Any) -> FaultStep:
     """Break the name servers of containers (127.0.0.11). Without an option, they do not answer.
 
     \b
@@ -145,55 +105,25 @@ def names(refuse: bool, delay: float | None, loss: float | None, **scope: Any) -
         raise ClusterError("use only one of --refuse, --delay and --loss")
     scope["planes"] = (Plane.NAMES,)
     if refuse:
-        return model.PartitionStep(mode=Mode.REJECT, **scope)
+        return PartitionStep(mode=Mode.REJECT, **scope)
     if delay is not None:
-        return model.DelayStep(delay=Seconds(delay), **scope)
+        return DelayStep(delay=Seconds(delay), **scope)
     if loss is not None:
-        return model.LossStep(rate=loss, **scope)
-    return model.NameServerSilentStep(**scope)
+        return LossStep(rate=loss, **scope)
+    return NameServerSilentStep(**scope)
 
 
 @click.command()
 @click.option("--reject", is_flag=True, help="Refuse connections at once. By default they time out.")
 @fault(kinds.Partition, wire=False, after=("drops", "to count what arrives there as port_closed"))
-def ports(reject: bool, **scope: Any) -> model.FaultStep:
+def ports(reject: bool, **scope: Any) -> FaultStep:
     """Close the published ports of nodes: for other hosts, for containers, and for your own programs.
 
     \b
     shoal chaos ports --on node-3
     shoal chaos ports --reject
     """
-    return model.PortDeadStep(mode=Mode.REJECT if reject else Mode.DROP, **scope)
+    return PortDeadStep(mode=Mode.REJECT if reject else Mode.DROP, **scope)
 
 
-@click.command()
-@fault(
-    kinds.Partition,
-    wire=False,
-    after=("docker run --rm --network host nicolaka/netshoot conntrack -L", "to see what a host remembers"),
-)
-def flows(**scope: Any) -> model.FaultStep:
-    """Keep the connection tracking of containers that have gone.
-
-    Who sends UDP all the time then still reaches the old container, and never the new one.
-
-    \b
-    shoal chaos flows --on node-1
-    """
-    return model.FlowsKeptStep(**scope)
-
-
-@click.command()
-@fault(kinds.Partition, wire=False, after=("docker service ps SERVICE", "to see which tasks have stopped"))
-def backends(**scope: Any) -> model.FaultStep:
-    """Keep tasks that have stopped in the load balancers of services.
-
-    Some of the requests to a service then get no answer.
-
-    \b
-    shoal chaos backends --on node-2
-    """
-    return model.BackendsKeptStep(**scope)
-
-
-COMMANDS = (slow, skew, store, watch, names, ports, flows, backends)
+COMMANDS = (skew, store, names, ports)

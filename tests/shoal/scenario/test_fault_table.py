@@ -1,0 +1,62 @@
+"""The commands and descriptions of faults follow from the rows of fault_steps.py."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from click.testing import CliRunner
+
+from shoal.cli.commands.chaos import command
+from shoal.node.chaos.faults import Fault
+from shoal.node.chaos.table import ActiveFault
+from shoal.scenario import fault_text
+from shoal.scenario.descriptions import describe
+from shoal.scenario.fault_steps import FAULT_STEPS
+from shoal.scenario.faults import injections
+from shoal.scenario.load import parse
+from shoal.scenario.step import FaultStep
+
+
+def step_of(line: str, monkeypatch: pytest.MonkeyPatch) -> FaultStep:
+    injected: list[FaultStep] = []
+    monkeypatch.setattr("shoal.cli.fault_injection.inject", lambda _, step, **__: injected.append(step))
+    done = CliRunner().invoke(command, line, catch_exceptions=False)
+    assert done.exit_code == 0, done.output
+    return injected[0]
+
+
+@pytest.mark.parametrize("row", [row for row in FAULT_STEPS if row.command])
+def test_each_example_gives_a_step_of_its_row(row: type[FaultStep], monkeypatch: pytest.MonkeyPatch) -> None:
+    assert row.command is not None
+    examples = re.findall(r"shoal chaos (.*?)(?:  .*)?$", row.command.help, re.MULTILINE)
+    assert examples
+    for example in examples:
+        step = step_of(example, monkeypatch)
+        assert type(step) is row
+        step.effect()
+
+
+@pytest.mark.parametrize(
+    ("line", "keys", "text"),
+    [
+        ("reorder 25%", "reorder, rate: 0.25", "25% of packets are reordered (held for 10ms)"),
+        ("loss 5% --burst 8", "loss, rate: 0.05, burst: 8", "5% of packets are lost in bursts of 8"),
+        ("delay 1s --jitter 2ms", "delay, delay: 1s, jitter: 2ms", "traffic is delayed by 1s +/- 2ms"),
+        (
+            "bandwidth 2mbit",
+            "bandwidth, bits_per_second: 2000000",
+            "traffic is limited to 2 Mbit/s (queue of 262144 bytes)",
+        ),
+        ("flows", "flows-kept", "connection tracking keeps removed containers"),
+    ],
+)
+def test_command_file_and_node_agree(
+    line: str, keys: str, text: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    step = step_of(f"{line} --on node-1", monkeypatch)
+    assert parse(f"title: t\ntimeline: [{{at: 0s, for: 30s, on: [node-1], do: {keys}}}]").timeline == (step,)
+    assert describe(step) == f"{text} on node-1 for 30s"
+    ((_, injection),) = injections(step, ["node-1", "node-2"], {})
+    seen = ActiveFault(Fault("a", injection.kind, injection.scope, 0.0, 30.0), 30.0, 0)
+    assert fault_text.describe(seen).startswith(f"{text} (")
