@@ -18,11 +18,10 @@ from shoal.scenario.load import load
 from shoal.scenario.result import Result
 from shoal.scripting.session import Session, check_no_loop
 from shoal.scripting.swarm import Swarm
-from shoal.simulator.latencies import timing_of
 from shoal.simulator.loop import VirtualLoop
-from shoal.simulator.play import FORM_S, replayed
 from shoal.simulator.play import play as play_simulated
-from shoal.simulator.testbed import SimulatedTestbed
+from shoal.simulator.play import replayed
+from shoal.simulator.testbed import open_world
 from shoal.simulator.world import World
 
 
@@ -57,10 +56,7 @@ def simulated(
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
 
         async def begin() -> tuple[World, Session]:
-            world = World(seed, nodes, swarm=formed, timing=timing_of(seed), settings=settings)
-            testbed = SimulatedTestbed(world)
-            await world.__aenter__()
-            await world.clock.sleep(FORM_S)
+            world, testbed = await open_world(seed, nodes, swarm=formed, settings=settings)
             testbed.begin()
             return world, Session(testbed, runner, str((settings or {}).get("python") or sys.executable))
 

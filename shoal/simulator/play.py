@@ -26,14 +26,9 @@ from shoal.scenario.testbed import NotHere
 from shoal.scenario.validation import all_programs, is_python, live_only
 from shoal.simulator import loop
 from shoal.simulator.kernel.runtime import require_jails
-from shoal.simulator.latencies import timing_of
 from shoal.simulator.messages import MessageLog
-from shoal.simulator.testbed import SimulatedTestbed
+from shoal.simulator.testbed import SimulatedTestbed, open_world
 from shoal.simulator.world import World, WorldListener, random_numbers
-
-FORM_S = 1.0
-"""How long the nodes have to find each other before the scenario is set up."""
-
 
 UNSEEDED = frozenset({"at", "lasts", "id", "files"})
 """The fields of a step that do not decide its delay."""
@@ -46,13 +41,13 @@ Watch: TypeAlias = Callable[[World, SimulatedTestbed], Coroutine[None, None, Non
 
 
 @dataclass(frozen=True, slots=True)
-class _Way:
+class _Options:
     """How a scenario is played: see `play`."""
 
-    emit: Emit
-    trace: bool
-    until: float
-    at_end: AtEnd | None
+    emit: Emit = ignore
+    trace: bool = False
+    until: float = math.inf
+    at_end: AtEnd | None = None
     watch: Watch | None = None
     is_replay: bool = False
 
@@ -80,9 +75,13 @@ def play(
     Raises NotHere if it needs a live cluster, Unavailable if this machine has no jails for its programs, and
     ConfigError for a wrong setting.
     """
+    return _run(scenario, seed, _Options(emit, trace, until + ROUNDING_S, at_end))
+
+
+def _run(scenario: Scenario, seed: int, options: _Options) -> Played:
+    """Prepare a scenario for a seed, and play it on a new event loop."""
     check_playable(scenario)
-    way = _Way(emit, trace, until + ROUNDING_S, at_end)
-    return loop.run(_play(drawn(scenario, seed), seed, way))
+    return loop.run(_play(drawn(scenario, seed), seed, options))
 
 
 def check_playable(scenario: Scenario) -> None:
@@ -95,17 +94,14 @@ def check_playable(scenario: Scenario) -> None:
 
 def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
     """Play a scenario. ``watch`` runs beside it, and is cancelled at its end. Raises as `play` does."""
-    check_playable(scenario)
-    return loop.run(_play(drawn(scenario, seed), seed, _Way(ignore, False, math.inf, None, watch))).result
+    return _run(scenario, seed, _Options(watch=watch)).result
 
 
 def replayed(scenario: Scenario, result: Result) -> Result:
     """Play a failed seed again, and add the first difference between the two runs, if there is one."""
     if not result.run_log:
         return result
-    again = loop.run(
-        _play(drawn(scenario, result.seed), result.seed, _Way(ignore, False, math.inf, None, None, True))
-    )
+    again = _run(scenario, result.seed, _Options(is_replay=True))
     differs = first_difference(result.run_log, again.result.run_log)
     return msgspec.structs.replace(result, run_log=(), replay_differs=differs)
 
@@ -142,40 +138,44 @@ class _Tracer(WorldListener):
         self._log.emit("fabric", "sent", fields, is_detail=True)
 
 
-async def _play(scenario: Scenario, seed: int, way: _Way) -> Played:
-    timing = timing_of(seed)
-    world = World(seed, scenario.nodes, timing=timing, settings=scenario.settings)
-    testbed = SimulatedTestbed(world)
-    messages = MessageLog(world) if way.until < math.inf else None
+async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
+    messages: MessageLog | None = None
+
+    def listen(world: World) -> None:
+        nonlocal messages
+        if options.until < math.inf:
+            messages = MessageLog(world)
+        if options.trace:
+            _Tracer(world)
+
+    world, testbed = await open_world(seed, scenario.nodes, settings=scenario.settings, before_start=listen)
     log = world.log.telemetry("scenario")
 
     def late(step: AnyStep) -> float:
-        return round(random_numbers(world.seed, f"late/{_key(step)}").uniform(0.0, timing.steps_s), 6)
+        return round(random_numbers(seed, f"late/{_key(step)}").uniform(0.0, world.timing.steps_s), 6)
 
     def log_and_emit(at: float, what: str) -> None:
         log.emit("said", what=what)
-        way.emit(at, what)
+        options.emit(at, what)
 
-    if way.trace:
-        _Tracer(world)
     director = Director(scenario, testbed, checkers(scenario.invariants), emit=log_and_emit, late=late)
-    async with world:
-        await world.clock.sleep(FORM_S)
-        watching = asyncio.create_task(way.watch(world, testbed)) if way.watch else None
-        result = await director.play(seed, way.until)
+    try:
+        watching = asyncio.create_task(options.watch(world, testbed)) if options.watch else None
+        result = await director.play(seed, options.until)
         if watching is not None:
             watching.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await watching
         start = world.clock.now() - testbed.now()
         if messages is not None:
-            result = _with_messages(result, messages.until(way.until, start), testbed.printed())
-        if way.at_end is not None:
-            await way.at_end(testbed)
+            result = _with_messages(result, messages.until(options.until, start), testbed.printed())
+        if options.at_end is not None:
+            await options.at_end(testbed)
         printed = tuple(testbed.printed())
+    finally:
         await world.end()
     result = _with_story(result, world, start)
-    if result.verdict.findings or way.is_replay:
+    if result.verdict.findings or options.is_replay:
         # Of equal times, what a program printed comes first: it is the cause, and the story the effect.
         run_log = sorted((*printed, *result.story), key=lambda line: line.at)
         result = msgspec.structs.replace(result, run_log=tuple(run_log))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from shoal.judge.verdict import Verdict
 from shoal.node.agent import Agent
@@ -19,6 +19,7 @@ from shoal.scenario.testbed import NotHere, RunObserver
 from shoal.scenario.transcript import Printed
 from shoal.simulator.clients import EngineClients
 from shoal.simulator.kernel.disk import DiskFault
+from shoal.simulator.latencies import Timing, timing_of
 from shoal.simulator.printed import OutputRecorder
 from shoal.simulator.snapshots import WorldStateReader
 from shoal.simulator.task_owner import NO_NODE
@@ -27,6 +28,29 @@ from shoal.simulator.world import World, WorldListener
 SMALL = 10
 """Up to this number of nodes, a snapshot is taken after every change; in larger worlds only regularly."""
 EARLIER_MAX = 200
+FORM_S = 1.0
+"""How long the nodes of a new world get to find each other."""
+
+
+async def open_world(
+    seed: int,
+    nodes: int,
+    *,
+    swarm: bool = True,
+    settings: Mapping[str, object] | None = None,
+    timing: Timing | None = None,
+    before_start: Callable[[World], None] = lambda _: None,
+) -> tuple[World, SimulatedTestbed]:
+    """Start a world and wait until its nodes know each other. End it with ``World.end``. Raises ConfigError.
+
+    Without ``timing``, the seed decides the latencies.
+    """
+    world = World(seed, nodes, swarm=swarm, timing=timing or timing_of(seed), settings=settings)
+    testbed = SimulatedTestbed(world)
+    before_start(world)
+    await world.__aenter__()
+    await world.clock.sleep(FORM_S)
+    return world, testbed
 
 
 class _WatchedWorld(WorldListener):

@@ -24,12 +24,11 @@ from shoal.node.interfaces import HostPort, NoOutside
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 from shoal.scenario.load import parse
 from shoal.scenario.sequence import prepare
+from shoal.simulator.latencies import Timing
 from shoal.simulator.loop import SteppedLoop
-from shoal.simulator.testbed import SimulatedTestbed
+from shoal.simulator.testbed import open_world
 from shoal.simulator.world import World
 
-FORM_S = 1.0
-"""How long the nodes have to find each other."""
 HURRY_S_MAX = 120.0
 """A request that has no answer after so many virtual seconds may never get one."""
 Result = TypeVar("Result")
@@ -54,7 +53,7 @@ class Unpublished(NoOutside):
 
 
 class Simulation:
-    """See the module. ``outputs`` has what clients get, each with the client's number."""
+    """Applies inputs to a simulated world. ``outputs`` has what clients get, each with the client's number."""
 
     def __init__(self, beginning: recording.Beginning, inputs: Iterable[recording.Timed] = ()) -> None:
         """Begin, and play earlier inputs again. Raises ConfigError, ScenarioError, Failed."""
@@ -76,18 +75,24 @@ class Simulation:
             self.outputs.clear()
 
     async def _begin(self, beginning: recording.Beginning) -> None:
-        self.world = world = World(
-            beginning.seed, beginning.nodes, swarm=beginning.swarm, settings=beginning.settings
+        def configure(world: World) -> None:
+            for number, host in enumerate(world.hosts.values()):
+                host.config = replace(
+                    host.config, role="manager" if number < beginning.managers else "worker"
+                )
+                host.outside = Unpublished(host.config.lan_address)
+                host.has_python = not beginning.is_sealed
+
+        self.world, self.testbed = await open_world(
+            beginning.seed,
+            beginning.nodes,
+            swarm=beginning.swarm,
+            settings=beginning.settings,
+            timing=Timing(),  # the same for every seed: stored recordings replay only with these latencies
+            before_start=configure,
         )
-        for number, host in enumerate(world.hosts.values()):
-            host.config = replace(host.config, role="manager" if number < beginning.managers else "worker")
-            host.outside = Unpublished(host.config.lan_address)
-            host.has_python = not beginning.is_sealed
-        self.testbed = SimulatedTestbed(world)
-        await world.__aenter__()
-        await world.clock.sleep(FORM_S)
         if beginning.set_up and (problem := await prepare(parse(beginning.set_up), self.testbed)):
-            await world.end()
+            await self.world.end()
             raise Failed(problem)
 
     @property
