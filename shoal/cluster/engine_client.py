@@ -10,25 +10,19 @@ import contextlib
 import http.client
 import json
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Coroutine, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 from urllib.parse import urlencode
 
 from shoal.cluster.record import NodeEntry
-from shoal.node.api.frames import text_of
+from shoal.scenario import engine_api
+from shoal.scenario.engine_api import EngineError as EngineError
+from shoal.scenario.engine_api import body_of
 
 TIMEOUT_S = 5.0
 LISTING_S = 2.0
 """How long to wait for a list of containers."""
-
-
-class EngineError(Exception):
-    """The node answers with an error, or not at all. ``status`` is the HTTP status; 0: no answer."""
-
-    def __init__(self, message: str, status: int = 0) -> None:
-        super().__init__(message)
-        self.status = status
 
 
 class Engine:
@@ -84,10 +78,7 @@ class Engine:
     ) -> bytes:
         """Send one request; return the body of the answer."""
         target = path + (f"?{urlencode(query)}" if query else "")
-        status, data = self.request(method, target, body, timeout_s=timeout_s)
-        if status >= 400:
-            raise EngineError(_message(data), status)
-        return data
+        return body_of(*self.request(method, target, body, timeout_s=timeout_s))
 
     def run(
         self,
@@ -133,21 +124,28 @@ class Engine:
 
     def logs(self, container: str, **options: int) -> str:
         """Return what `docker logs` shows. ``options`` are those of the request, such as tail."""
-        return text_of(self.raw("GET", f"/containers/{container}/logs", stdout=1, stderr=1, **options))
+        return _finish(engine_api.logs(self._sender(), container, **options))[1]
 
-    def execute(self, container: str, command: list[str], timeout_s: float = 60.0) -> tuple[int, str]:
+    def execute(self, container: str, command: Sequence[str], timeout_s: float = 60.0) -> tuple[int, str]:
         """Do what `docker exec` does; return the exit code and the output."""
-        body = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
-        identity = self.call("POST", f"/containers/{container}/exec", body)["Id"]
-        text = text_of(self.raw("POST", f"/exec/{identity}/start", {}, timeout_s=timeout_s))
-        return self.call("GET", f"/exec/{identity}/json")["ExitCode"], text
+        return _finish(engine_api.execute(self._sender(timeout_s), container, command))
+
+    def _sender(self, exec_timeout_s: float | None = None) -> engine_api.Send:
+        async def send(method: str, path: str, body: object) -> tuple[int, bytes]:
+            return self.request(
+                method, path, body, timeout_s=exec_timeout_s if path.endswith("/start") else None
+            )
+
+        return send
 
 
-def _message(data: bytes) -> str:
+def _finish(call: Coroutine[None, None, tuple[int, str]]) -> tuple[int, str]:
+    """Run a coroutine that blocks instead of yielding, and so needs no event loop."""
     try:
-        return str(json.loads(data)["message"])
-    except (ValueError, KeyError, TypeError):
-        return data.decode(errors="replace").strip()
+        call.send(None)
+    except StopIteration as end:
+        return cast("tuple[int, str]", end.value)
+    raise AssertionError("a blocking request has yielded")
 
 
 def containers_of(entry: NodeEntry, *, ended: bool = False) -> list[dict[str, Any]] | None:

@@ -5,18 +5,21 @@ from __future__ import annotations
 import asyncio
 import traceback
 from collections.abc import Coroutine
+from contextlib import closing
+from functools import partial
 from typing import Any
 
 import msgspec
 
 from shoal.node.api.frames import text_of
-from shoal.node.api.http import Hijack, Request, Response, Stream
+from shoal.node.api.http import Hijack, Request, Response
+from shoal.scenario import engine_api
 from shoal.scenario.testbed import Outcome
-from shoal.scenario.user import complaint
 from shoal.simulator.world import World
 
 TIMEOUT_S = 60.0
 """How long a user waits for the answer of a node."""
+HIJACKED = 101
 
 
 class EngineClients:
@@ -28,65 +31,44 @@ class EngineClients:
 
     async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
         """See Testbed.request."""
-        return await self._as_client(node, self._request(node, method, path, body))
 
-    async def _request(self, node: str, method: str, path: str, body: object) -> Outcome:
-        content = b"" if body is None else msgspec.json.encode(body)
-        headers = {"content-type": "application/json"} if content else {}
-        agent = self._world.hosts[node].agent
-        if agent is None:
-            return Outcome(-1, f"{node} went down")  # between two requests of one command
-        answer = await agent.app.handle(Request.of(method, path, headers, content))
-        if isinstance(answer, Response):
-            return Outcome(answer.status, answer.body.decode(errors="replace"))
-        if isinstance(answer, Hijack):
-            listener = _Listener()
-            try:
-                await answer.talk(listener)
-            finally:
-                answer.close()
-            return Outcome(101, listener.text())
-        answer.close()
-        return Outcome(200, "")
+        async def ask() -> tuple[int, str]:
+            status, data = await self._send(node, method, path, body, reads_streams=False)
+            return status, text_of(data) if status == HIJACKED else data.decode(errors="replace")
+
+        return await self._as_client(node, ask())
 
     async def execute(
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = TIMEOUT_S
     ) -> Outcome:
         """See Testbed.execute."""
-        return await self._as_client(node, self._execute(node, container, command), timeout_s)
-
-    async def _execute(self, node: str, container: str, command: tuple[str, ...]) -> Outcome:
-        spec = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
-        made = await self._request(node, "POST", f"/containers/{container}/exec", spec)
-        if made.code != 201:
-            return Outcome(-1, complaint(made))
-        identity = msgspec.json.decode(made.text)["Id"]
-        output = await self._request(node, "POST", f"/exec/{identity}/start", {})
-        ended = await self._request(node, "GET", f"/exec/{identity}/json", None)
-        code = msgspec.json.decode(ended.text).get("ExitCode") if ended.code == 200 else None
-        return Outcome(-1 if code is None else code, output.text)
+        send = partial(self._send, node)
+        return await self._as_client(node, engine_api.execute(send, container, command), timeout_s)
 
     async def logs(self, node: str, container: str, lines: int) -> Outcome:
         """See Testbed.logs."""
-        return await self._as_client(node, self._logs(node, container, lines))
+        send = partial(self._send, node)
+        return await self._as_client(node, engine_api.logs(send, container, timestamps=1, tail=lines))
 
-    async def _logs(self, node: str, container: str, lines: int) -> Outcome:
-        options = f"stdout=1&stderr=1&timestamps=1&tail={lines}"
+    async def _send(
+        self, node: str, method: str, path: str, body: object, *, reads_streams: bool = True
+    ) -> tuple[int, bytes]:
+        content = b"" if body is None else msgspec.json.encode(body)
+        headers = {"content-type": "application/json"} if content else {}
         agent = self._world.hosts[node].agent
-        assert agent is not None, "a client of a node that is down gets no task"
-        answer = await agent.app.handle(Request.of("GET", f"/containers/{container}/logs?{options}", {}, b""))
-        if not isinstance(answer, Stream):
-            return Outcome(-1, f"{node} has no log of {container}")
-        listener = _Listener()
-        try:
-            async for piece in answer.pieces:
-                await listener.write(piece)
-        finally:
-            answer.close()
-        return Outcome(0, listener.text())
+        if agent is None:
+            raise engine_api.EngineError(f"{node} went down")  # between two requests of one command
+        answer = await agent.app.handle(Request.of(method, path, headers, content))
+        if isinstance(answer, Response):
+            return answer.status, answer.body
+        with closing(answer):
+            if isinstance(answer, Hijack):
+                await answer.talk(listener := _Listener())
+                return HIJACKED, bytes(listener.received)
+            return 200, b"".join([piece async for piece in answer.pieces] if reads_streams else ())
 
     async def _as_client(
-        self, node: str, work: Coroutine[Any, Any, Outcome], timeout_s: float = TIMEOUT_S
+        self, node: str, work: Coroutine[Any, Any, tuple[int, str]], timeout_s: float = TIMEOUT_S
     ) -> Outcome:
         """Run a request as a task of the node, which can be frozen or killed meanwhile."""
         agent = self._world.hosts[node].agent
@@ -106,9 +88,9 @@ class EngineClients:
             return Outcome(-1, f"{node} went down")
         if not task.done():
             return Outcome(-1, f"{node} does not answer")
-        if (error := task.exception()) is not None:
-            return self._bug(node, error)
-        return task.result()
+        if isinstance(error := task.exception(), engine_api.EngineError):
+            return Outcome(-1, str(error))
+        return Outcome(*task.result()) if error is None else self._bug(node, error)
 
     def _bug(self, node: str, error: BaseException) -> Outcome:
         """Log an unexpected error in the node as a bug, and return status 500, as a real node does."""
@@ -126,7 +108,7 @@ class _Listener:
     """The connection of a client that only reads."""
 
     def __init__(self) -> None:
-        self._received = bytearray()
+        self.received = bytearray()
 
     async def read(self) -> bytes:
         """See node/api/http.py."""
@@ -134,12 +116,8 @@ class _Listener:
 
     async def write(self, data: bytes) -> None:
         """See node/api/http.py."""
-        self._received += data
+        self.received += data
 
     async def gone(self) -> None:
         """The client never closes the connection."""
         await asyncio.get_running_loop().create_future()
-
-    def text(self) -> str:
-        """Return the output."""
-        return text_of(self._received)

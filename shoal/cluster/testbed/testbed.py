@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from types import TracebackType
-from urllib.parse import quote
 
 from shoal.cluster.connections import connect_store
 from shoal.cluster.engine_client import Engine, EngineError
@@ -172,13 +171,11 @@ class LiveTestbed(_FollowedNodes):
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
     ) -> Outcome:
         """See Testbed."""
-        execute = self._engines[node].execute
-        return await self._answer(lambda: execute(quote(container), list(command), timeout_s))
+        return await self._answer(lambda: self._engines[node].execute(container, command, timeout_s))
 
     async def logs(self, node: str, container: str, lines: int) -> Outcome:
         """See Testbed."""
-        read = self._engines[node].logs
-        return await self._answer(lambda: (0, read(quote(container), tail=lines, timestamps=1)))
+        return await self._answer(lambda: (0, self._engines[node].logs(container, tail=lines, timestamps=1)))
 
     async def output(self, *, others: bool = False) -> Printed:
         """See Testbed."""
@@ -190,14 +187,13 @@ class LiveTestbed(_FollowedNodes):
 
         return await self._output.read(self._start, is_own, others=others, project=self.project)
 
-    async def _answer(self, ask: Callable[[], tuple[int | None, bytes | str]]) -> Outcome:
+    async def _answer(self, ask: Callable[[], tuple[int, bytes | str]]) -> Outcome:
         """Wait in a thread for the answer of an Engine API; without one, the outcome is -1 and why."""
         try:
             code, said = await asyncio.get_running_loop().run_in_executor(self._threads, ask)
         except EngineError as error:
             return Outcome(-1, str(error))
-        text = said if isinstance(said, str) else said.decode(errors="replace")
-        return Outcome(-1 if code is None else code, text)
+        return Outcome(code, said if isinstance(said, str) else said.decode(errors="replace"))
 
     async def disturb_disk(self, node: str, step: model.DiskStep) -> Callable[[], int]:
         """See Testbed."""

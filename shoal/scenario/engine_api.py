@@ -1,0 +1,47 @@
+"""Implements `docker exec` and `docker logs` over any transport to the Engine API of a node."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Awaitable, Callable, Sequence
+from urllib.parse import quote, urlencode
+
+from shoal.node.api.frames import text_of
+
+Send = Callable[[str, str, object], Awaitable[tuple[int, bytes]]]
+"""Sends a method, path and JSON body. Returns the status and body of the response, or raises EngineError."""
+
+
+class EngineError(Exception):
+    """The node answers with an error, or not at all. ``status`` is the HTTP status; 0: no answer."""
+
+    def __init__(self, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+def body_of(status: int, data: bytes) -> bytes:
+    """Return the body of a response. Raises EngineError if its status is an error."""
+    if status < 400:
+        return data
+    try:
+        message = str(json.loads(data)["message"])
+    except (ValueError, KeyError, TypeError):
+        message = data.decode(errors="replace").strip()
+    raise EngineError(message, status)
+
+
+async def execute(send: Send, container: str, command: Sequence[str]) -> tuple[int, str]:
+    """Run a command; return its exit code, or -1 if it has none, and its output. Raises EngineError."""
+    spec = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
+    identity = json.loads(body_of(*await send("POST", f"/containers/{quote(container)}/exec", spec)))["Id"]
+    output = body_of(*await send("POST", f"/exec/{identity}/start", {}))
+    status, ended = await send("GET", f"/exec/{identity}/json", None)
+    code = json.loads(ended)["ExitCode"] if status == 200 else None  # its container can be gone by now
+    return -1 if code is None else code, text_of(output)
+
+
+async def logs(send: Send, container: str, **options: int) -> tuple[int, str]:
+    """Return 0 and the log of a container. ``options`` are query parameters. Raises EngineError."""
+    query = urlencode({"stdout": 1, "stderr": 1, **options})
+    return 0, text_of(body_of(*await send("GET", f"/containers/{quote(container)}/logs?{query}", None)))
