@@ -18,7 +18,7 @@ from shoal.scenario.lifecycle import Lifecycle, NotReturned
 from shoal.scenario.swarm_steps import SwarmStep
 from shoal.scenario.swarm_user import SwarmUser
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.user import User, complaint, ok
+from shoal.scenario.user import User, complaint, is_done
 
 SAID_MAX = 4000
 """How many characters of a command's output are kept."""
@@ -145,7 +145,7 @@ class Actions:
             case model.RemoveStep():
                 return await user.remove(step.container)
             case model.StopStep():
-                return await user.stop(step.container)
+                return await user.change(step.container, "stop")
             case model.ConnectStep():
                 return await user.connect(step.container, step.network)
             case model.DisconnectStep():
@@ -185,9 +185,9 @@ def _quoted(text: str) -> str:
 
 def _check_outcome(outcome: Outcome, fails: str) -> None:
     """Raise Problem unless a request succeeded, or failed as expected."""
-    if not fails and not ok(outcome) and outcome.code != 304:
+    if not fails and not is_done(outcome):
         raise Problem(complaint(outcome))
-    if fails and (ok(outcome) or outcome.code == 304):
+    if fails and is_done(outcome):
         raise Problem(f'it succeeded, but it was to fail with "{fails}"')
     if fails and fails not in complaint(outcome):
         raise Problem(f'it was to fail with "{fails}", but the error is: {complaint(outcome)}')

@@ -1,16 +1,17 @@
-"""Ends, freezes and starts nodes and single containers, and brings back what is to return by itself."""
+"""Kills, pauses and starts nodes and containers, and undoes a step with `for` when its time is over."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import cast
 
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.user import User, complaint, ok
+from shoal.scenario.user import User, Verb, complaint, is_done, ok
 
-NOT_MODIFIED, CONFLICT = 304, 409
+CONFLICT = 409
 
 NotReturned = Callable[[model.LifeStep, str], None]
 """Gets a step with `for`, and why its node or container has not come back."""
@@ -79,28 +80,13 @@ class Lifecycle:
 
     async def _change_container(self, step: model.LifeStep) -> str:
         name = step.container
-        placed = self._user.containers.get(name)
-        if placed is None:
+        if name not in self._user.containers:
             return f'there is no container "{name}"'
-        was_expected, placed.expected = placed.expected, not isinstance(step, model.KillStep)
-        match step:
-            case model.KillStep():
-                outcome = await self._user.ask(name, "POST", "/kill")
-            case model.StartStep():
-                outcome = await self._user.ask(name, "POST", "/start")
-            case model.PauseStep():
-                outcome = await self._user.ask(name, "POST", "/pause")
-            case model.RestartStep(loses_files=True):
-                outcome = await self._user.remove(name)
-                if ok(outcome):
-                    outcome = await self._user.run(name, placed.spec)
-                self._user.containers[name] = placed
-            case _:
-                outcome = await self._user.ask(name, "POST", "/restart")
-        if ok(outcome) or outcome.code == NOT_MODIFIED:
-            return ""
-        placed.expected = was_expected
-        return complaint(outcome)
+        if isinstance(step, model.RestartStep) and step.loses_files:
+            outcome = await self._user.recreate(name)
+        else:
+            outcome = await self._user.change(name, cast("Verb", type(step).__struct_config__.tag))
+        return "" if is_done(outcome) else complaint(outcome)
 
     # -- returning --------------------------------------------------------------------------------
 
@@ -123,7 +109,7 @@ class Lifecycle:
         elif step.node:
             await self._testbed.resume(step.node)
         elif self._user.containers[step.container].node in self._living:
-            outcome = await self._user.ask(step.container, "POST", "/unpause")
+            outcome = await self._user.change(step.container, "unpause")
             is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text
             refusal = "" if is_over else complaint(outcome)
         if refusal:

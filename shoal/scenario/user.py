@@ -1,9 +1,9 @@
-"""Creates and changes the networks and containers of a scenario through the Engine API, on any stage."""
+"""Creates and changes the networks and containers of a scenario through the Engine API, in either world."""
 
 from __future__ import annotations
 
 import json
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import quote
 
 from shoal.node.model.reference import parse_reference
@@ -11,6 +11,10 @@ from shoal.scenario.commands import Commands, PlacedContainer, last_line
 from shoal.scenario.container_body import container_body
 from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork
 from shoal.scenario.testbed import Outcome, Testbed
+
+Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
+"""What can be done to a container. "crash" is a restart without a grace period."""
+PATHS = {"stop": "stop?t=0", "crash": "restart?t=0"}
 
 
 class User(Commands):
@@ -64,10 +68,30 @@ class User(Commands):
             self.containers[name] = PlacedContainer(spec.on, spec, list(spec.joins))
         return outcome
 
-    async def stop(self, name: str) -> Outcome:
-        """`docker stop -t 0`."""
-        self.containers[name].expected = False
-        return await self.ask(name, "POST", "/stop?t=0")
+    async def change(self, name: str, verb: Verb, node: str = "") -> Outcome:
+        """Start, end or freeze a container, and note whether it should run.
+
+        With ``node``, the container need not be known: then the node says what is wrong.
+        """
+        placed = self.containers.get(name) or PlacedContainer(node, ScenarioContainer(on=node))
+        was_expected = placed.expected
+        if verb != "unpause":
+            placed.expected = verb not in ("kill", "stop")
+        path = f"/containers/{quote(name)}/{PATHS.get(verb, verb)}"
+        outcome = await self._testbed.request(node or placed.node, "POST", path)
+        if not is_done(outcome) and verb not in ("stop", "unpause"):
+            placed.expected = was_expected
+        return outcome
+
+    async def recreate(self, name: str) -> Outcome:
+        """`docker rm -f`, then `docker run`: the container loses its files."""
+        placed = self.containers[name]
+        outcome = await self.remove(name)
+        if ok(outcome):
+            outcome = await self.run(name, placed.spec)
+        self.containers[name] = placed
+        placed.expected |= ok(outcome)
+        return outcome
 
     async def remove(self, name: str) -> Outcome:
         """`docker rm -f`."""
@@ -112,6 +136,11 @@ class User(Commands):
 def ok(outcome: Outcome) -> bool:
     """Return whether a request succeeded."""
     return 200 <= outcome.code < 300
+
+
+def is_done(outcome: Outcome) -> bool:
+    """Return whether a request succeeded, or had nothing to change."""
+    return ok(outcome) or outcome.code == 304
 
 
 def complaint(outcome: Outcome) -> str:

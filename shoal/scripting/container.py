@@ -104,21 +104,15 @@ class Container:
 
     def start(self) -> None:
         """Start it again after it has ended. Its files stay. Raises Refused."""
-        self._change("start")
+        self._session.change(self.name, self.host, "start")
 
     def kill(self) -> None:
         """End its programs at once, as `docker kill` does. Raises Refused."""
-        self._change("kill")
+        self._session.change(self.name, self.host, "kill")
 
     def restart(self) -> None:
         """End its programs at once and start it again, as a crash does. Its files stay. Raises Refused."""
-        self._change("restart", "?t=0")
-
-    def _change(self, verb: str, options: str = "") -> None:
-        self._session.note(f"docker {verb} {self.name}")
-        if verb != "kill":
-            self._session.logs.starts(self.name)
-        self._session.request(self.host, "POST", f"/containers/{self.name}/{verb}{options}")
+        self._session.change(self.name, self.host, "crash")
 
     def pause(self, *, seconds: float) -> None:
         """Freeze its programs for some seconds, as `docker pause` does. Raises Refused."""

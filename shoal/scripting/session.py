@@ -31,7 +31,7 @@ from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
 from shoal.scenario.start_check import failed_starts
 from shoal.scenario.testbed import NotHere, Testbed
-from shoal.scenario.user import User, complaint
+from shoal.scenario.user import User, Verb, complaint, ok
 from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
 from shoal.scripting.logs import LogLine, Logs, log_lines
 from shoal.simulator.kernel.runtime import require_jails
@@ -187,8 +187,6 @@ class Session:
                 raise ValueError(f'there is no folder "{program.files}" in {Path.cwd()}')
             if self.testbed.world == "simulated" and is_python(program):
                 require_jails(self._python)
-        if isinstance(step, model.StartStep) and step.node in self._living:
-            raise Refused(f"{step.node} runs already")
         if (
             isinstance(step, model.KillStep | model.PauseStep | model.RestartStep)
             and step.node
@@ -197,11 +195,19 @@ class Session:
             raise Refused(f"{step.node} does not run: start it first")
         return with_folders(alone, Path.cwd()).timeline[0]
 
+    def change(self, container: str, host: str, verb: Verb) -> None:
+        """Start, kill or crash a container. Unlike a step, this is not listed as a fault. Raises Refused."""
+        self.note(f"docker {'restart' if verb == 'crash' else verb} {container}")
+        if verb != "kill":
+            self.logs.starts(container)
+        if not ok(outcome := self.wait_for(self.user.change(container, verb, host))):
+            raise Refused(complaint(outcome))
+
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""
         check_hosts([host], self.testbed.nodes())
         outcome = self.wait_for(self.testbed.request(host, method, path, body))
-        if not 200 <= outcome.code < 300:
+        if not ok(outcome):
             raise Refused(complaint(outcome))
         return json.loads(outcome.text) if outcome.text.strip() else None
 
