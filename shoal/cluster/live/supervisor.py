@@ -20,11 +20,12 @@ import signal
 import sys
 import time
 
+from shoal.cluster.command import Command
 from shoal.cluster.live import fast_path, node_processes
 from shoal.cluster.live.broker import BrokerProcess
 from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.live.store_members import StoreMembers
-from shoal.cluster.live.supervisor_commands import Command, CommandServer
+from shoal.cluster.live.supervisor_commands import CommandServer
 from shoal.cluster.live.swarm_stores import SwarmStores
 from shoal.cluster.log_files import bound_logs
 from shoal.cluster.processes import ProcessIdentity, fork, identify, send_signal, wait_gone
@@ -203,6 +204,8 @@ class Supervisor:
                 self.stopping = True
             case "restart":
                 self._restart(self.cluster.node(command.node))
+            case "kill" | "pause" | "resume" | "wait" | "save" | "rewind":
+                raise ClusterError(f'only a simulated cluster takes the command "{command.command}"')
             case _ if self.store is None:
                 raise ClusterError(f'cluster "{self.cluster.name}" has no swarm, so it has no store')
             case "lose-store-member":

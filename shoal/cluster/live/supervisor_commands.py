@@ -16,37 +16,16 @@ import traceback
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Literal
 
 import msgspec
 
+from shoal.cluster.command import COMMAND_BYTES_MAX, Command, parse_command
 from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.record import ClusterError
 from shoal.node.edge.sockets import unix_socket
 
-COMMAND_BYTES_MAX = 4096
 UNFINISHED_MAX = 64
 """Connections that have not sent their whole command. If there are more, the oldest is closed."""
-
-
-class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """``node`` is for "restart", ``store`` for "remove-swarm-store", the others for "lose-store-member".
-
-    Members count from 1.
-    """
-
-    command: Literal[
-        "stop",
-        "restart",
-        "lose-store-member",
-        "restore-store-members",
-        "start-swarm-store",
-        "remove-swarm-store",
-    ]
-    node: str = ""
-    member: int = 0
-    duration_s: float = 0.0
-    store: str = ""
 
 
 class CommandServer:
@@ -109,7 +88,7 @@ class CommandServer:
         self._unfinished[connection] += data
         if not data or len(self._unfinished[connection]) > COMMAND_BYTES_MAX:
             self._selector.unregister(connection)
-            result = self._obey(self._unfinished[connection])
+            result = self._handle(self._unfinished[connection])
             del self._unfinished[connection]
             if isinstance(result, Command):
                 self._unanswered[connection] = result
@@ -122,15 +101,10 @@ class CommandServer:
         del self._unfinished[connection]
         connection.close()
 
-    def _obey(self, sent: bytes) -> Command | dict[str, str]:
+    def _handle(self, sent: bytes) -> Command | dict[str, str]:
         """Execute a command; return it, or else the answer: a new store, or what went wrong."""
-        if len(sent) > COMMAND_BYTES_MAX:
-            return {"error": f"a command has at most {COMMAND_BYTES_MAX} bytes"}
         try:
-            command = msgspec.json.decode(sent, type=Command, strict=False)
-        except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
-            return {"error": f"this is not a command: {error}"}
-        try:
+            command = parse_command(sent)
             store = self._execute(command)
         except (ClusterError, EtcdFailed, OSError) as error:
             return {"error": str(error)}

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from shoal.cluster import lifecycle
+from shoal.cluster.command import WAIT_S_MAX as WAIT_S_MAX
 from shoal.cluster.layout import ClusterOptions, node_entries
 from shoal.cluster.record import NAME, RECORDING, Cluster, ClusterError, directory_of, existing
 from shoal.cluster.simulated import recording
@@ -13,7 +14,6 @@ from shoal.suggestions import suggested
 START = "start"
 """The moment that each cluster saves by itself."""
 SAVED_MAX = 20
-WAIT_S_MAX = 3600.0
 NO_BLOCK = -1
 """It uses no addresses of this machine."""
 

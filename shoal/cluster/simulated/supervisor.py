@@ -18,11 +18,11 @@ import signal
 import sys
 from contextlib import AsyncExitStack, closing
 from functools import partial
-from typing import Annotated, Literal
 
 import msgspec
 from msgspec.structs import replace
 
+from shoal.cluster.command import COMMAND_BYTES_MAX, Command, parse_command
 from shoal.cluster.processes import identify
 from shoal.cluster.record import (
     RECORDING,
@@ -36,23 +36,12 @@ from shoal.cluster.record import (
 from shoal.cluster.simulated import grpc_services, recording
 from shoal.cluster.simulated.driver import Driver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngine
-from shoal.cluster.simulated.lifecycle import SAVED_MAX, START, WAIT_S_MAX, saved_names, saved_path
+from shoal.cluster.simulated.lifecycle import SAVED_MAX, START, saved_names, saved_path
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.edge.sockets import unix_socket
 from shoal.node.edge.telemetry.event_log import LogTelemetry
 from shoal.node.edge.telemetry.log_output import LogOutput
 from shoal.node.errors import NodeError
-
-COMMAND_BYTES_MAX = 4096
-
-
-class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What the `shoal` command wants (send_command in shoal/cluster/lifecycle.py)."""
-
-    command: Literal["kill", "pause", "resume", "restart", "wait", "save", "rewind"]
-    node: str = ""
-    seconds: Annotated[float, msgspec.Meta(ge=0, le=WAIT_S_MAX)] = 0.0
-    moment: str = ""
 
 
 class Supervisor:
@@ -145,13 +134,11 @@ class Supervisor:
     async def _answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer):
             try:
-                command = msgspec.json.decode(
-                    await reader.read(COMMAND_BYTES_MAX), type=Command, strict=False
-                )
+                command = parse_command(await reader.read(COMMAND_BYTES_MAX))
                 async with self._one_at_a_time:
                     await self._do(command)
                 writer.write(msgspec.json.encode({"now_s": self._driver.simulation.now}))
-            except (msgspec.DecodeError, ClusterError, NodeError, OSError) as error:
+            except (ClusterError, NodeError, OSError) as error:
                 writer.write(msgspec.json.encode({"error": str(error)}))
 
     async def _do(self, command: Command) -> None:
@@ -168,12 +155,14 @@ class Supervisor:
                 await self._end()
                 self._recording.write_bytes(saved)
                 await self._begin()
-            case verb:
+            case "kill" | "pause" | "resume" | "restart" as verb:
                 entry = self._cluster.node(command.node)
                 await self._controls[command.node].aclose()
                 self._driver.apply(recording.Change(command.node, verb))
                 await self._open(entry)
                 self._cluster.save()
+            case other:
+                raise ClusterError(f'only a live cluster takes the command "{other}"')
 
     def _save(self, moment: str) -> None:
         path = saved_path(self._cluster, moment)

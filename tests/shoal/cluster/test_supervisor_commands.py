@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.live.supervisor_commands import COMMAND_BYTES_MAX, UNFINISHED_MAX, Command, CommandServer
+from shoal.cluster.command import COMMAND_BYTES_MAX, Command
+from shoal.cluster.live.supervisor_commands import UNFINISHED_MAX, CommandServer
 from shoal.cluster.record import ClusterError
 
 

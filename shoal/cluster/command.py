@@ -1,0 +1,40 @@
+"""Defines the commands that the supervisors of live and simulated clusters take."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+import msgspec
+
+from shoal.cluster.record import ClusterError
+
+COMMAND_BYTES_MAX = 4096
+WAIT_S_MAX = 3600.0
+
+
+class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One command, as send_command in lifecycle.py sends it. Members of the store count from 1."""
+
+    command: Literal[
+        "restart", "stop",
+        "lose-store-member", "restore-store-members", "start-swarm-store", "remove-swarm-store",  # live
+        "kill", "pause", "resume", "wait", "save", "rewind",  # simulated
+    ]  # fmt: skip
+    node: str = ""
+    member: int = 0
+    duration_s: float = 0.0
+    """How long the member is lost."""
+    store: str = ""
+    seconds: Annotated[float, msgspec.Meta(ge=0, le=WAIT_S_MAX)] = 0.0
+    """How long to wait."""
+    moment: str = ""
+
+
+def parse_command(data: bytes) -> Command:
+    """Decode a command. Raises ClusterError."""
+    if len(data) > COMMAND_BYTES_MAX:
+        raise ClusterError(f"a command has at most {COMMAND_BYTES_MAX} bytes")
+    try:
+        return msgspec.json.decode(data, type=Command, strict=False)
+    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
+        raise ClusterError(f"this is not a command: {error}") from None
