@@ -53,7 +53,7 @@ class Unpublished(NoOutside):
 
 
 class Simulation:
-    """Applies inputs to a simulated world. ``outputs`` has what clients get, each with the client's number."""
+    """Applies inputs to a world. ``outputs`` has what clients get, each with the number of its client."""
 
     def __init__(self, beginning: recording.Beginning, inputs: Iterable[recording.Timed] = ()) -> None:
         """Begin, and play earlier inputs again. Raises ConfigError, ScenarioError, Failed."""
