@@ -66,29 +66,18 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "swarm(nodes=3): how many hosts the fixture swarm has")
 
 
-def seeds(text: str) -> list[int]:
-    """Return the seeds that a user means by "7", "0-99" or "3,8,20-29". Raises UsageError."""
-    chosen: dict[int, None] = {}
-    for part in text.split(","):
-        first, dash, last = part.strip().partition("-")
-        if not (first.isdecimal() and (last.isdecimal() or not dash)):
-            raise pytest.UsageError(f'--seeds: "{part}" is no seed: write 7, 0-99 or 3,8,20-29')
-        span = range(int(first), int(last or first) + 1)
-        if not span:
-            raise pytest.UsageError(f'--seeds: "{part}" has no seeds: the smaller number comes first')
-        if len(span) + len(chosen) > SEEDS_MAX:
-            raise pytest.UsageError(f"--seeds: at most {SEEDS_MAX:,} seeds in one run")
-        chosen.update(dict.fromkeys(span))
-    return list(chosen)
-
-
 # -- the fixtures ---------------------------------------------------------------------------------
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Make a test for each seed. A test with a fixture ``swarm`` of its own does not ask for one."""
     if SEED_FIXTURE in metafunc.fixturenames:
-        chosen = seeds(metafunc.config.getoption("shoal_seeds", "0"))
+        from shoal.cli.seed_ranges import parse_seeds
+
+        try:
+            chosen = parse_seeds(metafunc.config.getoption("shoal_seeds", "0"), limit=SEEDS_MAX)
+        except ValueError as error:
+            raise pytest.UsageError(f"--seeds: {error}") from None
         metafunc.parametrize(SEED_FIXTURE, chosen, ids=[f"seed-{seed}" for seed in chosen], indirect=True)
 
 
