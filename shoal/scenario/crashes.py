@@ -27,13 +27,13 @@ class Crashes:
             task = str(fields.get("task", "a task"))
             frames = FRAME.findall(str(fields.get("where", "")))
             where = "".join(f" ({file}, line {line})" for file, line in frames[-1:])
-            sentence = f"a bug of Shoal in {node}: {task} ended with {fields.get('error') or 'an error'}"
-            self._add(Finding("crash", sentence + where, at, subject=task))
+            message = f"a bug of Shoal in {node}: {task} ended with {fields.get('error') or 'an error'}"
+            self._add(Finding("crash", message + where, at, subject=task))
         elif event == "keeper.crashed":
-            sentence = (
+            message = (
                 f"the keeper of {node} has crashed, and all its containers with it: see {fields['log']}"
             )
-            self._add(Finding("crash", sentence, at, subject="keeper"))
+            self._add(Finding("crash", message, at, subject="keeper"))
         elif event == "log.lost":
             self._verdict += Verdict(
                 undecided=(f"{node} could not write all its log, which may hide a crash",)

@@ -17,8 +17,8 @@ Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
 PATHS = {"stop": "stop?t=0", "crash": "restart?t=0"}
 
 
-class User(Commands):
-    """The user of a scenario. It remembers where each container runs, and which ones should run now."""
+class DockerClient(Commands):
+    """Does what the docker command does. It remembers where each container runs, and which ones should run now."""
 
     def __init__(self, testbed: Testbed) -> None:
         super().__init__(testbed)
@@ -56,7 +56,7 @@ class User(Commands):
         """`docker run -d --name`."""
         create = spec.on, "POST", f"/containers/create?name={quote(name)}", container_body(spec)
         outcome = await self._testbed.request(*create)
-        if outcome.code == 404 and complaint(outcome).startswith("No such image"):
+        if outcome.code == 404 and error_message(outcome).startswith("No such image"):
             image = quote(str(parse_reference(spec.image)))
             outcome = await self._testbed.request(spec.on, "POST", f"/images/create?fromImage={image}")
             if ok(outcome):
@@ -143,7 +143,7 @@ def is_done(outcome: Outcome) -> bool:
     return ok(outcome) or outcome.code == 304
 
 
-def complaint(outcome: Outcome) -> str:
+def error_message(outcome: Outcome) -> str:
     """Return the error message of a failed request."""
     if outcome.code < 0:
         return outcome.text

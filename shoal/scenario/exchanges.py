@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from shoal.kvstore.store import Batch, CommitResult, Compare, Delete, KeyValue, Listing, Put, Transaction
 from shoal.node.model.ids import SHORT_LENGTH, short
 from shoal.node.state import keys
-from shoal.scenario.invariants.checker import Operation
+from shoal.scenario.invariants.invariant import Operation
 from shoal.scenario.result import Line
 
 KEPT = 30

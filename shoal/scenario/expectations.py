@@ -10,9 +10,9 @@ from shoal.scenario.commands import last_line
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.model import ExpectStep
 from shoal.scenario.recovery import MAY_NOT_PING, Convergence
-from shoal.scenario.swarm_user import SwarmUser
+from shoal.scenario.swarm_client import SwarmClient
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.user import User
+from shoal.scenario.docker_client import DockerClient
 
 AGAIN_S = 0.1
 """The time between two checks of an expectation with `within`."""
@@ -27,14 +27,14 @@ class Expectations:
     """
 
     def __init__(
-        self, testbed: Testbed, user: User, living: Collection[str], drops_before: Mapping[str, int]
+        self, testbed: Testbed, docker: DockerClient, living: Collection[str], drops_before: Mapping[str, int]
     ) -> None:
         self._drops_before = drops_before
         self._convergence = Convergence()
         self._testbed = testbed
-        self._user = user
+        self._docker = docker
         self._living = living
-        self._swarm = SwarmUser(testbed, living)
+        self._swarm = SwarmClient(testbed, living)
         self._undecided: dict[str, None] = {}
 
     def verdict(self) -> Verdict:
@@ -52,9 +52,9 @@ class Expectations:
 
     async def _once(self, step: ExpectStep) -> str:
         if step.reachable is not None:
-            answered = await self._user.ping(step.source, step.to)
+            answered = await self._docker.ping(step.source, step.to)
             if not step.reachable and (
-                MAY_NOT_PING.search(answered.text) or not await self._user.has_run(step.source, answered)
+                MAY_NOT_PING.search(answered.text) or not await self._docker.has_run(step.source, answered)
             ):
                 return f"{step.source} could not ping {step.to}: {last_line(answered.text)}"
             if (answered.code == 0) is not step.reachable:
@@ -63,11 +63,11 @@ class Expectations:
         if step.resolves and (problem := await self._names(step)):
             return problem
         if step.fetches:
-            page = await self._user.fetch(step.source, step.fetches)
+            page = await self._docker.fetch(step.source, step.fetches)
             if page.code != 0:
                 return f"{step.source} could not read {step.fetches}: {last_line(page.text)}"
         if step.throughput:
-            rate, why = await self._user.bits_per_second(step.source, step.to, step.throughput)
+            rate, why = await self._docker.bits_per_second(step.source, step.to, step.throughput)
             if rate < step.throughput:
                 why = f" ({why})" if why else ""
                 return f"TCP carried {rate / 1e6:.3f} Mbit/s, not {step.throughput / 1e6:g}{why}"
@@ -78,7 +78,7 @@ class Expectations:
         return ""
 
     async def _names(self, step: ExpectStep) -> str:
-        answered = await self._user.resolve(step.source, step.resolves)
+        answered = await self._docker.resolve(step.source, step.resolves)
         # The first address is that of the name server. It has a port, so it does not match.
         heard = set(_ADDRESS.findall(answered.text))
         if step.addresses is None:
@@ -87,11 +87,11 @@ class Expectations:
                 if answered.code == 0
                 else f"{step.source} cannot resolve {step.resolves}: {last_line(answered.text)}"
             )
-        if not heard and not await self._user.has_run(step.source, answered):
+        if not heard and not await self._docker.has_run(step.source, answered):
             return f"{step.source} could not ask for {step.resolves}: {last_line(answered.text)}"
         wanted: set[str] = set()
         for text in step.addresses:
-            wanted.update(await self._user.addresses(text) if not text[0].isdigit() else (text,))
+            wanted.update(await self._docker.addresses(text) if not text[0].isdigit() else (text,))
         if heard == wanted:
             return ""
         shown, right = (", ".join(sorted(some)) or "nothing" for some in (heard, wanted))
@@ -123,7 +123,7 @@ class Expectations:
             if counts.get(name, 0) <= self._drops_before.get(name, 0):
                 return f"no frame was dropped as {name}"
         for node in self._testbed.nodes() if step.no_drops else ():
-            if node in self._user.ended_nodes or node not in snapshot.nodes:
+            if node in self._docker.ended_nodes or node not in snapshot.nodes:
                 lost = f"{node} was down or did not answer, so its counts are missing"
                 self._undecided[f"no_drops at {step.at:g} s: {lost}"] = None
         return ""

@@ -1,4 +1,4 @@
-"""Runs checkers on everything that happens on a testbed, and reports what they find."""
+"""Runs invariants on everything that happens on a testbed, and reports what they find."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from itertools import islice
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange, ExchangeLog, operation
-from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.packets import PacketLog
 from shoal.scenario.testbed import Testbed
@@ -19,11 +19,11 @@ NODES_PER_INTERVAL = 10
 """With more nodes, the interval is longer, because a snapshot takes more work."""
 BROKEN_MAX = 20
 REASONS_MAX = 3
-"""How many reasons one checker gives for what it could not check."""
+"""How many reasons one invariant gives for what it could not check."""
 
 
-class CheckerRunner:
-    """Passes snapshots, hops and operations to checkers (RunObserver in stage.py).
+class InvariantRunner:
+    """Passes snapshots, hops and operations to invariants (RunObserver in testbed.py).
 
     ``report`` is called for every violation, and ``look`` for every snapshot. The last packets and exchanges
     are kept for the report of a failure.
@@ -31,12 +31,12 @@ class CheckerRunner:
 
     def __init__(
         self,
-        checkers: Sequence[Checker],
+        invariants: Sequence[Invariant],
         report: Callable[[Finding], None],
         now: Callable[[], float],
         look: Callable[[SwarmSnapshot], None] = lambda _: None,
     ) -> None:
-        self.checkers = tuple(checkers)
+        self.invariants = tuple(invariants)
         self.packets = PacketLog(now)
         self.exchanges = ExchangeLog(now)
         self.broken: list[Finding] = []
@@ -45,7 +45,7 @@ class CheckerRunner:
         self._report = report
         self._look = look
         self._now = now
-        self._of_hops = tuple(one for one in checkers if type(one).hop is not Checker.hop)
+        self._of_hops = tuple(one for one in invariants if type(one).hop is not Invariant.hop)
 
     async def run_regularly(self, testbed: Testbed) -> None:
         """Check a snapshot at every interval, without end."""
@@ -60,14 +60,14 @@ class CheckerRunner:
         if not snapshot.is_consistent:
             return
         self.snapshots += 1
-        for checker in self.checkers:
-            self._take(checker.check(snapshot))
+        for invariant in self.invariants:
+            self._take(invariant.check(snapshot))
 
     def hop(self, node: str, hop: Hop) -> None:
         """See RunObserver."""
         self.packets.add(node, hop)
-        for checker in self._of_hops:
-            self._take(checker.hop(node, hop))
+        for invariant in self._of_hops:
+            self._take(invariant.hop(node, hop))
 
     def late_hop(self, node: str, hop: Hop, at: float) -> None:
         """See RunObserver."""
@@ -77,8 +77,8 @@ class CheckerRunner:
         """See RunObserver."""
         self.exchanges.add(exchange)
         if (done := operation(exchange, self._now())) is not None:
-            for checker in self.checkers:
-                self._take(checker.operation(done))
+            for invariant in self.invariants:
+                self._take(invariant.operation(done))
 
     def earlier_exchange(self, exchange: Exchange, at: float) -> None:
         """See RunObserver."""
@@ -87,19 +87,19 @@ class CheckerRunner:
     def verdict(self, required: Collection[str] = (), *, is_live: bool = False) -> Verdict:
         """Return the violations, and what could not be checked.
 
-        A live cluster shows checkers no hops and operations. That counts if their names are ``required``.
+        A live cluster shows invariants no hops and operations. That counts if their names are ``required``.
         """
         undecided = [
-            f'the invariant "{checker.name}" gave up: {reason}'
-            for checker in self.checkers
-            for reason in islice(checker.undecided(), REASONS_MAX)
+            f'the invariant "{invariant.name}" gave up: {reason}'
+            for invariant in self.invariants
+            for reason in islice(invariant.undecided(), REASONS_MAX)
         ]
-        if self.checkers and not self.snapshots:
+        if self.invariants and not self.snapshots:
             undecided.append("no invariant was checked: the store never gave a consistent snapshot")
         undecided += [
-            f'the invariant "{checker.name}" can be checked only in a simulation'
-            for checker in self.checkers
-            if is_live and checker.name in required and needs_events(checker)
+            f'the invariant "{invariant.name}" can be checked only in a simulation'
+            for invariant in self.invariants
+            if is_live and invariant.name in required and needs_events(invariant)
         ]
         return Verdict(tuple(self.broken), tuple(undecided))
 
@@ -110,6 +110,6 @@ class CheckerRunner:
                 self._report(violation)
 
 
-def needs_events(checker: Checker) -> bool:
-    """Return whether snapshots are not enough for a checker."""
-    return type(checker).hop is not Checker.hop or type(checker).operation is not Checker.operation
+def needs_events(invariant: Invariant) -> bool:
+    """Return whether snapshots are not enough for an invariant."""
+    return type(invariant).hop is not Invariant.hop or type(invariant).operation is not Invariant.operation

@@ -9,7 +9,7 @@ from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.user import User, Verb, complaint, is_done, ok
+from shoal.scenario.docker_client import DockerClient, Verb, error_message, is_done, ok
 
 CONFLICT = 409
 
@@ -26,13 +26,13 @@ class Lifecycle:
     def __init__(
         self,
         testbed: Testbed,
-        user: User,
+        docker: DockerClient,
         living: dict[str, None],
         tasks: TaskScope,
         not_returned: NotReturned,
     ) -> None:
         self._testbed = testbed
-        self._user = user
+        self._docker = docker
         self._living = living
         self._tasks = tasks
         self._not_returned = not_returned
@@ -66,13 +66,13 @@ class Lifecycle:
         match step:
             case model.KillStep():
                 self._living.pop(node, None)
-                self._user.node_ended(node)
+                self._docker.node_ended(node)
                 await self._testbed.kill(node)
             case model.StartStep():
                 await self._testbed.start(node)
                 self._living[node] = None
             case model.RestartStep():
-                self._user.node_ended(node)
+                self._docker.node_ended(node)
                 await self._testbed.restart(node)
             case model.PauseStep():
                 await self._testbed.pause(node)
@@ -80,13 +80,13 @@ class Lifecycle:
 
     async def _change_container(self, step: model.LifeStep) -> str:
         name = step.container
-        if name not in self._user.containers:
+        if name not in self._docker.containers:
             return f'there is no container "{name}"'
         if isinstance(step, model.RestartStep) and step.loses_files:
-            outcome = await self._user.recreate(name)
+            outcome = await self._docker.recreate(name)
         else:
-            outcome = await self._user.change(name, cast("Verb", type(step).__struct_config__.tag))
-        return "" if is_done(outcome) else complaint(outcome)
+            outcome = await self._docker.change(name, cast("Verb", type(step).__struct_config__.tag))
+        return "" if is_done(outcome) else error_message(outcome)
 
     # -- returning --------------------------------------------------------------------------------
 
@@ -99,7 +99,7 @@ class Lifecycle:
     async def _return(self, step: model.KillStep | model.PauseStep) -> None:
         """Bring it back, unless another step has started, ended or removed it meanwhile."""
         refusal = ""
-        if step.container and step.container not in self._user.containers:
+        if step.container and step.container not in self._docker.containers:
             return
         if isinstance(step, model.KillStep):
             if step.node not in self._living:
@@ -108,10 +108,10 @@ class Lifecycle:
                 )
         elif step.node:
             await self._testbed.resume(step.node)
-        elif self._user.containers[step.container].node in self._living:
-            outcome = await self._user.change(step.container, "unpause")
+        elif self._docker.containers[step.container].node in self._living:
+            outcome = await self._docker.change(step.container, "unpause")
             is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text
-            refusal = "" if is_over else complaint(outcome)
+            refusal = "" if is_over else error_message(outcome)
         if refusal:
             self._not_returned(step, f"{step.subject} has not come back: {refusal}")
 

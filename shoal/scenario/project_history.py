@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from shoal.node.tasks import TaskScope
 from shoal.scenario.result import Outage, ServiceResult
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.user import User, ok
+from shoal.scenario.docker_client import DockerClient, ok
 
 LOOK_S = 0.25
 ANSWER_S = 3.0
@@ -58,14 +58,14 @@ def left_behind(service: ServiceResult, restart: str) -> str:
 class ProjectHistory:
     """Asks the hosts of a project regularly. ``say`` gets each change as a line of the story."""
 
-    def __init__(self, testbed: Testbed, user: User, say: Callable[[str], None]) -> None:
+    def __init__(self, testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> None:
         self.services: dict[str, ServiceResult] = {}
-        self._testbed, self._user, self._say = testbed, user, say
+        self._testbed, self._docker, self._say = testbed, docker, say
         self._following: dict[str, asyncio.Task[None]] = {}
 
     async def begin(self, tasks: TaskScope) -> None:
         """Look once, and go on in the background."""
-        for name, placed in self._user.containers.items():
+        for name, placed in self._docker.containers.items():
             if placed.service:
                 self.services[name] = ServiceResult(name=name, node=placed.node, state="")
         for node in sorted({one.node for one in self.services.values()}):
@@ -79,7 +79,7 @@ class ProjectHistory:
             await self._look(node)
         return {
             name: text
-            for name, placed in self._user.containers.items()
+            for name, placed in self._docker.containers.items()
             if placed.service and (text := left_behind(self.services[name], placed.spec.restart))
         }
 

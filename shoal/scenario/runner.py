@@ -2,9 +2,9 @@
 
     set up --> begin --> step, step, step ... --> heal all --> recovered within `recovery`?
                  |          each at its time                              |
-                 '-- traffic, checkers: all the time ---------------------'
+                 '-- traffic, invariants: all the time ---------------------'
 
-The director uses only the testbed (testbed.py), so it works in both worlds. A violated invariant ends the run
+The runner uses only the testbed (testbed.py), so it works in both worlds. A violated invariant ends the run
 at once, so that the report ends where the problem is. After a failed expectation the run continues.
 """
 
@@ -17,12 +17,12 @@ from collections.abc import Callable, Sequence
 from shoal.judge.verdict import Finding, ScenarioKind, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.actions import NOT_DONE, Actions, Problem
-from shoal.scenario.checker_runner import CheckerRunner
+from shoal.scenario.step_executor import NOT_DONE, StepExecutor, StepFailed
+from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.descriptions import describe
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.fault_verdict import fault_verdict
-from shoal.scenario.invariants.checker import Checker
+from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.judge_rules import judged
 from shoal.scenario.output_excerpt import with_printed
 from shoal.scenario.project_history import ProjectHistory
@@ -33,8 +33,8 @@ from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.start_check import ended_with_errors, never_started
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.traffic import Traffic, Watching
-from shoal.scenario.user import User
+from shoal.scenario.traffic import Traffic, WatchRecorder
+from shoal.scenario.docker_client import DockerClient
 
 Emit = Callable[[float, str], None]
 
@@ -43,7 +43,7 @@ def ignore(at: float, what: str) -> None:
     """Do nothing: the default for ``emit``."""
 
 
-class Director:
+class ScenarioRunner:
     """Plays one scenario once.
 
     ``emit`` gets each line of the story with its time. ``late`` returns by how many seconds a step is
@@ -54,7 +54,7 @@ class Director:
         self,
         scenario: model.Scenario,
         testbed: Testbed,
-        checkers: Sequence[Checker],
+        invariants: Sequence[Invariant],
         *,
         emit: Emit = ignore,
         late: Callable[[model.AnyStep], float] = lambda _: 0.0,
@@ -62,19 +62,19 @@ class Director:
         self._scenario = scenario
         self._testbed = testbed
         self._services = ServiceHistory(self._say)
-        self._checkers = CheckerRunner(checkers, self._broke, testbed.now, self._services.look)
+        self._invariants = InvariantRunner(invariants, self._broke, testbed.now, self._services.look)
         self._emit = emit
         self._late = late
         self._living: dict[str, None] = dict.fromkeys(testbed.nodes())
-        self._user = User(testbed)
-        self._recovery = Recovery(testbed, self._user, self._living)
+        self._docker = DockerClient(testbed)
+        self._recovery = Recovery(testbed, self._docker, self._living)
         self._tasks = TaskScope(self._crashed)
-        self._traffic = Traffic(testbed, self._user, self._tasks, self._lost)
-        self._actions = Actions(testbed, self._user, self._living, self._tasks, self._not_returned)
+        self._traffic = Traffic(testbed, self._docker, self._tasks, self._lost)
+        self._executor = StepExecutor(testbed, self._docker, self._living, self._tasks, self._not_returned)
         self._steps: dict[int, StepResult] = {}
         self._meter = RecoveryMeter(scenario, testbed, self._recovery, self._tasks)
-        self._watching = Watching(testbed, self._user, self._say)
-        self._project = ProjectHistory(testbed, self._user, self._say)
+        self._watches = WatchRecorder(testbed, self._docker, self._say)
+        self._project = ProjectHistory(testbed, self._docker, self._say)
         self._verdict = Verdict()
         self._outputs: list[Line] = []
         """What failed commands printed."""
@@ -102,7 +102,7 @@ class Director:
                 await asyncio.wait([task])
             await self._tasks.close()
         lasted_s = self._testbed.now()
-        faults = await self._actions.faults.effects_of(self._scenario)
+        faults = await self._executor.faults.effects_of(self._scenario)
         self._add(fault_verdict(self._scenario, faults, is_whole=self._has_played_all))
         output = await self._testbed.output()
         self._add(self._testbed.take_crashes())
@@ -122,15 +122,15 @@ class Director:
             lasted_s=lasted_s,
             steps=tuple(self._steps[number] for number in sorted(self._steps)),
             samples=tuple(self._traffic.samples),
-            answers=(*self._watching.answers, *self._services.answers),
+            answers=(*self._watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=faults,
             errors=ended_with_errors(self._scenario, output),
             recoveries=tuple(self._meter.recoveries),
-            broken=tuple(self._checkers.broken),
+            broken=tuple(self._invariants.broken),
             verdict=Verdict(findings, self._verdict.undecided),
             story=tuple(self._story),
-            moments=self._checkers.snapshots,
+            moments=self._invariants.snapshots,
         )
 
     async def _end_at(self, until: float) -> None:
@@ -140,7 +140,7 @@ class Director:
 
     async def _play(self, project: StartProject | None) -> None:
         scenario, testbed = self._scenario, self._testbed
-        problem = await set_up(scenario, testbed, self._user, project)
+        problem = await set_up(scenario, testbed, self._docker, project)
         testbed.begin()
         self._has_begun.set()
         if problem:
@@ -150,16 +150,16 @@ class Director:
         first = await testbed.snapshot()
         self._services.look(first)
         await self._project.begin(self._tasks)
-        expectations = Expectations(testbed, self._user, self._living, dropped(first))
-        if self._checkers.checkers:
+        expectations = Expectations(testbed, self._docker, self._living, dropped(first))
+        if self._invariants.invariants:
             # With a judge, users' programs are under test: the swarm itself is only checked regularly.
-            testbed.watch(self._checkers, closely=True, each_change=not scenario.judge)
-            self._tasks.start(self._checkers.run_regularly(testbed), "checkers")
+            testbed.watch(self._invariants, closely=True, each_change=not scenario.judge)
+            self._tasks.start(self._invariants.run_regularly(testbed), "invariants")
         for number, spec in enumerate(scenario.traffic):
             self._tasks.start(self._traffic.run(number, spec), f"traffic {number}")
         for name, watch in scenario.watch.items():
             for container in watch.containers:
-                self._tasks.start(self._watching.run(name, watch, container), f"watch {name} in {container}")
+                self._tasks.start(self._watches.run(name, watch, container), f"watch {name} in {container}")
         await self._run_timeline(expectations)
         self._has_played_all = True
         self._add(expectations.verdict())
@@ -198,8 +198,8 @@ class Director:
         self._say(describe(step))
         problem = said = ""
         try:
-            said = await self._actions.do(number, step)
-        except Problem as error:
+            said = await self._executor.do(number, step)
+        except StepFailed as error:
             problem, said = str(error), error.output
             who, at = getattr(step, "container", ""), self._testbed.now()
             self._outputs += [Line(at=at, who=who, what=line) for line in said.splitlines()]
@@ -229,7 +229,7 @@ class Director:
 
     async def _end(self) -> None:
         """End all faults. The swarm must recover in time."""
-        await self._actions.end_all()
+        await self._executor.end_all()
         self._say("the timeline is over, and no fault is left")
         recovery_times = await self._recovery.wait(self._testbed.now() + self._scenario.recovery)
         await _all(self._meter.measuring)
@@ -242,8 +242,8 @@ class Director:
             self._fail("recovery", "end", f"{late}: {recovery_times.reason}")
         elif not missing:
             self._say("Shoal's swarm has recovered")
-        self._checkers.snapshot(await self._testbed.snapshot())
-        checked = self._checkers.verdict(self._scenario.invariants, is_live=self._testbed.world == "live")
+        self._invariants.snapshot(await self._testbed.snapshot())
+        checked = self._invariants.verdict(self._scenario.invariants, is_live=self._testbed.world == "live")
         self._add(Verdict(undecided=checked.undecided))  # violations were added when they showed
 
     def _say(self, what: str) -> None:
@@ -261,7 +261,7 @@ class Director:
 
     def _fail(self, kind: ScenarioKind, name: str, text: str) -> None:
         at = self._testbed.now()
-        packets, exchanges = self._checkers.packets.lines(), self._checkers.exchanges.lines()
+        packets, exchanges = self._invariants.packets.lines(), self._invariants.exchanges.lines()
         self._add(Verdict((Finding(kind, text, at, subject=name, packets=packets, exchanges=exchanges),)))
 
     def _not_returned(self, step: model.LifeStep, text: str) -> None:

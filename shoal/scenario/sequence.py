@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.actions import Actions, Problem
+from shoal.scenario.step_executor import StepExecutor, StepFailed
 from shoal.scenario.commands import PlacedContainer
 from shoal.scenario.containers import ScenarioContainer, ScenarioTraffic
 from shoal.scenario.descriptions import describe
@@ -16,23 +16,23 @@ from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.set_up import set_up
 from shoal.scenario.testbed import Testbed
 from shoal.scenario.traffic import Traffic
-from shoal.scenario.user import User
+from shoal.scenario.docker_client import DockerClient
 
 
 async def prepare(scenario: model.Scenario, testbed: Testbed) -> str:
     """Create all that a scenario has, and do its steps. Return what went wrong, or ""."""
-    if problem := await set_up(scenario, testbed, User(testbed)):
+    if problem := await set_up(scenario, testbed, DockerClient(testbed)):
         return problem
     verdict = await do_steps(scenario.timeline, testbed)
     return next(iter([*(one.sentence for one in verdict.findings), *verdict.undecided]), "")
 
 
-async def find_containers(testbed: Testbed) -> tuple[User, dict[str, None]]:
+async def find_containers(testbed: Testbed) -> tuple[DockerClient, dict[str, None]]:
     """Return a user who knows all containers, whoever has made them; and the nodes that answer.
 
     Of containers with the same name, one that runs counts, and then the one on the first node.
     """
-    user, living = User(testbed), dict[str, None]()
+    docker, living = DockerClient(testbed), dict[str, None]()
     for node in testbed.nodes():
         listed = await testbed.request(node, "GET", "/containers/json?all=1")
         if listed.code != 200:
@@ -40,9 +40,9 @@ async def find_containers(testbed: Testbed) -> tuple[User, dict[str, None]]:
         living[node] = None
         for container in json.loads(listed.text):
             name, runs = min(container["Names"], key=len).lstrip("/"), container["State"] == "running"
-            if name not in user.containers or (runs and not user.containers[name].expected):
-                user.containers[name] = PlacedContainer(node, ScenarioContainer(on=node), expected=runs)
-    return user, living
+            if name not in docker.containers or (runs and not docker.containers[name].expected):
+                docker.containers[name] = PlacedContainer(node, ScenarioContainer(on=node), expected=runs)
+    return docker, living
 
 
 async def do_steps(
@@ -55,36 +55,36 @@ async def do_steps(
     """
     problems: list[str] = []
     bugs: list[BaseException] = []
-    user, living = await find_containers(testbed)
+    docker, living = await find_containers(testbed)
     tasks = TaskScope(lambda _, error: bugs.append(error))
-    actions = Actions(testbed, user, living, tasks, lambda _, text: problems.append(text))
+    executor = StepExecutor(testbed, docker, living, tasks, lambda _, text: problems.append(text))
     counts_drops = any(isinstance(step, model.ExpectStep) and (step.drops or step.no_drops) for step in steps)
     expectations = Expectations(
-        testbed, user, living, dropped(await testbed.snapshot()) if counts_drops else {}
+        testbed, docker, living, dropped(await testbed.snapshot()) if counts_drops else {}
     )
-    requests = Traffic(testbed, user, tasks, lambda what, text: problems.append(f"{what}: {text}"))
+    requests = Traffic(testbed, docker, tasks, lambda what, text: problems.append(f"{what}: {text}"))
     for number, spec in enumerate(traffic):
         tasks.start(requests.run(number, spec), f"traffic {number}")
     begun = testbed.now()
     try:
         for number, step in enumerate(steps):
             await testbed.sleep_until(begun + step.at)
-            if problem := await _do(number, step, actions, expectations):
+            if problem := await _do(number, step, executor, expectations):
                 return Verdict((Finding("step", problem, testbed.now()),))
         verdict = await requests.finish()
     finally:
         await tasks.close()
-        await actions.return_all()
+        await executor.return_all()
         if bugs:
             raise bugs[0]
     return Verdict(tuple(Finding("step", problem, testbed.now()) for problem in problems[:1])) + verdict
 
 
-async def _do(number: int, step: model.AnyStep, actions: Actions, expectations: Expectations) -> str:
+async def _do(number: int, step: model.AnyStep, executor: StepExecutor, expectations: Expectations) -> str:
     if isinstance(step, model.ExpectStep):
         return await expectations.check(step)
     try:
-        await actions.do(number, step)
-    except Problem as problem:
+        await executor.do(number, step)
+    except StepFailed as problem:
         return f"{describe(step)}: {problem}"
     return ""

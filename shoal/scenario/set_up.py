@@ -7,9 +7,9 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 
 from shoal.scenario.containers import ScenarioContainer
 from shoal.scenario.model import Scenario
-from shoal.scenario.swarm_user import SwarmUser
+from shoal.scenario.swarm_client import SwarmClient
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.user import User, complaint, ok
+from shoal.scenario.docker_client import DockerClient, error_message, ok
 
 KNOWN_S = 10.0
 """How long it may take until all nodes know a new network."""
@@ -20,57 +20,57 @@ RUNNING_S = 60.0
 LOOK_S = 0.2
 """The time between two looks at a new service."""
 
-StartProject = Callable[[User], Awaitable[str]]
+StartProject = Callable[[DockerClient], Awaitable[str]]
 """Starts the services of a Compose project. Returns what went wrong, or ""."""
 
 
 async def set_up(
-    scenario: Scenario, testbed: Testbed, user: User, project: StartProject | None = None
+    scenario: Scenario, testbed: Testbed, docker: DockerClient, project: StartProject | None = None
 ) -> str:
     """Create everything. Return what went wrong, or ""."""
     return (
-        await _create_networks(scenario, testbed, user)
-        or (await project(user) if project else "")
-        or await _run_containers(scenario, user)
+        await _create_networks(scenario, testbed, docker)
+        or (await project(docker) if project else "")
+        or await _run_containers(scenario, docker)
         or await _create_services(scenario, testbed)
     )
 
 
-async def _create_networks(scenario: Scenario, testbed: Testbed, user: User) -> str:
+async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerClient) -> str:
     for name, network in scenario.networks.items():
         everywhere = testbed.nodes() if network.driver != "overlay" else testbed.nodes()[:1]
         if network.ingress:  # there is always one
-            await user.remove_network(testbed.nodes()[0], INGRESS)
+            await docker.remove_network(testbed.nodes()[0], INGRESS)
         for node in network.on or everywhere:
-            outcome = await user.create_network(node, name, network)
+            outcome = await docker.create_network(node, name, network)
             if not ok(outcome):
-                return f"network {name} cannot be created on {node}: {complaint(outcome)}"
+                return f"network {name} cannot be created on {node}: {error_message(outcome)}"
     # Changes arrive in order: a node that knows the last network knows all of them.
     shared = [name for name, network in scenario.networks.items() if network.driver == "overlay"]
-    if shared and (node := await _node_without(testbed, user, shared[-1])):
+    if shared and (node := await _node_without(testbed, docker, shared[-1])):
         return f"{node} does not know network {shared[-1]} after {KNOWN_S:g} s"
     return ""
 
 
-async def _run_containers(scenario: Scenario, user: User) -> str:
+async def _run_containers(scenario: Scenario, docker: DockerClient) -> str:
     for some in _independent(scenario.containers):
-        outcomes = await asyncio.gather(*(user.run(name, container) for name, container in some.items()))
+        outcomes = await asyncio.gather(*(docker.run(name, container) for name, container in some.items()))
         for (name, container), outcome in zip(some.items(), outcomes, strict=True):
             if not ok(outcome):
-                return f"container {name} cannot be run on {container.on}: {complaint(outcome)}"
+                return f"container {name} cannot be run on {container.on}: {error_message(outcome)}"
     return ""
 
 
 async def _create_services(scenario: Scenario, testbed: Testbed) -> str:
     """Create all services, and wait until their tasks run."""
-    swarm = SwarmUser(testbed, testbed.nodes())
+    swarm = SwarmClient(testbed, testbed.nodes())
     for name, service in scenario.services.items():
         outcome = await swarm.create_service(name, service)
         if not ok(outcome):
-            return f"service {name} cannot be created: {complaint(outcome)}"
+            return f"service {name} cannot be created: {error_message(outcome)}"
     deadline = testbed.now() + RUNNING_S
     for name in scenario.services:
-        while problem := await swarm.what_lacks(name):
+        while problem := await swarm.why_not_running(name):
             if testbed.now() > deadline:
                 return f"service {name} does not run after {RUNNING_S:g} s: {problem}"
             await testbed.sleep_until(testbed.now() + LOOK_S)
@@ -95,11 +95,11 @@ def _independent(containers: Mapping[str, ScenarioContainer]) -> Iterator[dict[s
     yield some
 
 
-async def _node_without(testbed: Testbed, user: User, network: str) -> str:
+async def _node_without(testbed: Testbed, docker: DockerClient, network: str) -> str:
     """Return a node that does not know a network in time, or ""."""
     deadline = testbed.now() + KNOWN_S
     for node in testbed.nodes():
-        while not await user.knows_network(node, network):
+        while not await docker.knows_network(node, network):
             if testbed.now() > deadline:
                 return node
             await testbed.sleep_until(testbed.now() + POLL_S)

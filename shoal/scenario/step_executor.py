@@ -16,9 +16,9 @@ from shoal.scenario.fault_counter import FaultCounter
 from shoal.scenario.faults import injections
 from shoal.scenario.lifecycle import Lifecycle, NotReturned
 from shoal.scenario.swarm_steps import SwarmStep
-from shoal.scenario.swarm_user import SwarmUser
+from shoal.scenario.swarm_client import SwarmClient
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.user import User, complaint, is_done
+from shoal.scenario.docker_client import DockerClient, error_message, is_done
 
 SAID_MAX = 4000
 """How many characters of a command's output are kept."""
@@ -26,7 +26,7 @@ QUOTED_MAX = 200
 NOT_DONE = "not done: "
 
 
-class Problem(Exception):
+class StepFailed(Exception):
     """A step failed, or did something else than expected. The text says what.
 
     ``output`` is what its command printed.
@@ -39,35 +39,35 @@ class Problem(Exception):
 
 def _raise(step: model.LifeStep, text: str) -> None:
     if not step.optional:
-        raise Problem(text)
+        raise StepFailed(text)
 
 
-class Actions:
+class StepExecutor:
     """Does the steps of one run.
 
     It keeps ``living`` up to date: the names of the nodes that must be alive. ``not_returned`` is called
-    if what a step has killed or paused for a time cannot come back; by default, that raises Problem.
+    if what a step has killed or paused for a time cannot come back; by default, that raises StepFailed.
     """
 
     def __init__(
         self,
         testbed: Testbed,
-        user: User,
+        docker: DockerClient,
         living: dict[str, None],
         tasks: TaskScope,
         not_returned: NotReturned = _raise,
     ) -> None:
         self._testbed = testbed
-        self._user = user
-        self._swarm = SwarmUser(testbed, living)
+        self._docker = docker
+        self._swarm = SwarmClient(testbed, living)
         self._tasks = tasks
-        self.faults = FaultCounter(testbed, user, living)
-        self._lifecycle = Lifecycle(testbed, user, living, tasks, not_returned)
+        self.faults = FaultCounter(testbed, docker, living)
+        self._lifecycle = Lifecycle(testbed, docker, living, tasks, not_returned)
 
     async def do(self, number: int, step: model.AnyStep) -> str:
         """Do a step. Return the output of its command, what it does not reach, or why it was not done.
 
-        Raises Problem and NotHere.
+        Raises StepFailed and NotHere.
         """
         match step:
             case model.StoreMemberLostStep():
@@ -81,11 +81,11 @@ class Actions:
                 try:
                     await self._testbed.heal(step.ids)
                 except NodeError as error:
-                    raise Problem(str(error)) from None
+                    raise StepFailed(str(error)) from None
             case model.LifeStep():
                 refusal = await self.faults.life_step(number, step, self._lifecycle.do)
                 if refusal and not step.optional:
-                    raise Problem(refusal)
+                    raise StepFailed(refusal)
                 return refusal and f"{NOT_DONE}{refusal}"
             case model.ExecStep():
                 return await self._command(step)
@@ -99,7 +99,7 @@ class Actions:
 
     async def _fault(self, number: int, step: model.FaultStep) -> str:
         named = msgspec.structs.replace(step, id=step.id or f"step-{number}")
-        homes = {name: (placed.node,) for name, placed in self._user.containers.items()}
+        homes = {name: (placed.node,) for name, placed in self._docker.containers.items()}
         warnings = []
         try:
             for node, injection in injections(named, self._testbed.nodes(), homes):
@@ -107,15 +107,15 @@ class Actions:
                     warnings.append(f"{node}: {warning}")
                 await self.faults.injected(number, step, node, injection, warning)
         except NodeError as error:
-            raise Problem(str(error)) from None
+            raise StepFailed(str(error)) from None
         return "\n".join(warnings)
 
     async def _disturb_disk(self, step: model.DiskStep) -> Callable[[], int]:
         if bool(step.node) == bool(step.container) or not (step.delay > 0 or step.full):
-            raise Problem("a fault of a disk needs either a node or a container, and delay or full")
-        placed = self._user.containers.get(step.container)
+            raise StepFailed("a fault of a disk needs either a node or a container, and delay or full")
+        placed = self._docker.containers.get(step.container)
         if placed is None and step.container:
-            raise Problem(f'there is no container "{step.container}"')
+            raise StepFailed(f'there is no container "{step.container}"')
         return await self._testbed.disturb_disk(step.node if placed is None else placed.node, step)
 
     async def return_all(self) -> None:
@@ -130,26 +130,26 @@ class Actions:
     # -- what users do ----------------------------------------------------------------------------
 
     async def _request(self, step: model.AnyStep) -> Outcome:
-        user = self._user
+        docker = self._docker
         match step:
             case model.CreateNetworkStep():
-                return await user.create_network(step.on, step.name, step.network)
+                return await docker.create_network(step.on, step.name, step.network)
             case model.RemoveNetworkStep():
-                return await user.remove_network(step.on, step.name)
+                return await docker.remove_network(step.on, step.name)
             case model.RunStep():
-                return await user.run(step.name, step.container)
+                return await docker.run(step.name, step.container)
             case model.RemoveStep() | model.StopStep() | model.ConnectStep() | model.DisconnectStep():
-                if step.container not in user.containers:
+                if step.container not in docker.containers:
                     return Outcome(-1, f"container {step.container} does not run")
         match step:
             case model.RemoveStep():
-                return await user.remove(step.container)
+                return await docker.remove(step.container)
             case model.StopStep():
-                return await user.change(step.container, "stop")
+                return await docker.change(step.container, "stop")
             case model.ConnectStep():
-                return await user.connect(step.container, step.network)
+                return await docker.connect(step.container, step.network)
             case model.DisconnectStep():
-                return await user.disconnect(step.container, step.network)
+                return await docker.disconnect(step.container, step.network)
         raise AssertionError(f"{type(step).__name__} is no request")
 
     async def _command(self, step: model.ExecStep) -> str:
@@ -157,7 +157,7 @@ class Actions:
         deadline = self._testbed.now() + step.within
         while True:
             limit_s = max(AGAIN_S, deadline - self._testbed.now()) + TIMEOUT_S if step.within else COMMAND_S
-            outcome = await self._user.execute(step.container, step.command, limit_s)
+            outcome = await self._docker.execute(step.container, step.command, limit_s)
             output = outcome.text[:SAID_MAX]
             if outcome.code < 0 <= step.code:
                 problem = f"it has no exit code: {last_line(output)}"
@@ -170,7 +170,7 @@ class Actions:
             else:
                 return output
             if self._testbed.now() + AGAIN_S > deadline:
-                raise Problem(problem, output)
+                raise StepFailed(problem, output)
             await self._testbed.sleep_until(self._testbed.now() + AGAIN_S)
 
 
@@ -184,10 +184,10 @@ def _quoted(text: str) -> str:
 
 
 def _check_outcome(outcome: Outcome, fails: str) -> None:
-    """Raise Problem unless a request succeeded, or failed as expected."""
+    """Raise StepFailed unless a request succeeded, or failed as expected."""
     if not fails and not is_done(outcome):
-        raise Problem(complaint(outcome))
+        raise StepFailed(error_message(outcome))
     if fails and is_done(outcome):
-        raise Problem(f'it succeeded, but it was to fail with "{fails}"')
-    if fails and fails not in complaint(outcome):
-        raise Problem(f'it was to fail with "{fails}", but the error is: {complaint(outcome)}')
+        raise StepFailed(f'it succeeded, but it was to fail with "{fails}"')
+    if fails and fails not in error_message(outcome):
+        raise StepFailed(f'it was to fail with "{fails}", but the error is: {error_message(outcome)}')

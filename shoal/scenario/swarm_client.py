@@ -14,7 +14,7 @@ from shoal.scenario.service_body import service_body, update_spec
 from shoal.scenario.service_state import ServiceState, service_state
 from shoal.scenario.services import ScenarioService
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.user import ok
+from shoal.scenario.docker_client import ok
 
 ANSWER_S = 2.0
 """How long a manager may take to say that it is one."""
@@ -24,7 +24,7 @@ TRIES = 10
 EXISTS = 409
 
 
-class SwarmUser:
+class SwarmClient:
     """Sends commands to a manager. ``living`` has the names of the nodes that are up; it can change."""
 
     def __init__(self, testbed: Testbed, living: Collection[str]) -> None:
@@ -93,7 +93,7 @@ class SwarmUser:
             return f"there is no service {service}"
         return service_state(found, tasks, up_to_date, nodes)
 
-    async def what_lacks(self, service: str) -> str:
+    async def why_not_running(self, service: str) -> str:
         """Describe a service that has not converged; "" if it has."""
         state = await self.look(service)
         return "" if isinstance(state, ServiceState) and state.is_converged else str(state)

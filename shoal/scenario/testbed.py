@@ -1,6 +1,6 @@
 """Defines what a scenario needs of a world. The simulated world and a live cluster both provide it.
 
-The director (director.py) uses only this protocol. If a world cannot do something, it raises NotHere, and the
+The runner (runner.py) uses only this protocol. If a world cannot do something, it raises NotHere, and the
 text says which world can.
 """
 

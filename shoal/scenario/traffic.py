@@ -12,7 +12,7 @@ from shoal.scenario.commands import last_line
 from shoal.scenario.containers import ScenarioTraffic, ScenarioWatch
 from shoal.scenario.result import Answer, Sample
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.user import User
+from shoal.scenario.docker_client import DockerClient
 
 OPEN_MAX = 64
 """How many requests of one kind can wait for an answer. Above this, requests are left out."""
@@ -44,13 +44,13 @@ class Traffic:
     """
 
     def __init__(
-        self, testbed: Testbed, user: User, tasks: TaskScope, lost: Callable[[str, str], None]
+        self, testbed: Testbed, docker: DockerClient, tasks: TaskScope, lost: Callable[[str, str], None]
     ) -> None:
         self.samples: list[Sample] = []
         self._report = lost
         self._lost: dict[int, int] = {}
         self._testbed = testbed
-        self._user = user
+        self._docker = docker
         self._tasks = tasks
         self._open: dict[int, dict[asyncio.Task[None], None]] = {}
         self._with_status: set[int] = set()
@@ -116,21 +116,21 @@ class Traffic:
     async def _outcome(self, spec: ScenarioTraffic) -> Outcome:
         match spec.kind:
             case "ping":
-                return await self._user.ping(spec.source, spec.to, spec.timeout)
+                return await self._docker.ping(spec.source, spec.to, spec.timeout)
             case "resolve":
-                return await self._user.resolve(spec.source, spec.to, spec.timeout)
+                return await self._docker.resolve(spec.source, spec.to, spec.timeout)
             case "fetch":
-                return await self._user.fetch(spec.source, spec.to, spec.timeout)
+                return await self._docker.fetch(spec.source, spec.to, spec.timeout)
 
 
-class Watching:
+class WatchRecorder:
     """Records the answers of all watched commands. ``say`` gets each new answer as a line of the story."""
 
-    def __init__(self, testbed: Testbed, user: User, say: Callable[[str], None]) -> None:
+    def __init__(self, testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> None:
         self.answers: list[Answer] = []
         """An answer is recorded when it differs from the one before it in this container."""
         self._testbed = testbed
-        self._user = user
+        self._docker = docker
         self._say = say
 
     async def run(self, name: str, spec: ScenarioWatch, container: str) -> None:
@@ -138,7 +138,7 @@ class Watching:
         before = None
         while len(self.answers) < ANSWERS_MAX:
             at = self._testbed.now()
-            outcome = await self._user.execute(container, spec.command, ANSWER_S)
+            outcome = await self._docker.execute(container, spec.command, ANSWER_S)
             answer = last_line(outcome.text)[:ANSWER_LENGTH_MAX], outcome.code == 0
             if answer != before:
                 said, ok = before = answer

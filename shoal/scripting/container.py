@@ -40,7 +40,7 @@ class Container:
         """
         session = self._session
         session.note(f"docker exec {self.name} {' '.join(command)}")
-        outcome = session.wait_for(session.user.execute(self.name, command, timeout_s))
+        outcome = session.wait_for(session.docker.execute(self.name, command, timeout_s))
         if outcome.code != 0:
             session.note(f"it ended with code {outcome.code}: {last_line(outcome.text)}")
         return outcome
@@ -53,7 +53,7 @@ class Container:
         """
         if self._session.testbed.now() < self._session.known_at:
             self._session.wait_for(self._session.testbed.sleep_until(self._session.known_at))
-        outcome = self._session.wait_for(self._session.user.ping(self.name, to, timeout_s))
+        outcome = self._session.wait_for(self._session.docker.ping(self.name, to, timeout_s))
         if outcome.code in NO_PING or MAY_NOT_PING.search(outcome.text):
             raise Refused(f"{self.name} cannot ping: {last_line(outcome.text)}")
         return outcome.code == 0
@@ -127,7 +127,7 @@ class Container:
     @property
     def addresses(self) -> tuple[str, ...]:
         """Its IPv4 addresses, one for each network; none while its host is down."""
-        return self._session.wait_for(self._session.user.addresses(self.name))
+        return self._session.wait_for(self._session.docker.addresses(self.name))
 
     def connect(self, network: str) -> None:
         """Connect it to one more network. Raises Refused."""

@@ -19,19 +19,19 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.actions import Actions, Problem
-from shoal.scenario.checker_runner import CheckerRunner
+from shoal.scenario.step_executor import StepExecutor, StepFailed
+from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
 from shoal.scenario.fault_counter import Subject
 from shoal.scenario.fault_effects import FaultEffect
 from shoal.scenario.fault_verdict import idle_text, unreached
-from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
 from shoal.scenario.start_check import failed_starts
 from shoal.scenario.testbed import NotHere, Testbed
-from shoal.scenario.user import User, Verb, complaint, ok
+from shoal.scenario.docker_client import DockerClient, Verb, error_message, ok
 from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
 from shoal.scripting.logs import LogLine, Logs, log_lines
 from shoal.simulator.kernel.runtime import require_jails
@@ -43,11 +43,11 @@ POLL_S = 0.1
 """How often something is looked at again while a script waits for it."""
 SPREAD_S, SPREAD_POLL_S = 1.0, 0.005
 """How long the news of a network may take to other hosts, and how often they are asked."""
-NEWS_S = 0.25
+PROPAGATION_S = 0.25
 """After this time, undisturbed hosts know where a new container is (shoal/simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """Less than the difference between the times of two lines."""
-DEEDS_MAX = 1000
+ACTIONS_MAX = 1000
 """How many of the last things that a script did are remembered, for the story of a failure."""
 
 
@@ -62,8 +62,8 @@ class Session:
         """``python`` is the interpreter of simulated containers."""
         self.testbed = testbed
         self._python = python
-        self.user = User(testbed)
-        self.deeds: deque[LogLine] = deque(maxlen=DEEDS_MAX)
+        self.docker = DockerClient(testbed)
+        self.deeds: deque[LogLine] = deque(maxlen=ACTIONS_MAX)
         self._runner = runner
         self._steps = 0
         self.known_at = 0.0
@@ -79,7 +79,7 @@ class Session:
         self._tasks = TaskScope(self._remember)
         self._living = dict.fromkeys(testbed.nodes())
         """Hosts that run; the actions keep it up to date."""
-        self._actions = Actions(testbed, self.user, self._living, self._tasks, self._not_returned)
+        self._executor = StepExecutor(testbed, self.docker, self._living, self._tasks, self._not_returned)
 
     def wait_for(self, work: Awaitable[Value], *, ignores_crashes: bool = False) -> Value:
         """Run a coroutine to its end. Raises RuntimeError inside async functions, and after the end.
@@ -133,8 +133,8 @@ class Session:
 
     async def faults(self) -> tuple[FaultEffect, ...]:
         """Return what each fault has touched so far."""
-        subject = Subject(containers=bool(self.user.containers), services=False)
-        return await self._actions.faults.effects(subject)
+        subject = Subject(containers=bool(self.docker.containers), services=False)
+        return await self._executor.faults.effects(subject)
 
     def verdict(self) -> Verdict:
         """Return what is wrong whatever the script asserts, and what makes its assertions worthless.
@@ -145,7 +145,7 @@ class Session:
         broken: list[Finding] = []
         snapshot = look(self.testbed.snapshot())
         if snapshot.members:  # hosts that have formed swarms of their own use other stores
-            CheckerRunner(checkers(), broken.append, self.testbed.now).snapshot(snapshot)
+            InvariantRunner(create_invariants(), broken.append, self.testbed.now).snapshot(snapshot)
         programs = look(self.testbed.output()).programs if self.unchecked else ()
         self._crashes += self.testbed.take_crashes()
         faults = look(self.faults())
@@ -165,8 +165,8 @@ class Session:
             self.note(describe(step), is_step=True)
             if name := _started_by(step):
                 self.logs.starts(name)
-            said = self.wait_for(self._actions.do(self._steps, step))
-        except (Problem, NotHere, NodeError) as problem:
+            said = self.wait_for(self._executor.do(self._steps, step))
+        except (StepFailed, NotHere, NodeError) as problem:
             raise Refused(str(problem)) from None
         if isinstance(step, model.RunStep) and step.container.files:
             self.unchecked.add(step.name)
@@ -200,15 +200,15 @@ class Session:
         self.note(f"docker {'restart' if verb == 'crash' else verb} {container}")
         if verb != "kill":
             self.logs.starts(container)
-        if not ok(outcome := self.wait_for(self.user.change(container, verb, host))):
-            raise Refused(complaint(outcome))
+        if not ok(outcome := self.wait_for(self.docker.change(container, verb, host))):
+            raise Refused(error_message(outcome))
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""
         check_hosts([host], self.testbed.nodes())
         outcome = self.wait_for(self.testbed.request(host, method, path, body))
         if not ok(outcome):
-            raise Refused(complaint(outcome))
+            raise Refused(error_message(outcome))
         return json.loads(outcome.text) if outcome.text.strip() else None
 
     async def spread(self, network: str) -> None:
@@ -216,14 +216,14 @@ class Session:
         with suppress(TimeoutError):
             async with asyncio.timeout(SPREAD_S):
                 for host in tuple(self._living):
-                    while not await self.user.knows_network(host, network):
+                    while not await self.docker.knows_network(host, network):
                         await self.testbed.sleep_until(self.testbed.now() + SPREAD_POLL_S)
 
     def heal(self) -> None:
         """End all faults and pauses now."""
 
         self.note("heal everything")
-        self.wait_for(self._actions.end_all())
+        self.wait_for(self._executor.end_all())
 
     # -- its end ----------------------------------------------------------------------------------
 

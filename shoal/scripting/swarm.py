@@ -11,7 +11,7 @@ from shoal.judge.verdict import Verdict
 from shoal.scenario.fault_effects import FaultEffect
 from shoal.scripting.container import Container
 from shoal.scripting.logs import LogLine
-from shoal.scripting.session import NEWS_S, Session
+from shoal.scripting.session import PROPAGATION_S, Session
 from shoal.scripting.story import story
 
 __tracebackhide__ = True
@@ -90,13 +90,13 @@ class Swarm:
         if "files" in options:
             options = {"image": "python", **options, "files": os.fspath(options["files"])}
         self.do("run", name=name, container={"on": on, "command": command, **options})
-        self._session.known_at = self.now + NEWS_S
+        self._session.known_at = self.now + PROPAGATION_S
         return Container(self._session, name, on)
 
     @property
     def containers(self) -> Mapping[str, Container]:
         """All containers that ``run`` has started and nobody has removed, by name."""
-        placed = self._session.user.containers
+        placed = self._session.docker.containers
         return {name: Container(self._session, name, container.node) for name, container in placed.items()}
 
     @property

@@ -25,7 +25,7 @@ class Timing:
     transport: Latency = Latency()  # noqa: RUF009 - a frozen value
     store: Latency = STORE
     """The round trip of each operation on the swarm's store."""
-    news: Latency = INSTANT
+    watch: Latency = INSTANT
     """The time from a change of the store to each watch that sees it."""
     steps_s: float = 0.0
     """The maximum delay of a step of a scenario."""
@@ -39,7 +39,7 @@ def timing_of(seed: int) -> Timing:
     return Timing(
         transport=_drawn(rng, 0.000_02, 0.005),
         store=_drawn(rng, 0.000_2, 0.02),
-        news=_drawn(rng, 0.000_05, 0.05),
+        watch=_drawn(rng, 0.000_05, 0.05),
         steps_s=_logarithmic(rng, 0.001, 0.1),
     )
 

@@ -17,9 +17,9 @@ import msgspec
 from shoal.node.interfaces import Channel
 from shoal.report.difference import first_difference
 from shoal.scenario.chaos import drawn
-from shoal.scenario.director import Director, Emit, ignore
+from shoal.scenario.runner import ScenarioRunner, Emit, ignore
 from shoal.scenario.exchanges import Exchange, describe_exchange
-from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.model import AnyStep, Scenario
 from shoal.scenario.result import Line, Message, Result
 from shoal.scenario.testbed import NotHere
@@ -158,10 +158,10 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
         log.emit("said", what=what)
         options.emit(at, what)
 
-    director = Director(scenario, testbed, checkers(scenario.invariants), emit=log_and_emit, late=late)
+    runner = ScenarioRunner(scenario, testbed, create_invariants(scenario.invariants), emit=log_and_emit, late=late)
     try:
         watching = asyncio.create_task(options.watch(world, testbed)) if options.watch else None
-        result = await director.play(seed, options.until)
+        result = await runner.play(seed, options.until)
         if watching is not None:
             watching.cancel()
             with contextlib.suppress(asyncio.CancelledError):

@@ -32,7 +32,7 @@ class CachedFold:
     """
 
     before: View
-    news: Snapshot | Batch
+    update: Snapshot | Batch
     after: View
     changes: tuple[Change, ...]
 
@@ -45,14 +45,14 @@ class SharedViews:
         """(id of the old view, or 0 for an empty one; revision of the changes) -> result."""
         self._keys = 0
 
-    def fold(self, view: View, news: Snapshot | Batch) -> tuple[View, tuple[Change, ...]]:
+    def fold(self, view: View, update: Snapshot | Batch) -> tuple[View, tuple[Change, ...]]:
         """Return the next view of a node, and what has changed."""
-        key = id(view) if view.revision else 0, news.revision
+        key = id(view) if view.revision else 0, update.revision
         folded = self._folds.get(key)
-        if folded is None or folded.news != news:
+        if folded is None or folded.update != update:
             after = view.fork()
-            changes = after.fold(news)
-            folded = CachedFold(view, news, self._equal(after), changes)
+            changes = after.fold(update)
+            folded = CachedFold(view, update, self._equal(after), changes)
             self._keep(key, folded)
         return folded.after, folded.changes
 

@@ -40,7 +40,7 @@ class ChangePipe:
     def __init__(self, descriptor: int) -> None:
         self._descriptor: int | None = descriptor
 
-    def tell(self, cluster: Cluster) -> None:
+    def notify(self, cluster: Cluster) -> None:
         """The record of the cluster has changed."""
         if self._descriptor is not None:
             with contextlib.suppress(OSError):  # `shoal up` has ended
@@ -85,7 +85,7 @@ class Supervisor:
                 create_credentials(self.cluster, time.time())
             if self.store is not None:
                 self.store.start()
-                self.changes.tell(self.cluster)
+                self.changes.notify(self.cluster)
             import shoal.node.edge.process  # noqa: F401 - once for all nodes, which are copies of this process
 
             self.cluster.fabric_process = identify(fast_path.fork(self.cluster.directory, self._leave))
@@ -191,7 +191,7 @@ class Supervisor:
         """Write the record, and tell those who wait for a change of it."""
         self.cluster.save()
         self.commands.answer_done()
-        self.changes.tell(self.cluster)
+        self.changes.notify(self.cluster)
 
     def _execute(self, command: Command) -> str:
         """Return the address of a new store, or "". Raises ClusterError, EtcdFailed, OSError."""

@@ -54,7 +54,7 @@ class Driver:
         self._fast, self._slow = (
             (Demand.PROGRAM, Demand.PROGRAM) if hurries else (Demand.ANSWER, Demand.WATCH)
         )
-        self._news = asyncio.Event()
+        self._wake_up = asyncio.Event()
         self._last_input_at = time.monotonic()
         for client in list(self.simulation.conversations):  # those of the earlier inputs
             self.apply(Leave(client))
@@ -76,7 +76,7 @@ class Driver:
         result = self.inside(self.simulation.apply, given)
         self._record((at, given))
         self._last_input_at = time.monotonic()
-        self._news.set()
+        self._wake_up.set()
         return result
 
     async def wait(self, seconds: float) -> None:
@@ -90,11 +90,11 @@ class Driver:
     async def run(self, until: float = math.inf) -> None:
         """Let time pass as clients need it, up to this virtual time."""
         while self.simulation.now < until:
-            self._news.clear()
+            self._wake_up.clear()
             demand = self.simulation.demand
             pause_s = 0.0 if demand >= self._slow else self._last_input_at + PAUSE_S - time.monotonic()
             if demand is Demand.NONE:
-                await self._news.wait()
+                await self._wake_up.wait()
             elif demand >= self._fast:
                 self._advance(STRIDE_S, demand)
                 await asyncio.sleep(0)
@@ -104,7 +104,7 @@ class Driver:
             else:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(pause_s):
-                        await self._news.wait()
+                        await self._wake_up.wait()
 
     def _advance(self, seconds: float, demand: Demand) -> None:
         self.inside(self.simulation.advance, seconds, lambda: self.simulation.demand < demand)

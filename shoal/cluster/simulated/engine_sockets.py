@@ -58,7 +58,7 @@ class _Client:
         else:
             self.outputs.put_nowait(output)
 
-    def _tell(self, given: Send | Read | Leave) -> None:
+    def _send(self, given: Send | Read | Leave) -> None:
         if self.number in self._driver.clients and self.number in self._driver.simulation.conversations:
             self._driver.apply(given)
 
@@ -68,7 +68,7 @@ class _Client:
             if isinstance(output, bytes):
                 yield output
             elif output is Notice.FULL:
-                self._tell(Read(self.number))
+                self._send(Read(self.number))
 
     async def talk(self, connection: Connection) -> None:
         """Carry input and output, until the output ends or the client is gone."""
@@ -84,9 +84,9 @@ class _Client:
     async def _pass_input(self, connection: Connection) -> None:
         while data := await connection.read():
             self._taken.clear()
-            self._tell(Send(self.number, data))
+            self._send(Send(self.number, data))
             await self._taken.wait()
-        self._tell(Send(self.number, b""))
+        self._send(Send(self.number, b""))
         await connection.gone()
 
     async def _pass_output(self, connection: Connection) -> None:
@@ -95,5 +95,5 @@ class _Client:
 
     def close(self) -> None:
         """The client is gone."""
-        self._tell(Leave(self.number))
+        self._send(Leave(self.number))
         self._driver.clients.pop(self.number, None)

@@ -55,12 +55,12 @@ Output = Answer | bytes | Notice
 class Conversation:
     """One request and its answer. It is the Connection (node/api/http.py) of a hijacked one."""
 
-    def __init__(self, agent: Agent, request: Request, tell: Callable[[Output], None]) -> None:
+    def __init__(self, agent: Agent, request: Request, on_output: Callable[[Output], None]) -> None:
         self.agent = agent
         self.answer: Answer | None = None
         self.has_left = False
         self._request = request
-        self._tell = tell
+        self._on_output = on_output
         self._input: asyncio.Queue[bytes] = asyncio.Queue()
         self._can_type = True
         self._unread_bytes = 0
@@ -69,7 +69,7 @@ class Conversation:
     async def run(self) -> float:
         """Answer to the end. Return how many virtual seconds pass before the client can ask again."""
         self.answer = answer = await self.agent.app.handle(self._request)
-        self._tell(answer)
+        self._on_output(answer)
         if isinstance(answer, Response):
             return _time_after(self._request, answer)
         try:
@@ -126,16 +126,16 @@ class Conversation:
         if not self._can_type and self._input.empty():
             return b""
         data = await self._input.get()
-        self._tell(Notice.TAKEN)
+        self._on_output(Notice.TAKEN)
         return data
 
     async def write(self, data: bytes) -> None:
         """See Connection."""
-        self._tell(data)
+        self._on_output(data)
         self._unread_bytes += len(data)
         if self._unread_bytes >= WINDOW_BYTES:
             self._has_room.clear()
-            self._tell(Notice.FULL)
+            self._on_output(Notice.FULL)
             await self._has_room.wait()
 
     async def gone(self) -> None:

@@ -18,7 +18,7 @@ from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.commands import last_line
 from shoal.scenario.project import NAME, Project
 from shoal.scenario.testbed import NotHere
-from shoal.scenario.user import User, complaint, ok
+from shoal.scenario.docker_client import DockerClient, error_message, ok
 
 READY_S = 600.0
 """How long a service may take to become healthy, or to do its one job."""
@@ -35,7 +35,7 @@ POLL_S = 0.2
 COMPLETED = "service_completed_successfully"
 
 
-Tell = Callable[[str], None]
+Log = Callable[[str], None]
 
 
 class ComposeWarning(UserWarning):
@@ -43,11 +43,11 @@ class ComposeWarning(UserWarning):
 
 
 class ComposeOutput:
-    """Passes progress and warnings to ``tell``. Without it, only warnings are passed, as Python warnings."""
+    """Passes progress and warnings to ``log``. Without it, only warnings are passed, as Python warnings."""
 
-    def __init__(self, tell: Tell | None) -> None:
-        self.tell: Tell = tell or (lambda _: None)
-        self._is_silent = tell is None
+    def __init__(self, log: Log | None) -> None:
+        self.log: Log = log or (lambda _: None)
+        self._is_silent = log is None
         self._warned: set[str] = set()
 
     def warn(self, warning: str) -> None:
@@ -55,7 +55,7 @@ class ComposeOutput:
         if warning not in self._warned:
             self._warned.add(warning)
             text = f"Compose warns: {warning}"
-            self.tell(text)
+            self.log(text)
             if self._is_silent:
                 warnings.warn(text, ComposeWarning, stacklevel=1)
 
@@ -104,7 +104,7 @@ def _status(state: Mapping[str, Any]) -> str:
     return str(state.get("Health", state)["Status"] if state["Status"] == "running" else state["Status"])
 
 
-def _hopeless(state: Mapping[str, Any], restarts: int, waited_s: float) -> str:
+def _fatal_reason(state: Mapping[str, Any], restarts: int, waited_s: float) -> str:
     """Say why it is useless to wait longer for a container; "" if it is not."""
     status = _status(state)
     code = f" with exit code {state['ExitCode']}" if state["ExitCode"] else ""
@@ -120,17 +120,17 @@ class _Failed(Exception):
 class RunningProject:
     """Starts a project, and removes it with its volumes. Its images stay.
 
-    ``tell`` gets the progress, and ``warn`` the warnings of Compose.
+    ``log`` gets the progress, and ``warn`` the warnings of Compose.
     """
 
     def __init__(
         self,
         project: Project,
         testbed: LiveTestbed,
-        tell: Callable[[str], None],
+        log: Callable[[str], None],
         warn: Callable[[str], None] = lambda _: None,
     ) -> None:
-        self._project, self._testbed, self._tell, self._warn = project, testbed, tell, warn
+        self._project, self._testbed, self._log, self._warn = project, testbed, log, warn
         self._file = json.dumps(project.file())  # it can hold passwords, so it goes through a pipe
         self._command = (*_compose(), "--project-name", NAME, "--file", "-", "--progress", "plain")
         self._used: list[str] = []
@@ -144,7 +144,7 @@ class RunningProject:
             "DOCKER_BUILDKIT": "0",
         }
 
-    async def up(self, user: User) -> str:
+    async def up(self, docker: DockerClient) -> str:
         """Build and start all services, and wait until they are healthy. Return what went wrong, or ""."""
         project = self._project
         for warning in project.warnings():
@@ -155,16 +155,16 @@ class RunningProject:
         try:
             for node in dict.fromkeys(map(project.node_of, project.services)):
                 for name in project.builds_on(node, dockerfiles):
-                    self._tell(f"Building {name} on {node}")
+                    self._log(f"Building {name} on {node}")
                     await self._do(node, "build", name)
                 self._used.append(node)
             for name, service in project.services.items():
                 for other, how in service.get("depends_on", {}).items():
                     if other in project.services and how["condition"] != "service_started":
-                        await self._wait(user, other, ends=how["condition"] == COMPLETED)
-                await self._start(user, name)
+                        await self._wait(docker, other, ends=how["condition"] == COMPLETED)
+                await self._start(docker, name)
             for name in project.services:
-                await self._wait(user, name, ends=False)
+                await self._wait(docker, name, ends=False)
         except _Failed as error:
             return str(error)
         return ""
@@ -189,46 +189,46 @@ class RunningProject:
             self._warn(warning)
         if process.returncode:
             for line in [line for line in text.splitlines() if line.strip()][-OUTPUT_LINES:]:
-                self._tell(f"  {line}")
+                self._log(f"  {line}")
             raise _Failed(
                 f"docker compose {arguments[0]} {arguments[-1]} has failed on {node}: {last_line(text)}"
             )
 
-    async def _start(self, user: User, service: str) -> None:
+    async def _start(self, docker: DockerClient, service: str) -> None:
         node = self._project.node_of(service)
-        self._tell(f"Starting {service} on {node}")
+        self._log(f"Starting {service} on {node}")
         await self._do(node, "up", "--detach", "--no-deps", "--quiet-pull", service)
         for number, (name, container) in enumerate(self._project.containers_of(service).items(), start=1):
             renamed = await self._testbed.request(
                 node, "POST", f"/containers/{NAME}-{service}-{number}/rename?name={name}"
             )
             if not ok(renamed):
-                raise _Failed(f"the container of {service} cannot get the name {name}: {complaint(renamed)}")
-            user.containers[name] = self._project.placed(service, container)
+                raise _Failed(f"the container of {service} cannot get the name {name}: {error_message(renamed)}")
+            docker.containers[name] = self._project.placed(service, container)
 
-    async def _wait(self, user: User, service: str, *, ends: bool) -> None:
+    async def _wait(self, docker: DockerClient, service: str, *, ends: bool) -> None:
         for name in self._project.containers_of(service):
             begun = changed = self._testbed.now()
-            started, told = "", False
+            started, is_logged = "", False
             while True:
-                if not ok(answer := await user.ask(name, "GET", "/json")):
-                    raise _Failed(complaint(answer))
+                if not ok(answer := await docker.ask(name, "GET", "/json")):
+                    raise _Failed(error_message(answer))
                 shown, now = json.loads(answer.text), self._testbed.now()
                 state, restarts = shown["State"], shown["RestartCount"]
                 if state["StartedAt"] != started:
                     started, changed = state["StartedAt"], now
                 status = _status(state)
                 if status == "exited" and not state["ExitCode"]:
-                    user.containers[name].expected = False
+                    docker.containers[name].expected = False
                     break
                 steady = not restarts or now - changed >= STEADY_S
                 if not ends and (status == "healthy" or (status == "running" and steady)):
                     break
-                if reason := _hopeless(state, restarts, now - begun):
+                if reason := _fatal_reason(state, restarts, now - begun):
                     raise _Failed(f"the service {name} does not come up: {reason}")
-                if not told:
-                    self._tell(f"Waiting for {name}{' to end' if ends else ''}: it is {status}")
-                    told = True
+                if not is_logged:
+                    self._log(f"Waiting for {name}{' to end' if ends else ''}: it is {status}")
+                    is_logged = True
                 await asyncio.sleep(POLL_S)
 
     async def down(self) -> list[str]:

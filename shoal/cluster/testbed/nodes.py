@@ -1,6 +1,6 @@
 """Kills, freezes and starts the nodes of a live cluster, and injects faults, for scenarios.
 
-put_right() undoes all this, so that the cluster is as before.
+restore() undoes all this, so that the cluster is as before.
 """
 
 from __future__ import annotations
@@ -149,7 +149,7 @@ class LiveNodes:
 
     # -- leaving ----------------------------------------------------------------------------------
 
-    async def put_right(self) -> list[str]:
+    async def restore(self) -> list[str]:
         """Undo everything; return a sentence for each thing that could not be undone."""
         problems = []
         for undo in (*(partial(self.resume, node) for node in self._paused), partial(self.heal)):

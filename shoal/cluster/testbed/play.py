@@ -11,11 +11,11 @@ from pathlib import Path
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, Tell, read_model
+from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, Log, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed, impossible, refusal
 from shoal.scenario.chaos import drawn
-from shoal.scenario.director import Director, Emit, ignore
-from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.runner import ScenarioRunner, Emit, ignore
+from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.model import ExpectStep, Scenario, StoreMemberLostStep
 from shoal.scenario.project import Project
 from shoal.scenario.result import Result
@@ -32,13 +32,13 @@ def play(
     seed: int = 0,
     emit: Emit = ignore,
     progress: lifecycle.Progress = lambda _: None,
-    tell: Tell | None = None,
+    tell: Log | None = None,
     beside: Beside = lambda _name, _testbed: nullcontext(),
 ) -> Result:
     """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
 
-    ``seed`` draws the faults of `chaos`. ``progress`` is called while the cluster starts, and ``tell`` while
-    a Compose project does. Without ``tell``, warnings of Compose are Python warnings. In any case, the
+    ``seed`` draws the faults of `chaos`. ``progress`` is called while the cluster starts, and ``log`` while
+    a Compose project does. Without ``log``, warnings of Compose are Python warnings. In any case, the
     cluster is as before at the end. Raises NotHere before the start if the cluster cannot play this scenario,
     and ClusterError.
     """
@@ -75,15 +75,15 @@ def _own_name() -> str:
     return f"play-{os.getpid()}"
 
 
-def _run(scenario: Scenario, seed: int, name: str, emit: Emit, tell: Tell | None, beside: Beside) -> Result:
+def _run(scenario: Scenario, seed: int, name: str, emit: Emit, log: Log | None, beside: Beside) -> Result:
     try:
-        return asyncio.run(_play(scenario, seed, name, emit, tell, beside))
+        return asyncio.run(_play(scenario, seed, name, emit, log, beside))
     except asyncio.CancelledError:  # by SIGTERM or SIGHUP
         raise KeyboardInterrupt from None
 
 
 async def _play(
-    scenario: Scenario, seed: int, name: str, emit: Emit, tell: Tell | None, beside: Beside
+    scenario: Scenario, seed: int, name: str, emit: Emit, log: Log | None, beside: Beside
 ) -> Result:
     playing = asyncio.current_task()
     assert playing is not None
@@ -98,11 +98,11 @@ async def _play(
     ):
         start = None
         if scenario.compose:
-            output = ComposeOutput(tell)
+            output = ComposeOutput(log)
             project = Project(read_model(Path(scenario.compose), output.warn), scenario.place)
-            running = RunningProject(project, testbed, output.tell, output.warn)
+            running = RunningProject(project, testbed, output.log, output.warn)
             testbed.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
-        return await Director(scenario, testbed, checkers(scenario.invariants), emit=emit).play(
+        return await ScenarioRunner(scenario, testbed, create_invariants(scenario.invariants), emit=emit).play(
             seed, project=start
         )

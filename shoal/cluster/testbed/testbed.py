@@ -222,7 +222,7 @@ class LiveTestbed(_FollowedNodes):
         try:
             self._output.close()
             await self._observers.close()
-            steps = () if self._keeps else (self.put_right, *self.undo_first, self._changes.undo)
+            steps = () if self._keeps else (self.restore, *self.undo_first, self._changes.undo)
             problems = [problem for step in steps for problem in await step()]
             await _spread(self)
             return problems

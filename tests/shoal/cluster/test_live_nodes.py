@@ -86,7 +86,7 @@ async def test_a_heal_that_fails_says_so_and_is_tried_again(
             with pytest.raises(raised, match=text):
                 await hosts.heal(("cut",))
         assert in_force() == 1
-        assert await hosts.put_right() == []
+        assert await hosts.restore() == []
         assert in_force() == 0
 
 
@@ -119,7 +119,7 @@ async def test_a_node_that_is_being_frozen_is_resumed_afterwards(
     pausing = asyncio.create_task(hosts.pause("node-1"))
     await asyncio.to_thread(begun.wait, 10)
     pausing.cancel()  # the scenario was interrupted
-    undoing = asyncio.create_task(hosts.put_right())
+    undoing = asyncio.create_task(hosts.restore())
     await asyncio.wait([undoing], timeout=0.1)
     may_end.set()
     await undoing

@@ -1,4 +1,4 @@
-"""The director: what is met, what is missed, what is broken, and what is recorded of it."""
+"""The runner: what is met, what is missed, what is broken, and what is recorded of it."""
 
 from __future__ import annotations
 

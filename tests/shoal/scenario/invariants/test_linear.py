@@ -8,7 +8,7 @@ import pytest
 
 from shoal.kvstore.store import Delete, Put, Transaction, absent
 from shoal.node.state import keys
-from shoal.scenario.checker_runner import CheckerRunner
+from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.invariants import linearizability
 from shoal.scenario.invariants.invariant import Operation
 from shoal.scenario.invariants.linearizability import Linear
@@ -122,9 +122,9 @@ def test_an_unanswered_release_explains_only_one_change_of_the_owner() -> None:
     assert len(told(*once, take("a", 30, 31), take("b", 40, 41))) == 1
 
 
-def runner_after(operations: list[Operation], at: float) -> CheckerRunner:
+def runner_after(operations: list[Operation], at: float) -> InvariantRunner:
     invariant = Linear()
-    runner = CheckerRunner([invariant], lambda _: None, lambda: 0.0)
+    runner = InvariantRunner([invariant], lambda _: None, lambda: 0.0)
     for operation in operations:
         invariant.operation(operation)
     runner.snapshot(moment(at))
@@ -147,7 +147,7 @@ def test_the_last_seconds_of_a_run_are_checked_too() -> None:
 
 
 def test_an_invariant_that_was_never_checked_makes_the_run_undecided() -> None:
-    runner = CheckerRunner([Linear()], lambda _: None, lambda: 0.0)
+    runner = InvariantRunner([Linear()], lambda _: None, lambda: 0.0)
     runner.snapshot(replace(moment(1), is_consistent=False))
     assert "no invariant was checked" in str(runner.verdict())
     runner.snapshot(moment(2))
