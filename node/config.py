@@ -14,7 +14,7 @@ import msgspec
 
 from shoal.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 
-from .settings import AUTO, EXPECTED, complaint, converted, unknown
+from .settings import AUTO, EXPECTED, converted, error_message, unknown
 
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
 REPEATED = {"default_address_pools": "default_address_pool"}
@@ -164,7 +164,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     def __post_init__(self) -> None:
         for key, expected in EXPECTED.items():
             if not expected.holds(value := getattr(self, key)):
-                raise ConfigError(f"{key}: {complaint(key, type(value), value)}")
+                raise ConfigError(f"{key}: {error_message(key, type(value), value)}")
         if self.authority is not None and (self.certificates is None or not self.store):
             raise ConfigError("authority: a node that lets others join also needs certificates and store")
         for pool in self.default_address_pools:
@@ -291,7 +291,7 @@ def merged(sources: Sequence[Source], complete: Complete = dict) -> NodeConfig:
             if key in EXPECTED and settings[key] != AUTO and not EXPECTED[key].holds(settings[key]):
                 raise ValueError(value)
         except ValueError:
-            problems.append(f"{written[key]}: {complaint(key, kind, value)}")
+            problems.append(f"{written[key]}: {error_message(key, kind, value)}")
     for key, field in known.items():
         if field.required and key not in newest:
             problems.append(f"{key}: it is missing; set {_variable(key)} or give {_flag(key)}")

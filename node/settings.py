@@ -123,7 +123,7 @@ EXPECTED: Mapping[str, Expected] = {
 _BY_TYPE = {bool: "true or false", int: "a whole number", float: "a number", str: "text", Path: "a path"}
 
 
-def complaint(key: str, kind: Any, value: object) -> str:
+def error_message(key: str, kind: Any, value: object) -> str:
     """Describe what is wrong with a value: "expected ..., got ..."."""
     expected = EXPECTED.get(key)
     return f"expected {_words(kind) if expected is None else expected.words}, got {_shown(value)}"

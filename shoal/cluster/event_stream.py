@@ -21,7 +21,7 @@ from shoal.node.edge.telemetry.mqtt import AT_LEAST_ONCE
 from shoal.node.edge.telemetry.mqtt_client import check_there, client
 from shoal.node.model.telemetry import NodeState, Recent, TelemetryEvent, topic
 from shoal.node.model.times import stamp
-from shoal.node.settings import EXPECTED, complaint
+from shoal.node.settings import EXPECTED, error_message
 
 START_S = 5.0
 """A broker that has just started answers within this time."""
@@ -40,7 +40,7 @@ async def listen(
     Without ``cluster`` these are the events of all clusters that use the broker.
     """
     if not EXPECTED["broker"].holds(broker):
-        raise ClusterError(f"--broker: {complaint('broker', str, broker)}")
+        raise ClusterError(f"--broker: {error_message('broker', str, broker)}")
     living = {one.config.name for one in cluster.nodes if one.is_alive} if cluster else set()
     async with connected(broker) as subscriber:
         subscription = _Subscription(subscriber, cluster.name if cluster else "+")

@@ -255,6 +255,7 @@ def delete(directory: Path) -> None:
 
 async def _delete_by_keeper(directory: Path) -> str:
     """Return why it has failed, or ""."""
+    from shoal.node.edge.keeper.requests import FileRequests
     from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
     from shoal.node.errors import NodeError
 
@@ -263,7 +264,7 @@ async def _delete_by_keeper(directory: Path) -> str:
     except (NodeError, OSError) as error:
         return str(error)
     try:
-        await keeper.ask("delete", directory=str(directory))
+        await keeper.ask(FileRequests.delete, str(directory))
     except KeeperError as error:
         return str(error)
     finally:

@@ -30,9 +30,7 @@ class Crashes:
             message = f"a bug of Shoal in {node}: {task} ended with {fields.get('error') or 'an error'}"
             self._add(Finding("crash", message + where, at, subject=task))
         elif event == "keeper.crashed":
-            message = (
-                f"the keeper of {node} has crashed, and all its containers with it: see {fields['log']}"
-            )
+            message = f"the keeper of {node} has crashed, and all its containers with it: see {fields['log']}"
             self._add(Finding("crash", message, at, subject="keeper"))
         elif event == "log.lost":
             self._verdict += Verdict(

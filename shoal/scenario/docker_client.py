@@ -18,7 +18,7 @@ PATHS = {"stop": "stop?t=0", "crash": "restart?t=0"}
 
 
 class DockerClient(Commands):
-    """Does what the docker command does. It remembers where each container runs, and which ones should run now."""
+    """Acts as the docker command, and remembers where each container is and whether it should run."""
 
     def __init__(self, testbed: Testbed) -> None:
         super().__init__(testbed)

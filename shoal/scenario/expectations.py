@@ -7,12 +7,12 @@ from collections.abc import Collection, Mapping
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.commands import last_line
+from shoal.scenario.docker_client import DockerClient
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.model import ExpectStep
 from shoal.scenario.recovery import MAY_NOT_PING, Convergence
 from shoal.scenario.swarm_client import SwarmClient
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.docker_client import DockerClient
 
 AGAIN_S = 0.1
 """The time between two checks of an expectation with `within`."""

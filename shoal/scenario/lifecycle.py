@@ -8,8 +8,8 @@ from typing import cast
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.testbed import Testbed
 from shoal.scenario.docker_client import DockerClient, Verb, error_message, is_done, ok
+from shoal.scenario.testbed import Testbed
 
 CONFLICT = 409
 

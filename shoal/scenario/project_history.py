@@ -11,9 +11,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.node.tasks import TaskScope
+from shoal.scenario.docker_client import DockerClient, ok
 from shoal.scenario.result import Outage, ServiceResult
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.docker_client import DockerClient, ok
 
 LOOK_S = 0.25
 ANSWER_S = 3.0

@@ -17,11 +17,11 @@ from collections.abc import Callable, Sequence
 from shoal.judge.verdict import Finding, ScenarioKind, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.step_executor import NOT_DONE, StepExecutor, StepFailed
-from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.descriptions import describe
+from shoal.scenario.docker_client import DockerClient
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.fault_verdict import fault_verdict
+from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.judge_rules import judged
 from shoal.scenario.output_excerpt import with_printed
@@ -32,9 +32,9 @@ from shoal.scenario.result import SET_UP, Line, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.start_check import ended_with_errors, never_started
+from shoal.scenario.step_executor import NOT_DONE, StepExecutor, StepFailed
 from shoal.scenario.testbed import Testbed
 from shoal.scenario.traffic import Traffic, WatchRecorder
-from shoal.scenario.docker_client import DockerClient
 
 Emit = Callable[[float, str], None]
 

@@ -8,15 +8,15 @@ from collections.abc import Sequence
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.step_executor import StepExecutor, StepFailed
 from shoal.scenario.commands import PlacedContainer
 from shoal.scenario.containers import ScenarioContainer, ScenarioTraffic
 from shoal.scenario.descriptions import describe
+from shoal.scenario.docker_client import DockerClient
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.set_up import set_up
+from shoal.scenario.step_executor import StepExecutor, StepFailed
 from shoal.scenario.testbed import Testbed
 from shoal.scenario.traffic import Traffic
-from shoal.scenario.docker_client import DockerClient
 
 
 async def prepare(scenario: model.Scenario, testbed: Testbed) -> str:

@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 
 from shoal.scenario.containers import ScenarioContainer
+from shoal.scenario.docker_client import DockerClient, error_message, ok
 from shoal.scenario.model import Scenario
 from shoal.scenario.swarm_client import SwarmClient
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.docker_client import DockerClient, error_message, ok
 
 KNOWN_S = 10.0
 """How long it may take until all nodes know a new network."""

@@ -11,14 +11,14 @@ from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.commands import COMMAND_S, TIMEOUT_S, last_line
+from shoal.scenario.docker_client import DockerClient, error_message, is_done
 from shoal.scenario.expectations import AGAIN_S
 from shoal.scenario.fault_counter import FaultCounter
 from shoal.scenario.faults import injections
 from shoal.scenario.lifecycle import Lifecycle, NotReturned
-from shoal.scenario.swarm_steps import SwarmStep
 from shoal.scenario.swarm_client import SwarmClient
+from shoal.scenario.swarm_steps import SwarmStep
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.docker_client import DockerClient, error_message, is_done
 
 SAID_MAX = 4000
 """How many characters of a command's output are kept."""

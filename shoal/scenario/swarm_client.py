@@ -10,11 +10,11 @@ from typing import Any
 from urllib.parse import quote
 
 from shoal.scenario import swarm_steps as steps
+from shoal.scenario.docker_client import ok
 from shoal.scenario.service_body import service_body, update_spec
 from shoal.scenario.service_state import ServiceState, service_state
 from shoal.scenario.services import ScenarioService
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.docker_client import ok
 
 ANSWER_S = 2.0
 """How long a manager may take to say that it is one."""

@@ -10,9 +10,9 @@ from shoal.judge.verdict import Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.commands import last_line
 from shoal.scenario.containers import ScenarioTraffic, ScenarioWatch
+from shoal.scenario.docker_client import DockerClient
 from shoal.scenario.result import Answer, Sample
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.docker_client import DockerClient
 
 OPEN_MAX = 64
 """How many requests of one kind can wait for an answer. Above this, requests are left out."""

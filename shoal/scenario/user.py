@@ -3,4 +3,5 @@
 from shoal.scenario.docker_client import DockerClient, error_message, ok
 
 __all__ = ["User", "complaint", "ok"]
-User, complaint = DockerClient, error_message
+User = DockerClient
+complaint = error_message

@@ -19,19 +19,19 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
-from shoal.scenario.step_executor import StepExecutor, StepFailed
-from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
+from shoal.scenario.docker_client import DockerClient, Verb, error_message, ok
 from shoal.scenario.fault_counter import Subject
 from shoal.scenario.fault_effects import FaultEffect
 from shoal.scenario.fault_verdict import idle_text, unreached
+from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
 from shoal.scenario.start_check import failed_starts
+from shoal.scenario.step_executor import StepExecutor, StepFailed
 from shoal.scenario.testbed import NotHere, Testbed
-from shoal.scenario.docker_client import DockerClient, Verb, error_message, ok
 from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
 from shoal.scripting.logs import LogLine, Logs, log_lines
 from shoal.simulator.kernel.runtime import require_jails
@@ -42,9 +42,9 @@ Value = TypeVar("Value")
 POLL_S = 0.1
 """How often something is looked at again while a script waits for it."""
 SPREAD_S, SPREAD_POLL_S = 1.0, 0.005
-"""How long the news of a network may take to other hosts, and how often they are asked."""
+"""How long other hosts may take to learn of a network, and how often they are asked."""
 PROPAGATION_S = 0.25
-"""After this time, undisturbed hosts know where a new container is (shoal/simulator/latencies.py)."""
+"""After this time, hosts without faults know where a new container is (shoal/simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """Less than the difference between the times of two lines."""
 ACTIONS_MAX = 1000
@@ -56,14 +56,14 @@ class Refused(Exception):
 
 
 class Session:
-    """Runs steps, requests and coroutines on a testbed. ``deeds`` are the last ones, in words."""
+    """Runs steps, requests and coroutines on a testbed. ``actions`` are the last ones, in words."""
 
     def __init__(self, testbed: Testbed, runner: asyncio.Runner, python: str = sys.executable) -> None:
         """``python`` is the interpreter of simulated containers."""
         self.testbed = testbed
         self._python = python
         self.docker = DockerClient(testbed)
-        self.deeds: deque[LogLine] = deque(maxlen=ACTIONS_MAX)
+        self.actions: deque[LogLine] = deque(maxlen=ACTIONS_MAX)
         self._runner = runner
         self._steps = 0
         self.known_at = 0.0
@@ -120,16 +120,16 @@ class Session:
             self.sleep(POLL_S)
         return answer
 
-    def note(self, deed: str, *, is_step: bool = False) -> None:
+    def note(self, text: str, *, is_step: bool = False) -> None:
         """Remember what the script does now. A step comes before what it causes at the same moment."""
         at = round(self.testbed.now(), 6) - (MOMENT_S if is_step else 0.0)
-        self.deeds.append(LogLine(max(at, self.deeds[-1].at) if self.deeds else at, "", deed))
+        self.actions.append(LogLine(max(at, self.actions[-1].at) if self.actions else at, "", text))
 
     def journal(self) -> list[LogLine]:
         """Return the lines that are known, with what the script did and what is missing."""
         printed = self.wait_for(self.testbed.output(others=True), ignores_crashes=True)
         gaps = (LogLine(self.testbed.now(), "", str(gap)) for gap in printed.gaps)
-        return sorted([*log_lines(printed.lines), *self.deeds, *gaps], key=lambda line: line.at)
+        return sorted([*log_lines(printed.lines), *self.actions, *gaps], key=lambda line: line.at)
 
     async def faults(self) -> tuple[FaultEffect, ...]:
         """Return what each fault has touched so far."""

@@ -16,9 +16,9 @@ from shoal.scripting.logs import LogLine
 SCRIPT = "test"
 """Who does what the script does."""
 LINES_MAX = 10
-"""How many lines of each container are told. Of what the script did, the same number."""
+"""How many lines of each container are shown. Of what the script did, the same number."""
 LENGTH_MAX = 160
-"""How many characters of a line are told."""
+"""How many characters of a line are shown."""
 
 
 def story(lines: Iterable[LogLine]) -> str:
@@ -27,18 +27,18 @@ def story(lines: Iterable[LogLine]) -> str:
     ``lines`` are in the order in which they happened. What the script did has no container.
     """
     counts: Counter[str] = Counter()
-    told: list[tuple[LogLine, int]] = []
+    kept: list[tuple[LogLine, int]] = []
     hidden = 0
     for line, times in reversed(list(_without_repetition(lines))):
         if counts[line.container] < LINES_MAX:
-            told.append((line, times))
+            kept.append((line, times))
         else:
             hidden += times
         counts[line.container] += 1
     width = max((len(name or SCRIPT) for name in counts), default=0)
     written = [
         f"{abs(line.at):9.3f} s  {line.container or SCRIPT:{width}}  {_short(line.text, times)}"
-        for line, times in reversed(told)
+        for line, times in reversed(kept)
     ]
     if hidden:
         written.insert(0, f"({hidden} earlier lines are left out: swarm.logs has those of all containers)")

@@ -17,11 +17,11 @@ import msgspec
 from shoal.node.interfaces import Channel
 from shoal.report.difference import first_difference
 from shoal.scenario.chaos import drawn
-from shoal.scenario.runner import ScenarioRunner, Emit, ignore
 from shoal.scenario.exchanges import Exchange, describe_exchange
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.model import AnyStep, Scenario
 from shoal.scenario.result import Line, Message, Result
+from shoal.scenario.runner import Emit, ScenarioRunner, ignore
 from shoal.scenario.testbed import NotHere
 from shoal.scenario.validation import all_programs, is_python, live_only
 from shoal.simulator import loop
@@ -158,7 +158,9 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
         log.emit("said", what=what)
         options.emit(at, what)
 
-    runner = ScenarioRunner(scenario, testbed, create_invariants(scenario.invariants), emit=log_and_emit, late=late)
+    runner = ScenarioRunner(
+        scenario, testbed, create_invariants(scenario.invariants), emit=log_and_emit, late=late
+    )
     try:
         watching = asyncio.create_task(options.watch(world, testbed)) if options.watch else None
         result = await runner.play(seed, options.until)

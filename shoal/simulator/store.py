@@ -60,7 +60,7 @@ class DelayedStore(StoreWrapper):
             if self._batch_s:
                 yield self._in_batches(batches)
             else:
-                yield batches if self._timing.news.floor_s == 0 else self._delayed(batches)
+                yield batches if self._timing.watch.floor_s == 0 else self._delayed(batches)
 
     async def _in_batches(self, batches: Watch) -> AsyncIterator[Batch]:
         self._hurry = hurry = asyncio.Event()
@@ -76,7 +76,7 @@ class DelayedStore(StoreWrapper):
         here = -1.0
         async for batch in batches:
             if self._clock.now() > here:
-                await self._clock.sleep(self._timing.news.draw(self._rng))
+                await self._clock.sleep(self._timing.watch.draw(self._rng))
                 here = self._clock.now()
             yield batch
 

@@ -16,9 +16,9 @@ from typing import Any
 
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.commands import last_line
+from shoal.scenario.docker_client import DockerClient, error_message, ok
 from shoal.scenario.project import NAME, Project
 from shoal.scenario.testbed import NotHere
-from shoal.scenario.docker_client import DockerClient, error_message, ok
 
 READY_S = 600.0
 """How long a service may take to become healthy, or to do its one job."""
@@ -203,7 +203,9 @@ class RunningProject:
                 node, "POST", f"/containers/{NAME}-{service}-{number}/rename?name={name}"
             )
             if not ok(renamed):
-                raise _Failed(f"the container of {service} cannot get the name {name}: {error_message(renamed)}")
+                raise _Failed(
+                    f"the container of {service} cannot get the name {name}: {error_message(renamed)}"
+                )
             docker.containers[name] = self._project.placed(service, container)
 
     async def _wait(self, docker: DockerClient, service: str, *, ends: bool) -> None:

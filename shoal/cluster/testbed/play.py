@@ -11,14 +11,14 @@ from pathlib import Path
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, Log, read_model
+from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed, impossible, refusal
 from shoal.scenario.chaos import drawn
-from shoal.scenario.runner import ScenarioRunner, Emit, ignore
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.model import ExpectStep, Scenario, StoreMemberLostStep
 from shoal.scenario.project import Project
 from shoal.scenario.result import Result
+from shoal.scenario.runner import Emit, ScenarioRunner, ignore
 from shoal.scenario.testbed import NotHere
 
 Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
@@ -103,6 +103,6 @@ async def _play(
             running = RunningProject(project, testbed, output.log, output.warn)
             testbed.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
-        return await ScenarioRunner(scenario, testbed, create_invariants(scenario.invariants), emit=emit).play(
-            seed, project=start
-        )
+        return await ScenarioRunner(
+            scenario, testbed, create_invariants(scenario.invariants), emit=emit
+        ).play(seed, project=start)
