@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from shoal.node.chaos.faults import Injection
-from shoal.node.chaos.kinds import Plane
+from shoal.node.chaos.kinds import OWN_PLANES, Plane
 from shoal.node.chaos.table import ENDED_MAX, FaultCount
 from shoal.scenario import model
 from shoal.scenario.descriptions import describe
@@ -27,12 +27,10 @@ from shoal.scenario.user import User
 from shoal.scenario.variant import drawn_steps
 
 FAULTS_MAX = 100_000
-"""How many faults are kept. Only a script can have more; then the oldest are forgotten."""
+"""How many faults are kept. Beyond this number the oldest are dropped, and the run is undecided."""
 UNREAD_MAX = ENDED_MAX // 4
 """A node is read when it has so many faults whose last counts are unknown."""
 ROUNDING_S = 1e-6
-OWN_PLANES = {Plane.CONTROL, Plane.STORE, Plane.TELEMETRY}
-"""The traffic of Shoal's own nodes."""
 UNSYNCED = "real programs keep what they wrote and did not sync: only a simulation loses it"
 
 _UNITS: dict[Plane, Unit] = {
@@ -108,6 +106,7 @@ class FaultCounter:
     def __init__(self, testbed: Testbed, user: User, living: Collection[str]) -> None:
         self._testbed, self._user, self._living = testbed, user, living
         self._faults: dict[int, _Fault] = {}
+        self._dropped = 0
         self._unread: dict[str, list[_Share]] = {}
         """For each node, the faults whose last counts are unknown, oldest first."""
 
@@ -168,6 +167,7 @@ class FaultCounter:
         if number not in self._faults:
             if len(self._faults) >= FAULTS_MAX:
                 del self._faults[next(iter(self._faults))]
+                self._dropped += 1
             hosts = frozenset(placed.node for placed in self._user.containers.values())
             self._faults[number] = _Fault(number, step, self._testbed.now(), hosts)
         return self._faults[number]
@@ -198,7 +198,9 @@ class FaultCounter:
                 effect = _of_nodes(fault, fault.step, subject, is_over=fault not in in_force)
             else:
                 effect = _of_others(fault, subject, self._testbed.now())
-            effects.append(replace(effect, is_drawn=number in drawn))
+            effects.append(
+                replace(effect, is_drawn=number in drawn, dropped_before=0 if effects else self._dropped)
+            )
         return tuple(effects)
 
     async def effects_of(self, scenario: model.Scenario) -> tuple[FaultEffect, ...]:
@@ -283,7 +285,7 @@ class _Sum:
 
 def _own_counts(fault: _Fault, step: FaultStep, node: str, subject: Subject) -> bool:
     """Return whether what a fault does to a node's own calls or clock tests anything."""
-    if not subject.containers or set(fault.planes) <= OWN_PLANES or skews_only_hosts(step):
+    if not subject.containers or set(fault.planes) <= {*OWN_PLANES} or skews_only_hosts(step):
         return True
     # A node that loses the store, or its lease, takes its containers out of DNS and routing.
     return bool({Plane.STORE, Plane.CLOCK} & {*fault.planes}) and (subject.services or node in fault.hosts)
@@ -293,7 +295,7 @@ def _advice(fault: _Fault, step: FaultStep, subject: Subject) -> str:
     """Return why a fault may have touched nothing, and what to do."""
     if not fault.shares:
         return "its nodes were down: choose another time"
-    is_own = set(fault.planes) <= OWN_PLANES
+    is_own = set(fault.planes) <= {*OWN_PLANES}
     if not (is_own or subject.services or step.containers):
         for side in sides(step):
             if not fault.hosts & {*side}:

@@ -1,7 +1,7 @@
 """Defines what a fault has touched, and says it in words. fault_counter.py collects it.
 
-A fault is idle if nothing was in its scope. Chance does not make it idle: `loss` of 1 % that met 20 packets
-and dropped none has acted, and so has an `mtu` that all packets fit through.
+A fault is idle if nothing was in its scope. A `loss` of 1 % that matched 20 packets and dropped none is not
+idle, and neither is an `mtu` that all packets fit through.
 """
 
 from __future__ import annotations
@@ -44,6 +44,8 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     """What it was meant for, but cannot act on in this world."""
     notes: tuple[str, ...] = ()
     """Where it did less than its description says."""
+    dropped_before: int = 0
+    """How many faults before this one are not listed, because the run had too many."""
 
     def __str__(self) -> str:
         parts = (self._touched(), self.unreached, *self.notes)

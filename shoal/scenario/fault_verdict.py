@@ -12,7 +12,7 @@ from shoal.scenario.fault_effects import FaultEffect, counted
 from shoal.scenario.model import Scenario
 from shoal.scenario.variant import Variant
 
-SENTENCES_MAX = 10
+REASONS_MAX = 10
 """How many faults are given as reasons why a run is undecided."""
 
 
@@ -28,18 +28,20 @@ def fault_verdict(scenario: Scenario, effects: Sequence[FaultEffect], *, is_whol
     ]
     if is_whole and variant is not None and variant.drawn is not None and not variant.is_fork:
         reasons += _idle_chaos([effect for effect in effects if effect.is_drawn])
-    if len(reasons) > SENTENCES_MAX:
-        reasons[SENTENCES_MAX:] = [
-            f"the same holds for {counted(len(reasons) - SENTENCES_MAX, 'more fault')}"
-        ]
+    if len(reasons) > REASONS_MAX:
+        reasons[REASONS_MAX:] = [f"the same holds for {counted(len(reasons) - REASONS_MAX, 'more fault')}"]
     return Verdict(undecided=tuple(reasons))
 
 
 def unreached(effects: Sequence[FaultEffect]) -> list[str]:
-    """Return a sentence for each fault that cannot act in this world."""
-    return [
-        *dict.fromkeys(f'"{one.what}" cannot act here: {one.unreached}' for one in effects if one.unreached)
-    ]
+    """Return a reason for each fault that cannot act in this world, and for those whose effect is unknown."""
+    reasons = [f'"{one.what}" cannot act here: {one.unreached}' for one in effects if one.unreached]
+    if dropped := sum(one.dropped_before for one in effects):
+        reasons.append(
+            f"the counts of the first {counted(dropped, 'fault')} were dropped, because a run keeps only "
+            f"{len(effects):,}: split it into shorter runs"
+        )
+    return [*dict.fromkeys(reasons)]
 
 
 def idle_text(effect: FaultEffect) -> str:

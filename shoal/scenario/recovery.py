@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from shoal.scenario import model
@@ -32,6 +32,7 @@ LASTING = (FaultStep, model.PauseStep, model.KillStep, model.DiskStep)
 """These steps have an end: the time after which it starts again, for what was killed."""
 PAIRS_MAX = 64
 """Pings in one round."""
+NOT_PINGED = "containers were not pinged, because another fault was active or about to begin"
 
 
 class Convergence:
@@ -74,7 +75,7 @@ class RecoveryTimes:
     tables: float | None
     names: float | None
     reason: str = ""
-    """The last problem."""
+    """The last problem, or what was not checked."""
 
 
 class Recovery:
@@ -89,8 +90,8 @@ class Recovery:
         self._living = living
         self._convergence = Convergence()
 
-    async def wait(self, deadline: float) -> RecoveryTimes:
-        """Wait until everything is right again, but not longer than to the deadline."""
+    async def wait(self, deadline: float, may_ping: Callable[[], bool] = lambda: True) -> RecoveryTimes:
+        """Wait until the swarm has recovered, or until the deadline. ``may_ping`` is asked in each round."""
         tables = names = None
         pause_s = PAUSE_S
         while True:
@@ -100,21 +101,26 @@ class Recovery:
             wrong_names = self._convergence.names(snapshot)
             tables = None if wrong_tables else begun if tables is None else tables
             names = None if wrong_tables or wrong_names else begun if names is None else names
-            reason = wrong_tables or wrong_names or await self._unreachable(snapshot)
-            if not reason:
+            reason = wrong_tables or wrong_names or self._not_running(snapshot)
+            if not reason and not may_ping():
+                return RecoveryTimes(begun, tables, names, NOT_PINGED)
+            if not (reason := reason or await self._unreachable(snapshot)):
                 return RecoveryTimes(begun, tables, names)
             if self._testbed.now() + pause_s > deadline:
                 return RecoveryTimes(None, tables, names, reason)
             await self._testbed.sleep_until(self._testbed.now() + pause_s)
             pause_s = min(PAUSE_S_MAX, 1.5 * pause_s)
 
-    async def _unreachable(self, snapshot: SwarmSnapshot) -> str:
+    def _not_running(self, snapshot: SwarmSnapshot) -> str:
         for name, placed in self._user.containers.items():
             node = snapshot.nodes.get(placed.node)
             if placed.expected and not placed.spec.command and node is not None:
                 standing = any(e.name == name for e in node.endpoints)
                 if not standing and set(placed.networks) - {"host", "none"}:
                     return f"{name} should run on {placed.node}, but it does not"
+        return ""
+
+    async def _unreachable(self, snapshot: SwarmSnapshot) -> str:
         mine = self._user.containers
         wanted = [pair for pair in pairs(snapshot) if pair[0] in mine and pair[1] in mine]
         answers = await asyncio.gather(

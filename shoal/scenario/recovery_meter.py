@@ -1,19 +1,30 @@
-"""Measures how long the swarm needs to recover from each step of a timeline that disturbs it."""
+"""Measures how long the swarm needs to recover from each step of a timeline that disturbs it.
+
+A node cannot tell the pings of a measurement from the user's packets. So none is sent while a fault could
+count it.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import math
 
+from shoal.node.chaos.kinds import Plane
 from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.descriptions import describe
-from shoal.scenario.recovery import LASTING, Recovery, end_of
+from shoal.scenario.fault_counter import ROUNDING_S
+from shoal.scenario.fault_steps import StoreMemberLostStep
+from shoal.scenario.recovery import LASTING, PAUSE_S, PING_S, Recovery, end_of
 from shoal.scenario.result import Recovered
 from shoal.scenario.step import FaultStep
 from shoal.scenario.testbed import Testbed
 
 MEASURED_MAX = 20
-"""With more faults, recovery from each is not measured: they overlap, and every look takes time."""
+"""With more faults, recovery from each is not measured: they overlap, and every snapshot takes time."""
+PING_MARGIN_S = PING_S + 0.25
+"""No round of pings begins this long before a fault."""
+_PING_PLANES = {Plane.DATA, Plane.CONTAINERS, Plane.CLOCK}
 
 
 class RecoveryMeter:
@@ -24,11 +35,22 @@ class RecoveryMeter:
     ) -> None:
         self._scenario, self._testbed, self._recovery, self._tasks = scenario, testbed, recovery, tasks
         self._faults = sum(isinstance(step, LASTING) for step in scenario.timeline)
+        measured = scenario.timeline if self._faults <= MEASURED_MAX else ()
+        self._active_until = {number: math.inf for number, step in enumerate(measured) if _counts_pings(step)}
+        """When each fault that would count a ping ends. Steps can be late, so the timeline does not say."""
         self.recoveries: list[Recovered] = []
         self.measuring: list[asyncio.Task[None]] = []
 
     def step_done(self, number: int, step: model.AnyStep, began: float) -> None:
         """Begin a measurement, if the step needs one."""
+        now = self._testbed.now()
+        if isinstance(step, FaultStep) and number in self._active_until:
+            self._active_until[number] = now + step.lasts + ROUNDING_S
+        if isinstance(step, model.HealStep):
+            for other, until in self._active_until.items():
+                name = getattr(self._scenario.timeline[other], "id", "") or f"step-{other}"
+                if other < number and (not step.ids or name in step.ids):
+                    self._active_until[other] = min(until, now)
         if (ends := self._disturbed_until(number, step, began)) is not None:
             self.measuring.append(self._tasks.start(self._measure(number, step, ends), f"recovery {number}"))
 
@@ -42,11 +64,19 @@ class RecoveryMeter:
             return self._testbed.now()
         return None
 
+    def _may_ping(self) -> bool:
+        now, timeline = self._testbed.now(), self._scenario.timeline
+        return not any(
+            timeline[number].at - PING_MARGIN_S < now < until for number, until in self._active_until.items()
+        )
+
     async def _measure(self, number: int, step: model.AnyStep, ends: float) -> None:
         """Measure how long the swarm needs to recover after the end of a disturbance."""
         await self._testbed.sleep_until(ends)
+        while (now := self._testbed.now()) < (until := self._active_until.get(number, 0.0)):
+            await self._testbed.sleep_until(min(until + ROUNDING_S, now + PAUSE_S))  # or it is healed sooner
         ended = self._testbed.now()
-        recovery_times = await self._recovery.wait(ended + self._scenario.recovery)
+        recovery_times = await self._recovery.wait(ended + self._scenario.recovery, self._may_ping)
 
         def after(moment: float | None) -> float | None:
             return None if moment is None else round(moment - ended, 9)
@@ -62,3 +92,9 @@ class RecoveryMeter:
                 reason=recovery_times.reason,
             )
         )
+
+
+def _counts_pings(step: model.AnyStep) -> bool:
+    if not isinstance(step, FaultStep) or isinstance(step, StoreMemberLostStep):
+        return False
+    return not _PING_PLANES.isdisjoint(step.planes or step.default_planes())

@@ -10,6 +10,7 @@ from click.testing import CliRunner
 
 import shoal
 from shoal.cli.commands.sim import command as sim
+from shoal.judge.verdict import Undecided
 from shoal.report.summary import summary
 from shoal.scenario.chaos import drawn
 from shoal.scenario.fork import forked
@@ -163,3 +164,39 @@ def test_a_script_can_ask_what_its_faults_have_touched() -> None:
 def test_a_script_is_warned_of_a_fault_that_touched_nothing() -> None:
     with pytest.warns(UserWarning, match="no container asked for a name"), shoal.simulated(nodes=1) as swarm:
         swarm.do("name-server-silent", seconds=1)
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        (CUT, "{at: 2s, do: delay, delay: 1ms, for: 3s}"),
+        (CUT, "{at: 3s, do: delay, delay: 1ms, for: 1s}"),
+        (CUT, "{at: 3002ms, do: loss, rate: 1, containers: [web], for: 1s}"),
+        (CUT, "{at: 2s, do: heal}"),
+    ],
+)
+@pytest.mark.parametrize("seed", [0, 1, 2])
+def test_recovery_pings_do_not_count(steps: tuple[str, ...], seed: int) -> None:
+    result = played(*steps, "{at: 6s, do: exec, container: probe, command: ['true']}", base=SWARM, seed=seed)
+    assert [fault.matched for fault in result.faults] == [0] * len(result.faults)
+    assert result.verdict.word == "undecided"
+
+
+def test_a_recovery_without_pings_says_so() -> None:
+    first, last = played(CUT, "{at: 2s, do: delay, delay: 1ms, for: 3s}").recoveries
+    assert first.after_s is not None
+    assert "containers were not pinged" in first.reason
+    assert last.reason == ""
+
+
+def test_faults_beyond_the_limit_leave_a_script_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("shoal.scenario.fault_counter.FAULTS_MAX", 2)
+
+    def script(faults: int) -> None:
+        with shoal.simulated(nodes=1) as swarm:
+            for _ in range(faults):
+                swarm.do("store-slow", delay="1ms", seconds=1)
+
+    script(2)
+    with pytest.raises(Undecided, match="the counts of the first 3 faults were dropped"):
+        script(5)
