@@ -18,7 +18,7 @@ import click
 from msgspec.structs import fields
 
 from shoal.cli.node_calls import call_node, call_nodes
-from shoal.cli.output import Command, json_option, name_option, next_step, print_json, say_what_watching_costs
+from shoal.cli.output import Command, json_option, name_option, next_step, print_json, warn_of_slow_path
 from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NODE, SPAN, TIME
 from shoal.cluster.engine_client import Engine, EngineError, containers_of, name_of, task_names
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, existing
@@ -167,7 +167,7 @@ def inject(
     for message in filter(None, (note, *warnings)):
         click.echo(message, err=True)
     if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
-        say_what_watching_costs(cluster)
+        warn_of_slow_path(cluster)
     command, why = after or ("chaos heal", "to end it now; it also ends by itself")
     next_step(command if command.startswith("docker ") else suggested(command, name), why)
 

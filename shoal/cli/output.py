@@ -97,11 +97,11 @@ def table(columns: Sequence[str], rows: Sequence[Sequence[object]], gap: int) ->
     return shown
 
 
-def say_what_watching_costs(cluster: Cluster) -> None:
+def warn_of_slow_path(cluster: Cluster) -> None:
     """Warn that container traffic is slower during a capture or a fault."""
     if not cluster.is_simulated:
         click.echo(
-            "Watched and broken packets pass through the hosts: large transfers are slower now.", err=True
+            "Captured or faulted traffic leaves the fast path: large transfers are slower now.", err=True
         )
 
 

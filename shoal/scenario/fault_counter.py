@@ -17,13 +17,13 @@ from shoal.node.chaos.kinds import OWN_PLANES, Plane
 from shoal.node.chaos.table import ENDED_MAX, FaultCount
 from shoal.scenario import model
 from shoal.scenario.descriptions import describe
+from shoal.scenario.docker_client import DockerClient
 from shoal.scenario.fault_effects import FaultEffect, Unit
 from shoal.scenario.fault_steps import ClockSkewStep
 from shoal.scenario.faults import CLOCK_ADVICE, sides, skews_only_hosts
 from shoal.scenario.step import FaultStep
 from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.user import User
 from shoal.scenario.variant import drawn_steps
 
 FAULTS_MAX = 100_000
@@ -103,7 +103,7 @@ class _Fault:
 class FaultCounter:
     """Follows the faults of one run. ``living`` has the names of the nodes that run now."""
 
-    def __init__(self, testbed: Testbed, user: User, living: Collection[str]) -> None:
+    def __init__(self, testbed: Testbed, user: DockerClient, living: Collection[str]) -> None:
         self._testbed, self._user, self._living = testbed, user, living
         self._faults: dict[int, _Fault] = {}
         self._dropped = 0

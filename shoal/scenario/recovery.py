@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from shoal.scenario import model
+from shoal.scenario.docker_client import DockerClient
 from shoal.scenario.invariants.invariant import ConvergenceInvariant
 from shoal.scenario.invariants.names import Names
 from shoal.scenario.invariants.snapshot import SWARM, SwarmSnapshot
@@ -19,7 +20,6 @@ from shoal.scenario.invariants.tables import Tables
 from shoal.scenario.invariants.views import Members, Views
 from shoal.scenario.step import FaultStep, Step
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.user import User
 
 PAUSE_S, PAUSE_S_MAX = 0.01, 0.1
 """Between two rounds. The pause becomes longer with each round."""
@@ -84,7 +84,7 @@ class Recovery:
     ``living`` has the names of the nodes that must be alive; it can change.
     """
 
-    def __init__(self, testbed: Testbed, user: User, living: Collection[str]) -> None:
+    def __init__(self, testbed: Testbed, user: DockerClient, living: Collection[str]) -> None:
         self._testbed = testbed
         self._user = user
         self._living = living

@@ -12,7 +12,7 @@ import click
 from rich.filesize import decimal
 
 from shoal.cli.node_calls import check_running
-from shoal.cli.output import name_option, next_step, say_what_watching_costs
+from shoal.cli.output import name_option, next_step, warn_of_slow_path
 from shoal.cli.parameter_types import BYTES, NODE, TIME
 from shoal.cli.terminal import live_line
 from shoal.cluster.capture.live import Capture, Limits, Progress
@@ -68,7 +68,7 @@ def command(node: str, expression: tuple[str, ...], path: str, name: str, **chos
     )
     limits = Limits(_number(chosen["count"]), float(str(chosen["lasts"] or 0)), _number(chosen["size"]))
     descriptor = _open(path)
-    say_what_watching_costs(cluster)
+    warn_of_slow_path(cluster)
     reporter = TerminalOutput()
     try:
         progress = asyncio.run(

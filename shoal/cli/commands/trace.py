@@ -8,7 +8,7 @@ import sys
 import click
 import msgspec
 
-from shoal.cli.output import json_option, name_option, next_step, print_json, say_what_watching_costs
+from shoal.cli.output import json_option, name_option, next_step, print_json, warn_of_slow_path
 from shoal.cli.packet_trace import fitted, incomplete, story, trace
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.capture.walk import Step
@@ -41,7 +41,7 @@ def command(source: str, destination: str, name: str, as_json: bool) -> None:
             click.echo(incomplete(walk), err=True)
         print_json([_facts(step, reason) for step, reason in zip(walk.steps, walk.reasons, strict=True)])
     else:
-        say_what_watching_costs(cluster)
+        warn_of_slow_path(cluster)
         width = shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
         click.echo("\n".join(line for whole in story(walk) for line in fitted(whole, width)))
         if walk.culprits:
