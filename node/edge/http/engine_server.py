@@ -11,8 +11,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ssl
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -22,6 +23,7 @@ from ...api.http import Answer, Hijack, Request, Response, Stream, json_bytes, j
 from ...errors import InvalidParameter
 from ..sockets import unix_socket
 from ..tls.authorization import engine_refusal
+from ..tls.transport import TlsTransport
 from . import access_control
 from .access_control import server_context
 from .hijack import Finished, hijack
@@ -95,10 +97,12 @@ class HttpServer:
         self._listening.append(await loop.create_unix_server(self._accept, sock=listening))
         if self._address:
             host, _, port = self._address.rpartition(":")
-            context = (
-                server_context(self._certificates, verifies_clients=True) if self._certificates else None
-            )
-            self._listening.append(await loop.create_server(self._accept, host, int(port), ssl=context))
+            accept: Callable[[], asyncio.Protocol] = self._accept
+            if self._certificates:
+                accept = partial(
+                    TlsTransport, server_context(self._certificates, verifies_clients=True), accept
+                )
+            self._listening.append(await loop.create_server(accept, host, int(port)))
 
     def _accept(self) -> asyncio.Protocol:
         """Return the protocol for a new connection."""

@@ -71,3 +71,14 @@ def test_with_certificates_only_clients_that_have_one_get_in(tmp_path: Path, doc
         assert docker("version").returncode != 0, "without encryption"
         assert "certificate is for the manager node-1" in docker("ps", certificates=own).stderr
         assert docker("ps", certificates=client).stderr == ""
+
+
+def test_attached_output_arrives_over_tls(tmp_path: Path, docker_cli: str) -> None:
+    """Without -i, the docker command closes its sending side before the program has printed anything."""
+    now, address = time.time(), some_address()
+    make_authority(tmp_path, "test", now)
+    own = issue(tmp_path, Subject("node-1", "manager", (), (address,)), now)
+    client = issue(tmp_path, Subject("bench", "client", (), (address,)), now)
+    with node(tmp_path, docker_cli, address, "--certificates", str(own)) as docker:
+        done = docker("run", "--rm", "alpine", "sh", "-c", "sleep 0.3; echo hi", certificates=client)
+    assert (done.returncode, done.stdout) == (0, "hi\n")

@@ -1,0 +1,143 @@
+"""Serves TLS with half-close, which asyncio's own TLS lacks: it closes the connection at close_notify.
+
+The docker command sends close_notify at the end of its input, and then reads the output (RFC 8446, 6.1).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ssl
+from collections.abc import Callable
+from typing import Any
+
+RECORD_BYTES_MAX = 16_384
+LINGER_S = 2.0
+"""How long input is discarded after ``close``. Unread input would cause a reset, which can lose output."""
+
+
+class TlsTransport(asyncio.Transport, asyncio.Protocol):
+    """The protocol of a TCP connection, and the transport of what ``accept`` returns after the handshake."""
+
+    _tcp: asyncio.Transport
+    _timer: asyncio.TimerHandle
+
+    def __init__(self, context: ssl.SSLContext, accept: Callable[[], Any], handshake_s: float = 60.0) -> None:
+        self._accept, self._handshake_s = accept, handshake_s
+        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
+        self._protocol: Any = None
+        self._got_eof = self._sent_eof = self._is_closing = False
+
+    # -- as the protocol of the TCP connection ----------------------------------------------------
+
+    def connection_made(self, transport: Any) -> None:
+        """Wait for the handshake."""
+        self._tcp = transport
+        self._timer = asyncio.get_running_loop().call_later(self._handshake_s, transport.close)
+
+    def data_received(self, data: bytes) -> None:
+        """Decrypt data and pass it on. A client that violates TLS or is refused gets the alert."""
+        if self._is_closing or self._got_eof:
+            return
+        self._incoming.write(data)
+        is_new, plain = False, bytearray()
+        try:
+            if self._protocol is None:
+                self._tls.do_handshake()
+                is_new = True
+            while record := self._tls.read(RECORD_BYTES_MAX):
+                plain += record
+            self._got_eof = True
+        except ssl.SSLZeroReturnError:  # close_notify, after our own
+            self._got_eof = True
+        except ssl.SSLWantReadError:
+            pass
+        except ssl.SSLError:
+            self.close()
+            return
+        self._flush()
+        if is_new:
+            self._timer.cancel()
+            self._protocol = self._accept()
+            self._protocol.connection_made(self)
+        if plain:
+            self._protocol.data_received(bytes(plain))
+        if self._got_eof and not self._protocol.eof_received():
+            self.close()
+
+    def eof_received(self) -> bool:
+        """After close_notify, a FIN is part of the half-close. Before it, the client is gone."""
+        return self._got_eof and not self._is_closing
+
+    def pause_writing(self) -> None:
+        """Pass back pressure on."""
+        if self._protocol is not None:
+            self._protocol.pause_writing()
+
+    def resume_writing(self) -> None:
+        """End the back pressure."""
+        if self._protocol is not None:
+            self._protocol.resume_writing()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Notify the protocol."""
+        self._timer.cancel()
+        if self._protocol is not None:
+            self._protocol.connection_lost(exc)
+
+    # -- as a transport ---------------------------------------------------------------------------
+
+    def get_extra_info(self, name: str, default: Any = None) -> Any:
+        """Return the "ssl_object", or information about the TCP connection."""
+        return self._tls if name == "ssl_object" else self._tcp.get_extra_info(name, default)
+
+    def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
+        """Hand the connection to another protocol."""
+        self._protocol = protocol
+
+    def pause_reading(self) -> None:
+        """Stop reading from the socket."""
+        self._tcp.pause_reading()
+
+    def resume_reading(self) -> None:
+        """Read from the socket again."""
+        self._tcp.resume_reading()
+
+    def write(self, data: bytes | bytearray | memoryview[Any]) -> None:
+        """Encrypt data and send it."""
+        rest = memoryview(data)
+        while rest and not self.is_closing():
+            rest = rest[self._tls.write(rest) :]
+        self._flush()
+
+    def _flush(self) -> None:
+        if (data := self._outgoing.read()) and not self._sent_eof:
+            self._tcp.write(data)
+
+    def write_eof(self) -> None:
+        """Send close_notify and a FIN; reading continues."""
+        with contextlib.suppress(ssl.SSLError):  # it waits for the client's close_notify, or TLS has failed
+            self._tls.unwrap()
+        self._flush()
+        self._sent_eof = True
+        with contextlib.suppress(OSError):  # the client is gone
+            self._tcp.write_eof()
+
+    def is_closing(self) -> bool:
+        """Whether nothing can be sent any more."""
+        return self._is_closing or self._tcp.is_closing()
+
+    def close(self) -> None:
+        """End the output. Close when the client has ended its input, or after LINGER_S."""
+        if self.is_closing():
+            return
+        self._is_closing = True
+        self.write_eof()
+        self._tcp.resume_reading()
+        self._timer.cancel()
+        self._timer = asyncio.get_running_loop().call_later(0 if self._got_eof else LINGER_S, self._tcp.close)
+
+    def abort(self) -> None:
+        """Close at once."""
+        self._tcp.abort()
