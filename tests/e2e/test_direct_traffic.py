@@ -149,7 +149,21 @@ def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: D
 
 
 @pytest.mark.exhaustive
-def test_a_fabric_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Cluster) -> None:
+def test_a_capture_says_that_the_fast_path_is_late(pair: Cluster, tmp_path: Path) -> None:
+    grows("direct")
+    fast_path = existing(NAME).fabric_process
+    assert send_signal(fast_path, signal.SIGSTOP)
+    try:
+        done = shoal("capture", "all", "-w", str(tmp_path / "late.pcapng"), "--for", "5s", "--name", NAME)
+    finally:
+        assert send_signal(fast_path, signal.SIGCONT)
+    assert done.returncode == 1
+    assert "the kernel still forwards packets past this capture" in done.stderr
+    grows("direct")
+
+
+@pytest.mark.exhaustive
+def test_a_fast_path_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Cluster) -> None:
     grows("direct")
     fast_path = existing(NAME).fabric_process
     assert send_signal(fast_path, signal.SIGSTOP)  # as on a machine that is overloaded
@@ -167,7 +181,7 @@ def test_a_fabric_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Clu
 
 
 @pytest.mark.exhaustive
-def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fabric(pair: Cluster, docker_at: Docker) -> None:
+def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fast_path(pair: Cluster, docker_at: Docker) -> None:
     one = pair.nodes[0].config.socket_path
 
     def ping() -> int:

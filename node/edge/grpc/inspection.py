@@ -38,6 +38,9 @@ CAPTURE_PAUSE_S = 0.05
 """How long frames are collected before they are sent."""
 SILENT_PAUSES_MAX = 2
 """A capture without news sends a response after so many pauses, so that observers know that nothing came."""
+FAST_PATH_S = 1.0
+"""How long a capture waits for a late fast path. Its callers wait at least 2 s."""
+BYPASSED = "the kernel still forwards packets past this capture, because the machine is overloaded: try again"
 
 OVERRUN = "underlay_overrun"
 """The name of the counter for datagrams that the kernel dropped because the node read too late."""
@@ -99,6 +102,8 @@ class InspectionService:
             capture = await self._captures.begin(record_of(CaptureFilter, request))
         self._observers += 1
         try:
+            async with errors_told(context):
+                await self._wait_for_fast_path()
             await context.send_initial_metadata(())
             left_out, pauses, told_until = dict[str, int](), SILENT_PAUSES_MAX, 0.0
             faults = FaultChanges(self._faults)
@@ -116,6 +121,14 @@ class InspectionService:
         finally:
             self._observers -= 1
             capture.close()
+
+    async def _wait_for_fast_path(self) -> None:
+        """Wait until the kernel sends all frames through the switchboard. Raises Unavailable."""
+        deadline = self._clock.now() + FAST_PATH_S
+        while self._faults.is_bypassed:
+            if self._clock.now() >= deadline:
+                raise Unavailable(BYPASSED)
+            await self._clock.sleep(CAPTURE_PAUSE_S)
 
     def _check_room(self) -> None:
         if self._observers >= OBSERVERS_MAX:

@@ -180,3 +180,18 @@ async def changes(answers: Answers) -> tuple[FaultChange, ...]:
         if news:
             return news
     raise AssertionError("the node has ended the capture")
+
+
+async def test_a_capture_begins_only_when_no_frame_can_bypass_it(bench: Bench) -> None:
+    bench.faults.is_bypassed = True
+    asyncio.get_running_loop().call_later(0.1, setattr, bench.faults, "is_bypassed", False)
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()):
+        assert not bench.faults.is_bypassed
+
+
+async def test_a_capture_is_refused_if_the_fast_path_stays_late(bench: Bench) -> None:
+    bench.faults.is_bypassed = True
+    with pytest.raises(Unavailable, match="still forwards packets past this capture"):
+        async with asyncio.timeout(TIMEOUT_S), bench.client.capture(CaptureFilter()):
+            pass
+    assert bench.shown.switchboard.observers.emit is None
