@@ -14,13 +14,14 @@ import asyncio
 import contextlib
 import errno
 
-from ..interfaces import Clock, Conversation, Stream
+from ..interfaces import Clock, Conversation
 from ..model.address import parse_ipv4
+from ..stack.relay import join
 from ..stack.sandbox import Sandbox
 from ..stack.sockets import TextAddress, UdpSocket
 from ..stack.streams import TcpStream
 from ..stack.translation.flow import End, Flow
-from ..tasks import TaskScope, start_task
+from ..tasks import TaskScope
 from ..wire.ipv4 import PROTOCOL_TCP, PROTOCOL_UDP
 
 CLIENTS_MAX = 4096
@@ -108,28 +109,6 @@ def _end(address: TextAddress) -> End:
 
 def _flow(protocol: int, source: TextAddress, destination: TextAddress) -> Flow:
     return Flow(protocol, _end(source), _end(destination))
-
-
-async def join(one: Stream, other: Stream) -> None:
-    """Copy bytes both ways until both streams have ended, or one breaks."""
-    there = start_task(_carry(one, other), "relay", raises=(OSError,))
-    back = start_task(_carry(other, one), "relay", raises=(OSError,))
-    try:
-        await asyncio.gather(there, back)
-    except OSError:
-        one.abort()
-        other.abort()
-    finally:
-        there.cancel()
-        back.cancel()
-        one.close()
-        other.close()
-
-
-async def _carry(source: Stream, target: Stream) -> None:
-    while data := await source.read():
-        await target.write(data)
-    target.finish()
 
 
 class UdpProxy:

@@ -17,7 +17,7 @@ from ...stack.sandbox import Sandbox
 from ...stack.sockets import Expose
 from ...tasks import start_task
 from ..sockets.port_forwarding import TcpCallers
-from .name_sockets import KernelStream
+from ..sockets.stream import SocketStream
 
 LOOK_S = 0.5
 """Time between two looks at which ports real programs serve."""
@@ -85,14 +85,7 @@ class HostPorts:
 
     async def _connect(self, protocol: str, port: int) -> Conversation:
         kind = socket.SOCK_STREAM if protocol == "tcp" else socket.SOCK_DGRAM
-        connection = await self._open_socket(kind)
-        connection.setblocking(False)
-        try:
-            await asyncio.get_running_loop().sock_connect(connection, (LOCALHOST, port))
-        except BaseException:
-            connection.close()
-            raise
-        return KernelStream(connection)
+        return await SocketStream.connect(await self._open_socket(kind), (LOCALHOST, port))
 
     def close(self) -> None:
         """Close all ports."""

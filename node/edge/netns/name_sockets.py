@@ -9,36 +9,9 @@ from collections.abc import Awaitable, Callable
 
 from ...stack.name_sockets import PORT, ByteStream
 from ...stack.sockets import Answer, TextAddress
+from ..sockets.stream import SocketStream
 
 DATAGRAM_BYTES_MAX = 65_535
-READ_BYTES_MAX = 65_536
-
-
-class KernelStream:
-    """A TCP connection. See ByteStream."""
-
-    def __init__(self, connection: socket.socket) -> None:
-        connection.setblocking(False)
-        self._connection = connection
-
-    async def read(self, bytes_max: int = READ_BYTES_MAX) -> bytes:
-        """See ByteStream."""
-        return await asyncio.get_running_loop().sock_recv(self._connection, bytes_max)
-
-    async def write(self, data: bytes) -> None:
-        """See ByteStream."""
-        await asyncio.get_running_loop().sock_sendall(self._connection, data)
-
-    def finish(self) -> None:
-        """Close the sending side."""
-        with contextlib.suppress(OSError):  # the other side has closed it, or it carries datagrams
-            self._connection.shutdown(socket.SHUT_WR)
-
-    def close(self) -> None:
-        """See ByteStream."""
-        self._connection.close()
-
-    abort = close
 
 
 class KernelNameSockets:
@@ -85,7 +58,7 @@ class KernelNameSockets:
         if self._listener is None:
             raise ConnectionAbortedError("the sandbox is closed")
         connection, _ = await asyncio.get_running_loop().sock_accept(self._listener)
-        return KernelStream(connection)
+        return SocketStream(connection)
 
     async def ask(self, server: str, query: bytes) -> bytes:
         """See NameSockets."""
@@ -101,14 +74,7 @@ class KernelNameSockets:
 
     async def connect(self, server: str) -> ByteStream:
         """See NameSockets."""
-        connection = await self._open_socket(socket.SOCK_STREAM)
-        connection.setblocking(False)
-        try:
-            await asyncio.get_running_loop().sock_connect(connection, (server, PORT))
-        except BaseException:
-            connection.close()
-            raise
-        return KernelStream(connection)
+        return await SocketStream.connect(await self._open_socket(socket.SOCK_STREAM), (server, PORT))
 
     def close(self) -> None:
         """Close the sockets."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import errno
 import ipaddress
 import re
@@ -11,7 +10,8 @@ import socket
 import struct
 from pathlib import Path
 
-READ_BYTES_MAX = 65_536
+from .stream import READ_BYTES_MAX, SocketStream
+
 NAME_SERVER_PORT = 53
 _KINDS = {
     "tcp": (socket.SOCK_STREAM, 0),
@@ -65,16 +65,16 @@ def _route_type(family: int, address: str) -> int:
 class RealInternet:
     """See Internet."""
 
-    async def connect(self, protocol: str, address: str, port: int) -> RealStream:
+    async def connect(self, protocol: str, address: str, port: int) -> SocketStream:
         """See Internet."""
         check_foreign(address)
         return await _open(protocol, address, port)
 
-    async def connect_to_machine(self, protocol: str, port: int) -> RealStream:
+    async def connect_to_machine(self, protocol: str, port: int) -> SocketStream:
         """See Internet."""
         return await _open(protocol, "127.0.0.1", port)
 
-    async def connect_to_name_server(self, protocol: str) -> RealStream:
+    async def connect_to_name_server(self, protocol: str) -> SocketStream:
         """See Internet. A laptop has another in each network, so the file is read each time."""
         return await _open(protocol, _name_server(), NAME_SERVER_PORT)
 
@@ -85,7 +85,7 @@ def _name_server() -> str:
     return found[1].decode() if found else "127.0.0.1"
 
 
-async def _open(protocol: str, address: str, port: int) -> RealStream:
+async def _open(protocol: str, address: str, port: int) -> SocketStream:
     try:
         opened = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, *_KINDS[protocol])
     except PermissionError:
@@ -101,38 +101,4 @@ async def _open(protocol: str, address: str, port: int) -> RealStream:
     except BaseException:
         opened.close()
         raise
-    return RealStream(opened)
-
-
-class RealStream:
-    """A connected socket. See Stream (node/interfaces.py)."""
-
-    def __init__(self, opened: socket.socket) -> None:
-        self._socket = opened
-        self._loop = asyncio.get_running_loop()
-
-    async def read(self) -> bytes:
-        """See Conversation."""
-        await asyncio.sleep(0)  # a fast download must leave time to the rest of the node
-        return await self._loop.sock_recv(self._socket, READ_BYTES_MAX)
-
-    async def write(self, data: bytes) -> None:
-        """See Conversation."""
-        await self._loop.sock_sendall(self._socket, data)
-
-    def finish(self) -> None:
-        """See Conversation."""
-        self._socket.shutdown(socket.SHUT_WR)
-
-    def abort(self) -> None:
-        """See Stream."""
-        with contextlib.suppress(OSError):
-            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        self.close()
-
-    def close(self) -> None:
-        """See Conversation."""
-        if self._socket.fileno() >= 0:  # the next socket may get this number at once
-            self._loop.remove_reader(self._socket)
-            self._loop.remove_writer(self._socket)
-            self._socket.close()
+    return SocketStream(opened)

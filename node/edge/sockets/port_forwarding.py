@@ -1,7 +1,6 @@
 """Forwards connections and datagrams of real programs to programs inside the simulation.
 
-TCP: one connection per client   real reader  --> Conversation.write
-                                 real writer  <-- Conversation.read
+TCP: one connection per client, relayed to a conversation of its own
 UDP: one socket for all clients, and one conversation for each client
 """
 
@@ -11,13 +10,14 @@ import asyncio
 import contextlib
 import errno
 import socket
-import struct
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 
 from ...interfaces import Conversation
+from ...stack.relay import relay
 from ...stack.sockets import TextAddress
 from ...tasks import start_task
+from .stream import SocketStream
 
 CLIENTS_MAX = 4096
 """Clients that one port serves at the same time."""
@@ -70,36 +70,25 @@ class TcpCallers:
                 loop.remove_reader(listening)
                 loop.call_later(AGAIN_S, self._listen, listening)
                 return
-            connection.setblocking(False)
             if len(self._clients) >= CLIENTS_MAX:
-                _reset(connection)
-                connection.close()
+                SocketStream(connection).abort()
                 continue
             task = start_task(self._serve(connection), "TCP relay")
             self._clients[task] = None
             task.add_done_callback(lambda done: self._clients.pop(done, None))
 
     async def _serve(self, connection: socket.socket) -> None:
-        called = connection.getsockname()[:2]
+        client = SocketStream(connection)
         try:
-            reader, writer = await asyncio.open_connection(sock=connection, limit=BYTES_MAX)
-        except OSError:  # the client is gone already
-            connection.close()
-            return
-        inside: Conversation | None = None
-        try:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             async with self._handshakes:
-                inside = await self._connect(called)
-            async with asyncio.TaskGroup() as both:  # if one direction breaks off, the other one ends, too
-                both.create_task(_carry_in(reader, inside))
-                both.create_task(_carry_out(inside, writer))
-        except* (OSError, asyncio.CancelledError):
-            _reset(writer.get_extra_info("socket"))
-            writer.transport.abort()
+                inside = await self._connect(connection.getsockname()[:2])
+            with contextlib.closing(inside):
+                await relay(client, inside)
+        except (OSError, asyncio.CancelledError):
+            client.abort()
         finally:
-            if inside is not None:
-                inside.close()
-            writer.close()
+            client.close()
 
     def close(self, *, ends_all: bool) -> None:
         """Accept no more connections; with ``ends_all``, end the open ones too."""
@@ -109,27 +98,6 @@ class TcpCallers:
         self._sockets.clear()
         for task in list(self._clients) if ends_all else ():
             task.cancel()
-
-
-def _reset(connection: Any) -> None:
-    """Make a connection send a reset (RST) to the other side when it closes."""
-    with contextlib.suppress(OSError):
-        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-
-
-async def _carry_in(reader: asyncio.StreamReader, inside: Conversation) -> None:
-    while data := await reader.read(BYTES_MAX):
-        await inside.write(data)
-    inside.finish()
-
-
-async def _carry_out(inside: Conversation, writer: asyncio.StreamWriter) -> None:
-    while data := await inside.read():
-        writer.write(data)
-        await writer.drain()
-    if writer.can_write_eof():
-        with contextlib.suppress(OSError):
-            writer.write_eof()
 
 
 Client = tuple[socket.socket, Any]

@@ -11,9 +11,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from shoal.node.edge.netns.name_sockets import KernelStream
 from shoal.node.edge.sockets import host_ports
 from shoal.node.edge.sockets.host_ports import RealOutside
+from shoal.node.edge.sockets.stream import SocketStream
 from shoal.node.interfaces import HostPort
 from tests.support.addresses import free_port, some_address
 from tests.support.waiting import TIMEOUT_S, until
@@ -84,10 +84,10 @@ async def test_a_client_that_breaks_off_leaves_nobody_waiting() -> None:
     """Not even who opens the next file, which gets the number of the connection's socket."""
     others: list[socket.socket] = []
 
-    async def connect_to_a_program() -> KernelStream:
+    async def connect_to_a_program() -> SocketStream:
         ours, other = socket.socketpair()
         others.append(other)
-        return KernelStream(ours)
+        return SocketStream(ours)
 
     own = some_address()
     port = free_port(own, socket.SOCK_STREAM)

@@ -1,0 +1,38 @@
+"""Relays bytes between two connections, simulated or real, with half-close and back pressure."""
+
+from __future__ import annotations
+
+import asyncio
+
+from ..interfaces import Conversation, Stream
+from ..tasks import start_task
+
+
+async def copy(source: Conversation, target: Conversation) -> None:
+    """Copy bytes one way, and pass the end of the input on. Raises OSError."""
+    while data := await source.read():
+        await target.write(data)
+    target.finish()
+
+
+async def relay(one: Conversation, other: Conversation) -> None:
+    """Copy both ways until both inputs have ended. Raises the first OSError; closes nothing."""
+    there = start_task(copy(one, other), "relay", raises=(OSError,))
+    back = start_task(copy(other, one), "relay", raises=(OSError,))
+    try:
+        await asyncio.gather(there, back)
+    finally:
+        there.cancel()
+        back.cancel()
+
+
+async def join(one: Stream, other: Stream) -> None:
+    """Relay, and then close both streams. If one fails, both are reset."""
+    try:
+        await relay(one, other)
+    except OSError:
+        one.abort()
+        other.abort()
+    finally:
+        one.close()
+        other.close()
