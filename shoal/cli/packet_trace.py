@@ -30,7 +30,7 @@ from shoal.node.wire import arp, ethernet, show
 from shoal.node.wire.malformed import Malformed
 from shoal.scenario.fault_text import describe
 
-TOLD_S = 10.0
+REPORT_TIMEOUT_S = 10.0
 """How long to wait after the ping until all nodes have sent what they saw."""
 CONNECT_S = 3.0
 TOOLS_IMAGE = "nicolaka/netshoot"
@@ -169,7 +169,7 @@ class Steps:
                     self._left_out.add(node)
                 self._updated.set()
 
-    async def told(self, moments: Mapping[str, float]) -> tuple[str, ...]:
+    async def wait_for(self, moments: Mapping[str, float]) -> tuple[str, ...]:
         """Wait until each node has reported all that it saw before this moment of its clock.
 
         Return the nodes that did not do so in time, or that left packets out.
@@ -179,7 +179,7 @@ class Steps:
             return {node for node, moment in moments.items() if self._reported_until.get(node, 0.0) < moment}
 
         with suppress(TimeoutError):
-            async with asyncio.timeout(TOLD_S):
+            async with asyncio.timeout(REPORT_TIMEOUT_S):
                 while silent():
                     self._updated.clear()
                     await self._updated.wait()
@@ -202,7 +202,7 @@ async def _watch(cluster: Cluster, node: str, probe: Probe) -> Walk:
         before = await _faults(clients)
         code, output = await asyncio.to_thread(probe.engine.execute, probe.tools, list(probe.command))
         after = await _faults(clients)
-        missed = await steps.told({name: (await client.status()).now for name, client in clients.items()})
+        missed = await steps.wait_for({name: (await client.status()).now for name, client in clients.items()})
         tables = {name: await client.tables() for name, client in clients.items()}
         for reader in readers:
             reader.cancel()

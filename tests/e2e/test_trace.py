@@ -110,13 +110,13 @@ async def test_a_trace_waits_for_busy_nodes_and_says_who_has_not_told_all(
         for moment in moments:
             yield Caught(told_until=moment), ()
 
-    monkeypatch.setattr("shoal.cli.packet_trace.TOLD_S", 0.05)
+    monkeypatch.setattr("shoal.cli.packet_trace.REPORT_TIMEOUT_S", 0.05)
     steps = Steps()
     await steps.read("node-1", answers(1.0, 1.1, 1.2, 1.3))
-    assert await steps.told({"node-1": 1.3}) == ()
-    assert await steps.told({"node-1": 1.4, "node-2": 9.0}) == ("node-1", "node-2")
+    assert await steps.wait_for({"node-1": 1.3}) == ()
+    assert await steps.wait_for({"node-1": 1.4, "node-2": 9.0}) == ("node-1", "node-2")
     reading = asyncio.ensure_future(steps.read("node-1", answers(1.5)))
-    assert await steps.told({"node-1": 1.4}) == ()
+    assert await steps.wait_for({"node-1": 1.4}) == ()
     await reading
     told = story(Walk(steps=(), answered=True, places=("probe",), missed=("node-2",)))
     assert told == [
