@@ -181,7 +181,9 @@ def test_a_fast_path_that_answers_late_blocks_no_node_and_is_not_given_up(pair: 
 
 
 @pytest.mark.exhaustive
-def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fast_path(pair: Cluster, docker_at: Docker) -> None:
+def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fast_path(
+    pair: Cluster, docker_at: Docker
+) -> None:
     one = pair.nodes[0].config.socket_path
 
     def ping() -> int:
