@@ -33,7 +33,7 @@ from .routes.shared_files import SharedFileRoutes
 from .routes.system import SystemRoutes
 from .routes.transfers import TransferRoutes
 from .routes.volumes import VolumeRoutes
-from .showing import Showing
+from .showing import ContainerInspector
 
 ENGINE_HEADERS: Mapping[str, str] = {
     "Api-Version": dotted(API_VERSION),
@@ -62,11 +62,11 @@ class App:
     """Answers requests of the Engine API."""
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
-        showing = Showing(backend, clock)
+        inspector = ContainerInspector(backend, clock)
         subjects = (
-            SystemRoutes(backend, showing, clock),
+            SystemRoutes(backend, inspector, clock),
             NetworkRoutes(backend, clock),
-            ContainerRoutes(backend, showing, clock),
+            ContainerRoutes(backend, inspector, clock),
             ProgramRoutes(backend, clock),
             ExecRoutes(backend),
             FileRoutes(backend),
@@ -109,8 +109,8 @@ class App:
         found = self._router.find(request)
         if found is None:
             return json_response({"message": "page not found"}, 404)
-        chosen, places = found
-        return await chosen.handler(request, *places)
+        chosen, path_arguments = found
+        return await chosen.handler(request, *path_arguments)
 
 
 def _without_version(request: Request) -> Request:

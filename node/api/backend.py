@@ -32,7 +32,7 @@ from ..swarm.swarm import Swarm
 Item = TypeVar("Item", covariant=True)
 
 
-class Flow(Protocol[Item]):
+class ItemStream(Protocol[Item]):
     """Delivers items one by one, until it ends.
 
     It collects items from the moment when it is returned, not from the first read. The receiver always
@@ -45,7 +45,7 @@ class Flow(Protocol[Item]):
         """End the flow. A second call has no effect."""
 
 
-class Terminal(Flow[Output], Protocol):
+class Terminal(ItemStream[Output], Protocol):
     """Connects a user to a program's input and output. It ends when the program has ended and all its
     output was read, or when the container that it waits for fails to start."""
 

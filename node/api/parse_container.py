@@ -20,7 +20,11 @@ from .shapes import CONFIG, HOST_CONFIG, Shape, kept
 RESTART_POLICIES = ("no", "always", "on-failure", "unless-stopped")
 PORTS_MAX = SIZE_MAX = 65_535
 
-MEANT: tuple[tuple[str, Any], ...] = (("MemorySwap", -1), ("MaskedPaths", []), ("ReadonlyPaths", []))
+KEPT_WHEN_EMPTY: tuple[tuple[str, Any], ...] = (
+    ("MemorySwap", -1),
+    ("MaskedPaths", []),
+    ("ReadonlyPaths", []),
+)
 """Fields of HostConfig in which an empty value is a wish."""
 PROTOCOLS = ("tcp", "udp", "sctp")
 
@@ -70,7 +74,7 @@ def container_spec(body: Fields) -> ContainerSpec:
 def _kept(fields: Fields, shape: Shape) -> dict[str, Any]:
     """Return the fields that are kept for `inspect`, without values that mean "not set"."""
     given = kept(fields, shape).items()
-    return {key: value for key, value in given if value not in UNSET or (key, value) in MEANT}
+    return {key: value for key, value in given if value not in UNSET or (key, value) in KEPT_WHEN_EMPTY}
 
 
 def _entrypoint(body: Fields) -> tuple[str, ...] | None:
@@ -147,13 +151,13 @@ def _port_bindings(host: Fields) -> dict[str, tuple[tuple[str, str], ...]]:
     bindings: dict[str, tuple[tuple[str, str], ...]] = {}
     wanted = Fields(host.raw("PortBindings"), "PortBindings")
     for port in host.raw("PortBindings"):
-        places = [(place.text("HostIp"), place.text("HostPort")) for place in wanted.objects(port)]
-        for address, host_port in places:
+        addresses = [(binding.text("HostIp"), binding.text("HostPort")) for binding in wanted.objects(port)]
+        for address, host_port in addresses:
             if address:
                 _check_host_address(address)
             if host_port:
                 _check_ports(host_port)
-        bindings[_port(port)] = tuple(places) or (("", ""),)
+        bindings[_port(port)] = tuple(addresses) or (("", ""),)
     return bindings
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from ..errors import Failed, InvalidParameter
 from ..model.event import EngineEvent
-from ..model.facts import NodeSeen
+from ..model.facts import NodeDetails
 from ..model.mount import VOLUME_DRIVER, VolumeRecord
 from ..model.network import NetworkRecord
 from . import filters as by
@@ -107,7 +107,7 @@ def _of_image(happened: EngineEvent, filters: Filters) -> bool:
     return by.exactly(filters, "image", *names, *(name.partition(":")[0] for name in names))
 
 
-def nodes(found: Sequence[NodeSeen], filters: Filters) -> list[NodeSeen]:
+def nodes(found: Sequence[NodeDetails], filters: Filters) -> list[NodeDetails]:
     """Select nodes. Raises Failed for an unknown role or membership, as the engine does."""
     for name, allowed in (("role", ("worker", "manager")), ("membership", ("pending", "accepted"))):
         for value in filters.get(name, ()):

@@ -11,7 +11,7 @@ from ..errors import Failed, InvalidParameter, NotFound
 from ..model import times
 from ..model.container import ContainerRecord, Status
 from . import filters as by
-from .docker_json.containers import Shown, ports_in_list
+from .docker_json.containers import ContainerDetails, ports_in_list
 from .filters import Filters
 
 CONTAINER_FILTERS = (
@@ -38,7 +38,7 @@ _PORTS = re.compile(r"(\d{1,5})(?:-(\d{1,5}))?(?:/(tcp|udp|sctp))?")
 
 
 @dataclass(frozen=True, slots=True)
-class Listing:
+class ListOptions:
     """Holds the parameters of GET /containers/json."""
 
     filters: Filters
@@ -51,19 +51,21 @@ ImageId = Callable[[str], str]
 """Returns the id of the image that a reference names; empty if there is none."""
 
 
-def containers(found: Sequence[Shown], listing: Listing, image_id: ImageId) -> list[Shown]:
+def containers(
+    found: Sequence[ContainerDetails], listing: ListOptions, image_id: ImageId
+) -> list[ContainerDetails]:
     """Select containers. ``found`` holds all of them, the newest first. Raises NodeError."""
-    wishes = _Wishes.of(listing.filters, image_id)
-    chosen: list[Shown] = []
+    parsed = _ParsedFilters.of(listing.filters, image_id)
+    chosen: list[ContainerDetails] = []
     for shown in _between(found, listing.filters):
         if 0 < listing.limit <= len(chosen):
             break
-        if _wanted(shown, listing, wishes):
+        if _wanted(shown, listing, parsed):
             chosen.append(shown)
     return chosen
 
 
-def _between(found: Sequence[Shown], filters: Filters) -> Iterator[Shown]:
+def _between(found: Sequence[ContainerDetails], filters: Filters) -> Iterator[ContainerDetails]:
     """Yield the containers that are older than the one in `before` and newer than the one in `since`."""
     everything = [shown.container for shown in found]
     before = [_one(everything, term).id for term in filters.get("before", ())][-1:]
@@ -90,7 +92,7 @@ def _one(found: Sequence[ContainerRecord], term: str) -> ContainerRecord:
 
 
 @dataclass(frozen=True, slots=True)
-class _Wishes:
+class _ParsedFilters:
     """Holds the parsed values of filters."""
 
     exit_codes: tuple[int, ...]
@@ -100,7 +102,7 @@ class _Wishes:
     is_task: bool | None
 
     @classmethod
-    def of(cls, filters: Filters, image_id: ImageId) -> _Wishes:
+    def of(cls, filters: Filters, image_id: ImageId) -> _ParsedFilters:
         for value in filters.get("status", ()):
             if value not in STATES:
                 raise InvalidParameter(
@@ -144,7 +146,7 @@ def _ports(value: str, name: str) -> Iterator[str]:
         yield f"{number}/{match[3] or 'tcp'}"
 
 
-def _wanted(shown: Shown, listing: Listing, wishes: _Wishes) -> bool:
+def _wanted(shown: ContainerDetails, listing: ListOptions, parsed: _ParsedFilters) -> bool:
     container, filters = shown.container, listing.filters
     state = container.state
     if not (shown.running or listing.all or listing.limit > 0 or "status" in filters):
@@ -153,28 +155,28 @@ def _wanted(shown: Shown, listing: Listing, wishes: _Wishes) -> bool:
     return (
         by.matches(filters, "name", container.name, f"/{container.name}")
         and by.begins(filters, "id", container.id)
-        and wishes.is_task in (None, False)
+        and parsed.is_task in (None, False)
         and by.labelled(filters, container.spec.labels)
         and by.exactly(filters, "isolation", "default", "")
-        and (not wishes.exit_codes or (has_exited and state.exit_code in wishes.exit_codes))
+        and (not parsed.exit_codes or (has_exited and state.exit_code in parsed.exit_codes))
         and by.exactly(filters, "status", state.status)
         and by.exactly(filters, "health", shown.health.status if shown.health else "none")
         and _has_mount(container, filters)
-        and (wishes.images is None or container.image_id in wishes.images)
+        and (parsed.images is None or container.image_id in parsed.images)
         and _in_network(shown, filters)
-        and _has_port(shown, wishes)
+        and _has_port(shown, parsed)
     )
 
 
 def _has_mount(container: ContainerRecord, filters: Filters) -> bool:
     """Match the `volume` filter with names of volumes, paths of binds, and destinations."""
-    places = {mount.name or mount.source for mount in container.mounts}
-    places |= {mount.destination for mount in container.mounts}
+    paths = {mount.name or mount.source for mount in container.mounts}
+    paths |= {mount.destination for mount in container.mounts}
     wanted = filters.get("volume", ())
-    return not wanted or not places.isdisjoint(wanted)
+    return not wanted or not paths.isdisjoint(wanted)
 
 
-def _in_network(shown: Shown, filters: Filters) -> bool:
+def _in_network(shown: ContainerDetails, filters: Filters) -> bool:
     """Match the `network` filter with the names of networks and the beginnings of their ids."""
     names = tuple(shown.container.networks)
     ids = tuple(shown.network_id(name) for name in names)
@@ -184,10 +186,10 @@ def _in_network(shown: Shown, filters: Filters) -> bool:
     )
 
 
-def _has_port(shown: Shown, wishes: _Wishes) -> bool:
-    if not wishes.published and not wishes.exposed:
+def _has_port(shown: ContainerDetails, parsed: _ParsedFilters) -> bool:
+    if not parsed.published and not parsed.exposed:
         return True
     ports = ports_in_list(shown)
     exposed = {f"{port['PrivatePort']}/{port['Type']}" for port in ports}
     published = {f"{port['PublicPort']}/{port['Type']}" for port in ports if "PublicPort" in port}
-    return not exposed.isdisjoint(wishes.exposed) or not published.isdisjoint(wishes.published)
+    return not exposed.isdisjoint(parsed.exposed) or not published.isdisjoint(parsed.published)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from ..errors import Failed
 from ..model.service import TASK_STATES, ServiceRecord
 from ..services.shared_files import SharedFile
-from ..services.task_list import TaskSeen
+from ..services.task_list import TaskDetails
 from . import filters as by
 from .filters import Filters
 
@@ -53,7 +53,7 @@ Identify = Callable[[str], str]
 """Returns the id of what a client names by id or name. Raises NotFound."""
 
 
-def tasks(found: Sequence[TaskSeen], filters: Filters, node: Identify) -> list[TaskSeen]:
+def tasks(found: Sequence[TaskDetails], filters: Filters, node: Identify) -> list[TaskDetails]:
     """Select tasks; ``found`` are those of the services that the client names.
 
     Their labels are those of their service. Raises Failed, NotFound.

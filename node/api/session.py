@@ -65,7 +65,7 @@ class DetachKeys:
 
 
 @dataclass(frozen=True, slots=True)
-class Manner:
+class SessionOptions:
     """Holds the settings of one conversation."""
 
     tty: bool
@@ -78,41 +78,45 @@ class Manner:
     """Whether a header names the stream of each piece of output; never on a terminal."""
 
 
-async def converse(connection: Connection, terminal: Terminal, manner: Manner) -> None:
+async def run_session(connection: Connection, terminal: Terminal, options: SessionOptions) -> None:
     """Pass input and output on until the conversation ends. It does not close the terminal."""
-    speaking = start_task(_speak(connection, terminal, manner), "output", raises=(OSError, NodeError))
-    listening = start_task(_listen(connection, terminal, manner), "input", raises=(OSError, NodeError))
+    output_task = start_task(
+        _copy_output(connection, terminal, options), "output", raises=(OSError, NodeError)
+    )
+    input_task = start_task(_copy_input(connection, terminal, options), "input", raises=(OSError, NodeError))
     try:
-        await asyncio.wait((speaking, listening), return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait((output_task, input_task), return_when=asyncio.FIRST_COMPLETED)
     finally:
-        listening.cancel()
-        speaking.cancel()
-        ended = await asyncio.gather(speaking, listening, return_exceptions=True)
+        input_task.cancel()
+        output_task.cancel()
+        ended = await asyncio.gather(output_task, input_task, return_exceptions=True)
     for outcome in ended:
         if isinstance(outcome, Exception) and not isinstance(outcome, ConnectionError):
             raise outcome
 
 
-async def _speak(connection: Connection, terminal: Terminal, manner: Manner) -> None:
+async def _copy_output(connection: Connection, terminal: Terminal, options: SessionOptions) -> None:
     """Send the program's output to the user, until it ends."""
     async for output in terminal:
-        if manner.tty:
+        if options.tty:
             await connection.write(output.data)
-        elif output.stream in manner.streams:
-            await connection.write(framed(output) if manner.framed else output.data)
+        elif output.stream in options.streams:
+            await connection.write(framed(output) if options.framed else output.data)
 
 
-async def _listen(connection: Connection, terminal: Terminal, manner: Manner) -> None:
+async def _copy_input(connection: Connection, terminal: Terminal, options: SessionOptions) -> None:
     """Send the user's input to the program, until the user detaches or disconnects."""
-    keys = DetachKeys(manner.detach_keys)
+    keys = DetachKeys(options.detach_keys)
     while data := await connection.read():
         detached = False
-        if manner.tty:
+        if options.tty:
             data, detached = keys.watch(data)
-        if manner.stdin and data:
+        if options.stdin and data:
             await terminal.write(data)
         if detached:
             return
-    if manner.stdin and not manner.tty:  # a terminal's user only detaches (moby: container/stream/attach.go)
+    if (
+        options.stdin and not options.tty
+    ):  # a terminal's user only detaches (moby: container/stream/attach.go)
         terminal.close_stdin()
     await connection.gone()

@@ -118,10 +118,12 @@ RESOURCES: Shape = {
 def _port_bindings(fields: Fields, key: str) -> dict[str, Any]:
     """Read the host addresses and ports of each container port."""
     ports = Fields(fields.raw(key), key)
-    return {port: [kept(place, _PLACE) for place in ports.objects(port)] for port in fields.raw(key)}
+    return {
+        port: [kept(binding, _PORT_BINDING) for binding in ports.objects(port)] for port in fields.raw(key)
+    }
 
 
-_PLACE: Shape = {"HostIp": TEXT, "HostPort": TEXT}
+_PORT_BINDING: Shape = {"HostIp": TEXT, "HostPort": TEXT}
 
 HOST_CONFIG: Shape = {
     **RESOURCES,

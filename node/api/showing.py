@@ -14,28 +14,28 @@ from ..model.network import NetworkRecord
 from ..runtime.catalogue import size_of
 from .backend import Backend
 from .docker_json import containers as container_json
-from .docker_json.containers import Shown
+from .docker_json.containers import ContainerDetails
 
 
-class Showing:
+class ContainerInspector:
     """Collects the data that the JSON of a container shows from the parts of the node."""
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
         self._backend = backend
         self._clock = clock
 
-    def all(self) -> list[Shown]:
+    def all(self) -> list[ContainerDetails]:
         """Return the data of every container, the newest first."""
         containers = self._backend.containers.list()
         names = names_by_target(containers)
         return [self.of(container, names.get(container.id, ())) for container in containers]
 
-    def of(self, container: ContainerRecord, linked_names: Sequence[str] = ()) -> Shown:
+    def of(self, container: ContainerRecord, linked_names: Sequence[str] = ()) -> ContainerDetails:
         """Return the data of one container. ``linked_names`` are its names in links of other containers."""
         endpoints = self._backend.containers.endpoints(container)
         networks = [self._network(name) for name in endpoints]
         image = self._backend.images.get(container.image_id)
-        return Shown(
+        return ContainerDetails(
             container=container,
             linked_names=linked_names,
             endpoints=endpoints,
@@ -50,7 +50,7 @@ class Showing:
             ),
         )
 
-    async def with_size(self, shown: Shown) -> Shown:
+    async def with_size(self, shown: ContainerDetails) -> ContainerDetails:
         """Add how many bytes the container's programs have written."""
         size = await self._backend.programs.files(shown.container.id).size()
         return replace(shown, written_bytes=size)

@@ -35,8 +35,8 @@ from . import settings
 from .copying import copy_work, is_ignored
 from .dockerfile import Instruction, Mistake, parse
 from .running import Runner, mounts_of
-from .stages import declared, placed, stages_of
-from .step import Step, Work
+from .stages import declared, stages_of, with_position
+from .step import StepContext, Work
 
 PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "NO_PROXY", "ALL_PROXY")
 """Commands get these build arguments without an ARG, also in small letters."""
@@ -97,17 +97,17 @@ class Build:
             word.partition("=")[0] for one in self._instructions if one.verb == "ARG" for word in one.words
         }
         if unused := [name for name in options.arguments if name not in used and name.upper() not in PROXIES]:
-            await self._say(f"[Warning] One or more build-args [{' '.join(unused)}] were not consumed")
+            await self._log(f"[Warning] One or more build-args [{' '.join(unused)}] were not consumed")
         if not options.labels:
             return image
         return _configured(image, labels={**image.config.labels, **dict(sorted(options.labels.items()))})
 
-    async def _say(self, line: str) -> None:
+    async def _log(self, line: str) -> None:
         await self._runner.tell({"stream": f"{line}\n"})
 
     async def _announce(self, instruction: Instruction) -> None:
         every = self._instructions
-        await self._say(f"Step {every.index(instruction) + 1}/{len(every)} : {instruction.text}")
+        await self._log(f"Step {every.index(instruction) + 1}/{len(every)} : {instruction.text}")
 
     def _earlier(self, number: int, name: str) -> int | None:
         """The stage that a name means in the stage of this number; None for an image."""
@@ -124,10 +124,10 @@ class Build:
             if (earlier := self._earlier(number, name)) is not None:
                 await self._stage(earlier)  # now, so that the steps of a stage stand together
         await self._announce(stage.first)
-        with placed(stage.first):
+        with with_position(stage.first):
             image = await self._image(number, stage.base, stage.platform)
             triggers = [settings.trigger(text) for text in image.config.on_build]
-        await self._say(f" ---> {short_digest(image.id)}")
+        await self._log(f" ---> {short_digest(image.id)}")
         if triggers:
             image = _configured(image, on_build=())
         if "PATH" not in settings.variables_of(image.config) and not image.files.base:
@@ -138,13 +138,13 @@ class Build:
         has_command = False
         for at, instruction in enumerate((*triggers, *stage.instructions)):
             is_trigger = at < len(triggers)
-            await (self._say(f"ONBUILD {instruction.text}") if is_trigger else self._announce(instruction))
+            await (self._log(f"ONBUILD {instruction.text}") if is_trigger else self._announce(instruction))
             has_command |= instruction.verb == "CMD"
             if instruction.verb == "ENTRYPOINT" and not has_command:
                 image = _configured(image, command=())  # those were arguments for another program
             source = partial(self._source_of_trigger if is_trigger else self._source, number)
-            step = Step(instruction, image, arguments, self._files, source)
-            with placed(stage.first if is_trigger else instruction):
+            step = StepContext(instruction, image, arguments, self._files, source)
+            with with_position(stage.first if is_trigger else instruction):
                 if instruction.verb == "ARG":
                     arguments |= declared(instruction, step.variables, self._options.arguments, self._outer)
                 else:
@@ -194,7 +194,7 @@ class Build:
         self._runner.lease.hold(image)
         return image
 
-    async def _step(self, step: Step) -> ImageRecord:
+    async def _step(self, step: StepContext) -> ImageRecord:
         instruction, image = step.instruction, step.image
         work, config, author = Work(), image.config, image.description.author
         if instruction.verb == "RUN":
@@ -211,13 +211,13 @@ class Build:
             work = Work(owner, lambda: self._files.copy(image.files, (), folder, owner, None))
         key = digest_of(repr((image.id, replace(instruction, lines=()), config, work.inputs)).encode())
         if self._uses_cache and (built := self._files.recall(key)):
-            await self._say(" ---> Using cache")
+            await self._log(" ---> Using cache")
         else:
             built = BuiltStep(layer=await work.make() if work.make else None, created=self._now())
             self._files.remember(key, built)
         entry = HistoryEntry(created=built.created, created_by=instruction.text[:HISTORY_CHARACTERS_MAX])
         image = derived(image, entry, built.layer, config=config, author=author)
-        await self._say(f" ---> {short_digest(image.id)}")
+        await self._log(f" ---> {short_digest(image.id)}")
         return image
 
 
@@ -237,7 +237,7 @@ def _take_dockerfile(files: BuildFiles, context: Folder, path: str) -> str:
 
 def _origins(instruction: Instruction) -> list[str]:
     """The stages and images from which an instruction takes files."""
-    with placed(instruction):
+    with with_position(instruction):
         options = mounts_of(instruction, str) if instruction.verb == "RUN" else [dict(instruction.flags)]
     return [one["from"] for one in options if "from" in one]
 

@@ -11,7 +11,7 @@ from ..images.content import Permissions, Selection
 from ..model.pattern import wildcard
 from .dockerfile import Instruction, Mistake
 from .settings import absolute
-from .step import Step, Work, mode_of
+from .step import StepContext, Work, mode_of
 from .words import expand
 
 _URL = re.compile(r"https?://[^/?#]*([^?#]*).*")
@@ -27,7 +27,7 @@ def paths_of(instruction: Instruction) -> Sequence[str]:
     return paths
 
 
-async def copy_work(step: Step) -> Work:
+async def copy_work(step: StepContext) -> Work:
     """Choose the files of a COPY or ADD. Raises NodeError."""
     *sources, last = paths_of(step.instruction)
     selections = [await _select(step, source) for source in sources]
@@ -48,7 +48,7 @@ def _permissions(text: str) -> Permissions:
     return mode_of(text) if text else None
 
 
-async def _select(step: Step, word: str) -> Selection:
+async def _select(step: StepContext, word: str) -> Selection:
     files, adds = step.files, step.instruction.verb == "ADD"
     for heredoc in step.instruction.heredocs:
         if heredoc.marker == word:
@@ -69,7 +69,7 @@ async def _select(step: Step, word: str) -> Selection:
     return await select(step, step.flag("from"), path, extracts=adds)
 
 
-async def select(step: Step, origin: str, path: str, *, extracts: bool = False) -> Selection:
+async def select(step: StepContext, origin: str, path: str, *, extracts: bool = False) -> Selection:
     """Choose files of a stage, of an image, or of the context (""). Raises NodeError."""
     source = await step.source(origin)
     try:

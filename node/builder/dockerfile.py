@@ -83,18 +83,18 @@ class Instruction:
         except AttributeError:
             raise Mistake("expected only texts in double quotes in this list", "[") from None
 
-    def placed(self, mistake: Mistake) -> InvalidParameter:
+    def with_position(self, error: Mistake) -> InvalidParameter:
         """Return the error for the user, with line and column."""
         number, text = self.lines[0]
         column = len(text) - len(text.lstrip())
-        for pattern in (
-            (rf"(?<!\w){re.escape(mistake.near)}", re.escape(mistake.near)) if mistake.near else ()
-        ):
-            places = [(at, found.start()) for at, line in self.lines if (found := re.search(pattern, line))]
-            if places:
-                number, column = places[0]
+        for pattern in (rf"(?<!\w){re.escape(error.near)}", re.escape(error.near)) if error.near else ():
+            positions = [
+                (at, found.start()) for at, line in self.lines if (found := re.search(pattern, line))
+            ]
+            if positions:
+                number, column = positions[0]
                 break
-        return InvalidParameter(f"Dockerfile line {number}, column {column + 1}: {mistake}")
+        return InvalidParameter(f"Dockerfile line {number}, column {column + 1}: {error}")
 
 
 def parse(text: str) -> list[Instruction]:
@@ -116,8 +116,8 @@ def parse(text: str) -> list[Instruction]:
                 )
             instruction = _split(instruction)
             instructions.append(replace(instruction, heredocs=tuple(_heredocs(instruction, numbered))))
-        except Mistake as mistake:
-            raise instruction.placed(mistake) from None
+        except Mistake as error:
+            raise instruction.with_position(error) from None
     return instructions
 
 
@@ -129,11 +129,11 @@ def _escape(lines: Sequence[str]) -> str:
             break
         name, value, where = found[1].lower(), found[2], Instruction(((number, line),), "")
         if name == "syntax" and not _SYNTAX.fullmatch(value):
-            raise where.placed(
+            raise where.with_position(
                 Mistake(f"the syntax {value} is not offered: expected docker/dockerfile", value)
             )
         if name == "escape" and value not in ("\\", "`"):
-            raise where.placed(Mistake("expected \\ or ` as the escape character", value))
+            raise where.with_position(Mistake("expected \\ or ` as the escape character", value))
         escape = value if name == "escape" else escape
     return escape
 

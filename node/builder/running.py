@@ -27,7 +27,7 @@ from ..tasks import start_task
 from .copying import select
 from .dockerfile import Instruction, Mistake
 from .settings import DEFAULT_SHELL, Expand, absolute, command_of, variables_of
-from .step import Step, Work, mode_of
+from .step import StepContext, Work, mode_of
 
 SCRIPT = "/dev/heredoc"
 MOUNT_OPTIONS = {
@@ -91,7 +91,7 @@ class Runner:
     """What the user wants for all its containers: network, limits, variables for proxies."""
     tell: Tell
 
-    async def work(self, step: Step) -> Work:
+    async def work(self, step: StepContext) -> Work:
         """Choose the files that a RUN mounts. Raises NodeError."""
         mounts = mounts_of(step.instruction, step.value_of)
         bound = {
@@ -109,7 +109,7 @@ class Runner:
 
     async def _spec(
         self,
-        step: Step,
+        step: StepContext,
         files: BuildFiles,
         mounts: Sequence[Mapping[str, str]],
         bound: Mapping[str, Selection],

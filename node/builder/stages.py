@@ -32,12 +32,12 @@ class Stage:
 
 
 @contextmanager
-def placed(instruction: Instruction) -> Iterator[None]:
+def with_position(instruction: Instruction) -> Iterator[None]:
     """Give each Mistake its line and column."""
     try:
         yield
-    except Mistake as mistake:
-        raise instruction.placed(mistake) from None
+    except Mistake as error:
+        raise instruction.with_position(error) from None
 
 
 def declared(
@@ -66,7 +66,7 @@ def stages_of(
     outer = {side + key: value for side in ("BUILD", "TARGET") for key, value in platform.items()}
     stages: list[Stage] = []
     for instruction in instructions:
-        with placed(instruction):
+        with with_position(instruction):
             if instruction.verb == "FROM":
                 stages.append(_stage(instruction, outer, stages))
             elif stages:

@@ -14,7 +14,7 @@ from .words import expand
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class StepContext:
     """An instruction, and all that it can use."""
 
     instruction: Instruction

@@ -160,10 +160,10 @@ class ContainerRecords:
                 for other in view.containers.values()
                 if any(link.target == identity for link in other.links)
             ]
-            places = [(keys.CONTAINERS + container.id, container) for container in changed]
+            entries = [(keys.CONTAINERS + container.id, container) for container in changed]
             return Transaction(
-                tuple(Compare(key, view.modified(key)) for key, _ in places),
-                tuple(Put(key, encode(container)) for key, container in places),
+                tuple(Compare(key, view.modified(key)) for key, _ in entries),
+                tuple(Put(key, encode(container)) for key, container in entries),
             )
 
         await self._cache.change(plan)

@@ -43,7 +43,7 @@ from .defaults import (
 from .instances import ContainerInstance, Instances
 from .mounts import requested_mounts
 from .resources import check_resources, updated
-from .restart_policy import ends_for_good, stop_signal
+from .restart_policy import cancels_restart_policy, stop_signal
 from .sandbox_builder import SandboxBuilder
 from .supervisor import ContainerSupervisor
 from .volumes import Volumes
@@ -80,7 +80,7 @@ class Containers:
         self._find_network = find_network
         self._clock = clock
         self._rng = rng
-        self._told: set[str] = set()
+        self._shown_notices: set[str] = set()
         """Notices that users have got: once is enough to know, and again would be a nuisance."""
 
     def list(self) -> Sequence[ContainerRecord]:
@@ -130,7 +130,7 @@ class Containers:
         new_volumes = await self._records.add(container, volumes)
         await self._volumes.make_files(new_volumes)
         self._supervisor.emit(container, "create")
-        notices = _untold(self._told, _version_notice(spec.image, image), notice)
+        notices = _new_notices(self._shown_notices, _version_notice(spec.image, image), notice)
         return container.id, [*notices, *warnings, *self._sandboxes.port_warnings(container)]
 
     async def remove(self, term: str, *, force: bool, volumes: bool = False, link: bool = False) -> None:
@@ -228,7 +228,7 @@ class Containers:
     async def kill(self, term: str, signal: int) -> None:
         """Send a signal to a container's program; after SIGKILL, wait for its end."""
         container, instance = await self._instances.find_settled(term)
-        for_good = ends_for_good(container, signal)
+        for_good = cancels_restart_policy(container, signal)
         if instance.restart is not None:
             if for_good:
                 await self._supervisor.stop_restarting(container, instance, stopped_by_user=True)
@@ -312,10 +312,10 @@ def _version_notice(reference: str, image: catalogue.Image) -> str:
     )
 
 
-def _untold(told: set[str], *notices: str) -> Sequence[str]:
+def _new_notices(shown: set[str], *notices: str) -> Sequence[str]:
     """Choose notices that nobody has got yet, and remember them."""
-    new = [notice for notice in notices if notice and notice not in told]
-    told.update(new)
+    new = [notice for notice in notices if notice and notice not in shown]
+    shown.update(new)
     return new
 
 

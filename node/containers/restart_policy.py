@@ -8,7 +8,7 @@ from ..runtime.signals import SIGKILL, number_of
 
 BACKOFF_MIN_S = 0.1
 BACKOFF_MAX_S = 60.0
-STEADY_S = 10.0
+BACKOFF_RESET_S = 10.0
 """After a run of this length the next back-off is the shortest again."""
 
 
@@ -17,7 +17,7 @@ def stop_signal(container: ContainerRecord) -> int:
     return number_of(container.spec.stop_signal or "SIGTERM")
 
 
-def ends_for_good(container: ContainerRecord, signal: int) -> bool:
+def cancels_restart_policy(container: ContainerRecord, signal: int) -> bool:
     """Whether `docker kill -s SIGNAL` also ends its restart policy: SIGKILL and its own stop signal do
     (moby: daemon/kill.go).
     """
@@ -25,7 +25,7 @@ def ends_for_good(container: ContainerRecord, signal: int) -> bool:
     return signal == SIGKILL or not own or signal == number_of(own)
 
 
-def starts_again(container: ContainerRecord, exit_code: int) -> bool:
+def should_restart(container: ContainerRecord, exit_code: int) -> bool:
     """Whether a container that has just ended is started again."""
     return not container.state.stopped_by_user and _policy_restarts(container, exit_code)
 

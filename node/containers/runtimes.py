@@ -71,8 +71,8 @@ class Runtimes:
             wanted = joined.runtime
         reason = ""
         for runtime in [self._find(wanted)] if wanted else list(self._runtimes.values()):
-            obstacle = await runtime.obstacle(image, mounts)
-            if not obstacle:
+            error = await runtime.obstacle(image, mounts)
+            if not error:
                 return runtime, f"{NO_REAL_PROGRAMS}: {reason}" if reason else runtime.notice
-            reason = reason or obstacle
+            reason = reason or error
         raise InvalidParameter(f"cannot run the image {image.name}: {reason}")

@@ -33,7 +33,7 @@ from .exit_records import ExitRecords
 from .health import HealthMonitor, health_check
 from .instances import ContainerInstance, Instances
 from .log_drivers import kept_bytes
-from .restart_policy import STEADY_S, backoff_s, starts_again
+from .restart_policy import BACKOFF_RESET_S, backoff_s, should_restart
 from .sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from .volumes import Volumes
 
@@ -192,7 +192,7 @@ class ContainerSupervisor:
         current = self._records.get(container.id)
         if current is None:
             return
-        again = starts_again(current, exit_code) and not self._shutting_down
+        again = should_restart(current, exit_code) and not self._shutting_down
         current = await self._exit_records.write(
             current,
             instance,
@@ -203,7 +203,7 @@ class ContainerSupervisor:
             restarts=current.state.restarts + again,
         )
         ran_s = times.seconds(current.state.finished) - times.seconds(current.state.started)
-        if ran_s >= STEADY_S:
+        if ran_s >= BACKOFF_RESET_S:
             instance.restarts_in_a_row = 0
         self._volumes.emit(current, "unmount")
         if out_of_memory:

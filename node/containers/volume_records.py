@@ -117,5 +117,5 @@ def only_anonymous(view: View, container: ContainerRecord) -> list[VolumeRecord]
 
 
 def _compares(view: View, volumes: Iterable[VolumeRecord]) -> tuple[Compare, ...]:
-    places = [keys.VOLUMES + volume.name for volume in volumes]
-    return tuple(Compare(key, view.modified(key)) for key in places)
+    entries = [keys.VOLUMES + volume.name for volume in volumes]
+    return tuple(Compare(key, view.modified(key)) for key in entries)

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 from ..interfaces import Channel
 from ..model.status import DropCount
-from .drops import ON_THE_WAY, Drop
+from .drops import SWITCHBOARD_DROPS, Drop
 from .observers import Observers
 
 
@@ -92,6 +92,6 @@ class Counters:
 
     def unaccounted(self) -> int:
         """Return how many frames are missing in the equation above: always 0, unless there is a bug."""
-        dropped = sum(self.dropped(name) for name in ON_THE_WAY)
+        dropped = sum(self.dropped(name) for name in SWITCHBOARD_DROPS)
         done = self.delivered + self.encapsulated + self.answered + dropped + self.held + self.passed_out
         return abs(self.transmitted + self.received + self.copies + self.passed_in - done)

@@ -64,7 +64,7 @@ class Drop(StrEnum):
     QUESTION_LOST = "question_lost"
 
 
-ON_THE_WAY: tuple[Drop, ...] = (
+SWITCHBOARD_DROPS: tuple[Drop, ...] = (
     Drop.MALFORMED_VXLAN,
     Drop.UNKNOWN_VNI,
     Drop.UNKNOWN_VLAN,

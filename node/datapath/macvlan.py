@@ -25,7 +25,7 @@ class Role(StrEnum):
     PASSTHRU = "passthru"
 
 
-def obstacle(source: Role, target: Role, *, hairpin: bool, to_all: bool = False) -> Drop | None:
+def drop_reason(source: Role, target: Role, *, hairpin: bool, to_all: bool = False) -> Drop | None:
     """Return why a frame does not get from one to another on the same host; None if it does.
 
     With ``hairpin`` the switch outside sends it back, and the kernel treats it like any other frame. But

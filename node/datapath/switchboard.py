@@ -32,7 +32,7 @@ from . import openings
 from .counters import Counters
 from .drops import Drop
 from .hop import ObservationPoint
-from .macvlan import obstacle
+from .macvlan import drop_reason
 from .segment import Port, Segment
 from .tunnels import Tunnels, untag
 from .vtep import Vtep
@@ -164,7 +164,7 @@ class Switchboard:
 
     def _cross(self, segment: Segment, port: Port, out: Port, frame: bytes, now: float) -> None:
         """Move a frame from one port of a segment to another."""
-        refusal = Drop.HAIRPIN if out is port else _refusal(segment, port, out, frame)
+        refusal = Drop.HAIRPIN if out is port else _drop_reason(segment, port, out, frame)
         if refusal is not None:
             self._drop(refusal, segment, port.name, frame, now)
         else:
@@ -188,7 +188,7 @@ class Switchboard:
 
     def _flood(self, segment: Segment, port: Port, frame: bytes, now: float) -> None:
         """Send a frame to every other port, and to every peer if the segment floods."""
-        outs = _hearers(segment, port, frame)
+        outs = _flood_ports(segment, port, frame)
         vtep = segment.vtep
         peers = list(vtep.peers) if vtep is not None and vtep.flood else []
         copies = len(outs) + len(peers)
@@ -208,11 +208,11 @@ class Switchboard:
     def _encapsulate(self, segment: Segment, vtep: Vtep, endpoint: str, frame: bytes, now: float) -> None:
         if self.observers.emit is not None:
             # Report it before it is sent: the other node may see it arrive at once.
-            place = segment.outward.get(endpoint) or segment.point("encapsulate", endpoint)
-            self.observers.hand_over(now, place, frame)
+            point = segment.outward.get(endpoint) or segment.point("encapsulate", endpoint)
+            self.observers.hand_over(now, point, frame)
         inner = vlan.insert(frame, vtep.tag) if vtep.tag else frame
         taken = self._send(segment.channel, endpoint, vtep.flow_hash(frame), vtep.header + inner)
-        self.observers.in_hand = None
+        self.observers.current = None
         if taken:
             self.counters.encapsulated += 1
         else:
@@ -243,8 +243,8 @@ class Switchboard:
         vtep = segment.vtep
         assert vtep is not None, "only segments with a tunnel are found by VNI"
         if self.observers.emit is not None:
-            place = segment.inward.get(source) or segment.point("receive", source)
-            self.observers.hand_over(now, place, frame)
+            point = segment.inward.get(source) or segment.point("receive", source)
+            self.observers.hand_over(now, point, frame)
         if vtep.peers_only and source not in vtep.peers:
             self._drop(Drop.NOT_A_PEER, segment, "", frame, now, (source, vni, channel, 0))
             return
@@ -289,7 +289,7 @@ class Switchboard:
         self.counters.delivered += 1
         port.frames_out += 1
         port.deliver(frame, now)
-        self.observers.in_hand = None
+        self.observers.current = None
 
     # -- nowhere ----------------------------------------------------------------------------------
 
@@ -299,8 +299,8 @@ class Switchboard:
         name_of_segment = segment.name if segment is not None else ""
         self.counters.count(name, name_of_segment)
         if self.observers.emit is not None:
-            place = ObservationPoint("drop", name_of_segment, port, *outer, name)
-            self.observers.dropped_here(now, place, frame)
+            point = ObservationPoint("drop", name_of_segment, port, *outer, name)
+            self.observers.dropped_here(now, point, frame)
 
 
 def pass_on(board: Switchboard, port: Port, frame: bytes, now: float, *, is_outgoing: bool) -> None:
@@ -320,25 +320,25 @@ def pass_on(board: Switchboard, port: Port, frame: bytes, now: float, *, is_outg
 
 def lose(board: Switchboard, port: Port, frame: bytes, now: float, *, is_outgoing: bool) -> None:
     """Drop a frame that ``intercept`` has taken."""
-    place, reached = (port.sends, "transmit") if is_outgoing else (port.takes, "deliver")
-    board.counters.count(Drop.CONTAINER_FAULT, place.segment)
+    point, reached = (port.sends, "transmit") if is_outgoing else (port.takes, "deliver")
+    board.counters.count(Drop.CONTAINER_FAULT, point.segment)
     if board.observers.emit is not None:
-        dropped = replace(place, stage="drop", drop=Drop.CONTAINER_FAULT, reached=reached)
+        dropped = replace(point, stage="drop", drop=Drop.CONTAINER_FAULT, reached=reached)
         board.observers.dropped_here(now, dropped, frame)
 
 
-def _hearers(segment: Segment, port: Port, frame: bytes) -> list[Port]:
+def _flood_ports(segment: Segment, port: Port, frame: bytes) -> list[Port]:
     """Return the other ports. An ARP announcement skips ports that may not get it, and counts no drop."""
     outs = [out for out in segment.bridge.ports.values() if out is not port]
     if frame[12:14] == ethernet.ARP and arp.is_announcement(frame[ETHERNET_BYTES:]):
-        return [out for out in outs if _refusal(segment, port, out, frame) is None]
+        return [out for out in outs if _drop_reason(segment, port, out, frame) is None]
     return outs
 
 
-def _refusal(segment: Segment, port: Port, out: Port, frame: bytes) -> Drop | None:
+def _drop_reason(segment: Segment, port: Port, out: Port, frame: bytes) -> Drop | None:
     """Return why a frame may not go from one port to another of the same segment; None if it may."""
     if port.isolated and out.isolated and not openings.let_through(port, out, frame):
         return Drop.PORT_ISOLATED
     if port.macvlan is None or out.macvlan is None:
         return None
-    return obstacle(port.macvlan, out.macvlan, hairpin=segment.hairpin, to_all=bool(frame[0] & 1))
+    return drop_reason(port.macvlan, out.macvlan, hairpin=segment.hairpin, to_all=bool(frame[0] & 1))

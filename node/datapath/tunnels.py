@@ -23,17 +23,17 @@ class Tunnels:
     def add(self, segment: Segment) -> None:
         """Add a segment, so that datagrams of its tunnel find it. Does nothing if it has no tunnel."""
         if segment.vtep is not None:
-            table, key = self._place(segment, segment.vtep)
+            table, key = self._slot(segment, segment.vtep)
             assert key not in table, f"segment {segment.name}: {key} is in use on this node"
             table[key] = segment
 
     def remove(self, segment: Segment) -> None:
         """Remove a segment. Does nothing if it has no tunnel."""
         if segment.vtep is not None:
-            table, key = self._place(segment, segment.vtep)
+            table, key = self._slot(segment, segment.vtep)
             del table[key]
 
-    def _place(self, segment: Segment, vtep: Vtep) -> tuple[dict[int, Segment], int]:
+    def _slot(self, segment: Segment, vtep: Vtep) -> tuple[dict[int, Segment], int]:
         by_vni = self.by_vni[segment.channel]
         if not vtep.vlan:
             return by_vni, vtep.vni

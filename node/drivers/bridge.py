@@ -217,7 +217,7 @@ def _rules(network: NetworkRecord) -> BridgeRules:
         internal=network.internal,
         masquerade=boolean(options, MASQUERADE_OPTION, default=True),
         mode=options.get(MODE_OPTION, NAT),
-        hide_as=_address(options, SOURCE_OPTION) if options.get(SOURCE_OPTION) else None,
+        snat_address=_address(options, SOURCE_OPTION) if options.get(SOURCE_OPTION) else None,
         trusted=tuple(name for name in options.get(TRUSTED_OPTION, "").split(":") if name),
     )
 

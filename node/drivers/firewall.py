@@ -19,7 +19,7 @@ from ipaddress import IPv4Address
 from ..datapath.drops import Drop
 from ..model.address import ZERO_IPV4
 from ..model.failpoint import Failpoint, PortFailpoint
-from ..stack.forward import ForwardedPacket, Refusal
+from ..stack.forward import ForwardedPacket, Rejection
 from ..stack.interface import LOOPBACK
 from ..stack.name_sockets import PORT as NAME_SERVER_PORT
 from ..stack.sandbox import Sandbox
@@ -40,7 +40,7 @@ class BridgeRules:
     internal: bool = False
     masquerade: bool = True
     mode: str = NAT
-    hide_as: bytes | None = None
+    snat_address: bytes | None = None
     """The source address of containers outside; None is the host's own address."""
     trusted: tuple[str, ...] = ()
     """Host interfaces from which containers may be reached directly."""
@@ -73,7 +73,7 @@ class Firewall:
         self.translator = Translator(self._find_published, self._is_taken)
         rules = host.stack.rules
         rules.admit = self.admit
-        rules.judge, rules.hide_as, rules.translator = self.judge, self.hide_as, self.translator
+        rules.judge, rules.snat_address, rules.translator = self.judge, self.snat_address, self.translator
 
     def add_bridge(self, interface: str, rules: BridgeRules) -> None:
         """Apply these rules to a host interface that is a bridge."""
@@ -125,7 +125,7 @@ class Firewall:
         """Undo let_through."""
         del self._direct[PROTOCOLS[protocol], serving]
 
-    def admit(self, packet: Packet, now: float) -> Refusal | None:
+    def admit(self, packet: Packet, now: float) -> Rejection | None:
         """Refuse a packet to a published port if its failpoint says so; None if the packet may come in.
 
         Without the internet, packets to it are refused, too: programs would wait long for an answer.
@@ -137,14 +137,14 @@ class Firewall:
                 self.offline(packet)  # the gateway of --host-port knows only its own name
             elif (is_question or _is_global(packet.destination)) and _is_far(self._host, packet.destination):
                 self.offline(packet)
-                return Refusal(
+                return Rejection(
                     Drop.NO_INTERNET, True, icmp.PORT_UNREACHABLE if is_question else icmp.NET_UNREACHABLE
                 )
         if packet.fragment_offset or not self.is_published(packet.protocol, (packet.destination, number)):
             return None
         passage = self._port_gate(packet.source, _is_established(packet))
         if passage.lost or passage.refused:
-            return Refusal(Drop.PORT_CLOSED, is_told=passage.refused)
+            return Rejection(Drop.PORT_CLOSED, sends_icmp=passage.refused)
         return None
 
     def _is_gateway(self, address: bytes) -> bool:
@@ -172,13 +172,13 @@ class Firewall:
             return None
         return Drop.NOT_PUBLISHED
 
-    def hide_as(self, crossing: ForwardedPacket) -> bytes | None:
+    def snat_address(self, crossing: ForwardedPacket) -> bytes | None:
         """The source address outside for a new conversation from a bridge; None if it keeps its own."""
         inside = self.bridges.get(crossing.in_interface)
         if inside is None or not inside.masquerade or inside.mode == ROUTED:
             return None
         interface = self._host.stack.interfaces[crossing.out_interface]
-        return inside.hide_as or interface.source_towards(crossing.packet.destination)
+        return inside.snat_address or interface.source_towards(crossing.packet.destination)
 
     def _serves(self, crossing: ForwardedPacket) -> bool:
         """Whether a container publishes the port that a packet goes to."""

@@ -14,27 +14,27 @@ SUBNET_SIZE_MAX = 29
 DATA_PORT_MIN, DATA_PORT_MAX = 1024, 49_151
 JOIN_PORT = 2377
 
-Place = tuple[str, int]
+Address = tuple[str, int]
 
 
-def listen_address(text: str, interfaces: Mapping[str, str]) -> Place:
+def listen_address(text: str, interfaces: Mapping[str, str]) -> Address:
     """Where a manager listens. ``interfaces``: addresses by name. Raises InvalidParameter."""
-    return _place(text or f"0.0.0.0:{JOIN_PORT}", interfaces, JOIN_PORT, LISTEN)
+    return _parse_address(text or f"0.0.0.0:{JOIN_PORT}", interfaces, JOIN_PORT, LISTEN)
 
 
-def advertised_address(text: str, own: str, port: int, interfaces: Mapping[str, str]) -> Place:
+def advertised_address(text: str, own: str, port: int, interfaces: Mapping[str, str]) -> Address:
     """Where others reach this node; by default its ``own`` address. Raises InvalidParameter."""
-    place = _place(text or own, interfaces, port, ADVERTISE)
-    if IPv4Address(place[0]).is_unspecified:
+    parsed = _parse_address(text or own, interfaces, port, ADVERTISE)
+    if IPv4Address(parsed[0]).is_unspecified:
         raise InvalidParameter(ADVERTISE)
-    return place
+    return parsed
 
 
 def check_data_path(address: str, port: int, interfaces: Mapping[str, str]) -> int:
     """Return the port of VXLAN. Raises InvalidParameter, Failed."""
     if address:
-        place = _place(address, interfaces, -1, DATA_PATH)
-        if place[1] != -1 or IPv4Address(place[0]).is_unspecified:
+        parsed = _parse_address(address, interfaces, -1, DATA_PATH)
+        if parsed[1] != -1 or IPv4Address(parsed[0]).is_unspecified:
             raise InvalidParameter(DATA_PATH)
     if port and not DATA_PORT_MIN <= port <= DATA_PORT_MAX:
         raise Failed(f"Datapath port number is not in valid range ({DATA_PORT_MIN}-{DATA_PORT_MAX}) : {port}")
@@ -58,9 +58,9 @@ def check_pools(pools: Sequence[str], size: int) -> None:
         seen.append(pool)
 
 
-def _place(text: str, interfaces: Mapping[str, str], port: int, complaint: str) -> Place:
+def _parse_address(text: str, interfaces: Mapping[str, str], port: int, error_message: str) -> Address:
     host, colon, number = text.partition(":")
     try:
         return str(IPv4Address(interfaces.get(host, host))), int(number) if colon else port
     except ValueError:
-        raise InvalidParameter(complaint) from None
+        raise InvalidParameter(error_message) from None

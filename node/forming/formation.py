@@ -38,7 +38,7 @@ from ..swarm.settings import UNLOCK_PREFIX, digest
 from ..swarm.swarm import Swarm
 from ..tasks import TaskScope
 from . import addresses
-from .join_listener import NobodyAnswers, ask_to_join
+from .join_listener import ManagerUnreachable, ask_to_join
 from .participation import Participation
 
 ALREADY_IN = (
@@ -53,14 +53,14 @@ TOO_SLOW = (
 STORE_TIMEOUT_S = 15.0
 """How long a new store may take to start."""
 RETRY_S = 0.1
-ASK_AGAIN_S = 2.0
+JOIN_RETRY_S = 2.0
 """Between attempts to join in the background."""
 SETTLING_S = 3.0
 """How long `docker swarm init` waits until the swarm has a leader."""
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class AddressOptions:
     """The addresses that a user chooses for a node; "" means the default."""
 
     listen: str = ""
@@ -74,7 +74,7 @@ class NewSwarm:
     """What a user chooses when a swarm is formed."""
 
     spec: SwarmSpec
-    place: Place = Place()
+    address_options: AddressOptions = AddressOptions()
     address_pools: tuple[str, ...] = ()
     subnet_size: int = 24
     data_port: int = 0
@@ -114,7 +114,7 @@ class Formation:
         enrolment = await self._enrolment()
         if enrolment is None and store is not None:
             role: Role = "manager" if self.config.role == "manager" else "worker"
-            self.participation.entrance.store = self.config.store
+            self.participation.join_listener.store = self.config.store
             node = self._record(identity, role, (self._address, addresses.JOIN_PORT))
             await self.participation.enter(store, node, self.config.lease_s)
         elif enrolment is not None and enrolment.lock:
@@ -139,30 +139,32 @@ class Formation:
 
     # -- what users do ----------------------------------------------------------------------------
 
-    async def init(self, wish: NewSwarm) -> str:
+    async def init(self, new_swarm: NewSwarm) -> str:
         """Form a swarm with this node as its only one; return the node's id. Raises NodeError."""
         cache, me = self.participation.cache, self.participation.membership
-        if wish.recovers and me.is_manager:
+        if new_swarm.recovers and me.is_manager:
             await cache.change(lambda view: node_changes.make_only_manager(view, me.record.id))
             return me.record.id
         self._check_outside()
-        place, interfaces = wish.place, _interfaces(self.host)
-        listens_at = addresses.listen_address(place.listen, interfaces)
-        advertised = addresses.advertised_address(place.advertise, self._address, listens_at[1], interfaces)
-        data_port = addresses.check_data_path(place.data_path, wish.data_port, interfaces)
-        addresses.check_pools(wish.address_pools, wish.subnet_size)
-        node = self._record(swarm_id(self.rng), "manager", advertised, place.availability)
+        address_options, interfaces = new_swarm.address_options, _interfaces(self.host)
+        listens_at = addresses.listen_address(address_options.listen, interfaces)
+        advertised = addresses.advertised_address(
+            address_options.advertise, self._address, listens_at[1], interfaces
+        )
+        data_port = addresses.check_data_path(address_options.data_path, new_swarm.data_port, interfaces)
+        addresses.check_pools(new_swarm.address_pools, new_swarm.subnet_size)
+        node = self._record(swarm_id(self.rng), "manager", advertised, address_options.availability)
         swarm = SwarmRecord(
             id=swarm_id(self.rng),
             created=node.created,
             updated=node.created,
-            spec=wish.spec,
-            address_pools=wish.address_pools or self.config.default_addr_pool,
-            subnet_size=wish.subnet_size,
+            spec=new_swarm.spec,
+            address_pools=new_swarm.address_pools or self.config.default_addr_pool,
+            subnet_size=new_swarm.subnet_size,
             data_port=data_port or self.config.data_port,
             authority=self.stores.authority("swarm"),
         )
-        swarm = replace(swarm, unlock_key=self.swarm.settings.unlock_key(swarm, wish.spec))
+        swarm = replace(swarm, unlock_key=self.swarm.settings.unlock_key(swarm, new_swarm.spec))
         where = await self.stores.start()
         await self._found(self.stores.open(where), swarm)
         await self._enroll(Enrolment(store=where, node=node, listens_at=listens_at), keep=True)
@@ -173,20 +175,22 @@ class Formation:
             pass  # the swarm exists, and `docker node ls` shows its state
         return node.id
 
-    async def join(self, place: Place, managers: tuple[str, ...], token: str) -> None:
+    async def join(self, address_options: AddressOptions, managers: tuple[str, ...], token: str) -> None:
         """Join the swarm of these managers, "address:port". Raises NodeError."""
         self._check_outside()
         interfaces = _interfaces(self.host)
-        listens_at = addresses.listen_address(place.listen, interfaces)
-        advertised = addresses.advertised_address(place.advertise, self._address, listens_at[1], interfaces)
-        addresses.check_data_path(place.data_path, 0, interfaces)
-        node = self._record(swarm_id(self.rng), "worker", advertised, place.availability)
+        listens_at = addresses.listen_address(address_options.listen, interfaces)
+        advertised = addresses.advertised_address(
+            address_options.advertise, self._address, listens_at[1], interfaces
+        )
+        addresses.check_data_path(address_options.data_path, 0, interfaces)
+        node = self._record(swarm_id(self.rng), "worker", advertised, address_options.availability)
         enrolment = Enrolment(node=node, listens_at=listens_at)
         try:
             await self._join(enrolment, managers, token)
-        except NobodyAnswers:
+        except ManagerUnreachable:
             self.swarm.outside = SwarmFacts(state="pending", node_address=advertised[0])
-            self._joining = self.tasks.start(self._keep_asking(enrolment, managers, token), "joining")
+            self._joining = self.tasks.start(self._retry_join(enrolment, managers, token), "joining")
             raise Unavailable(TOO_SLOW) from None
 
     async def leave(self, *, force: bool) -> None:
@@ -207,7 +211,7 @@ class Formation:
                     found = ()
                 node_changes.check_leaving(found)
             is_last = self.swarm.is_last_manager()
-            where = self.participation.entrance.store
+            where = self.participation.join_listener.store
             await self.participation.leave(self.disconnect_containers)
             if is_last and where != self.config.store:
                 await self.stores.remove(where)
@@ -252,25 +256,27 @@ class Formation:
 
     async def _join(self, enrolment: Enrolment, managers: tuple[str, ...], token: str) -> None:
         assert enrolment.node is not None
-        trouble: NobodyAnswers | None = None
+        last_error: ManagerUnreachable | None = None
         for manager in managers:
             try:
-                answer = await ask_to_join(self.host, _located(manager, self.config), token, self.config.name)
-            except NobodyAnswers as error:
-                trouble = error
+                answer = await ask_to_join(
+                    self.host, _manager_address(manager, self.config), token, self.config.name
+                )
+            except ManagerUnreachable as error:
+                last_error = error
                 continue
             node = replace(enrolment.node, role=answer.role)
             await self._enroll(replace(enrolment, store=answer.store, node=node), keep=True)
             return
-        raise trouble or Failed("no manager is given")
+        raise last_error or Failed("no manager is given")
 
-    async def _keep_asking(self, enrolment: Enrolment, managers: tuple[str, ...], token: str) -> None:
+    async def _retry_join(self, enrolment: Enrolment, managers: tuple[str, ...], token: str) -> None:
         """Ask the managers again until one answers. `docker info` shows what it says."""
         while True:
-            await self.clock.sleep(ASK_AGAIN_S)
+            await self.clock.sleep(JOIN_RETRY_S)
             try:
                 await self._join(enrolment, managers, token)
-            except NobodyAnswers:
+            except ManagerUnreachable:
                 continue
             except (Failed, Unavailable) as error:
                 self.swarm.outside = SwarmFacts(state="error", error=str(error))
@@ -283,8 +289,8 @@ class Formation:
         if keep:
             await self._remember(enrolment)
         self.swarm.outside, self._lock = SwarmFacts(), enrolment.lock
-        entrance = self.participation.entrance
-        entrance.store, entrance.listens_at = enrolment.store, enrolment.listens_at
+        join_listener = self.participation.join_listener
+        join_listener.store, join_listener.listens_at = enrolment.store, enrolment.listens_at
         store = self.stores.open(enrolment.store)
         await self.participation.enter(store, enrolment.node, self.config.lease_s)
 
@@ -296,9 +302,12 @@ class Formation:
         lock = digest(self.swarm.settings.record.unlock_key) if membership.is_manager else ""
         if lock != self._lock:
             self._lock = lock
-            entrance = self.participation.entrance
+            join_listener = self.participation.join_listener
             enrolment = Enrolment(
-                store=entrance.store, node=membership.record, listens_at=entrance.listens_at, lock=lock
+                store=join_listener.store,
+                node=membership.record,
+                listens_at=join_listener.listens_at,
+                lock=lock,
             )
             self.tasks.start(self._remember(enrolment), "lock")
 
@@ -312,7 +321,7 @@ class Formation:
         return self.config.lan_address.partition("/")[0]
 
     def _record(
-        self, identity: str, role: Role, advertised: addresses.Place, availability: str = "active"
+        self, identity: str, role: Role, advertised: addresses.Address, availability: str = "active"
     ) -> NodeRecord:
         return NodeRecord(
             id=identity,
@@ -325,7 +334,7 @@ class Formation:
         )
 
 
-def _located(manager: str, config: NodeConfig) -> addresses.Place:
+def _manager_address(manager: str, config: NodeConfig) -> addresses.Address:
     """The address and port of a manager, given as "192.168.65.2:2377" or with the name of a host."""
     host, _, port = manager.partition(":")
     neighbor = config.neighbors.get(host)

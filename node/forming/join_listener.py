@@ -2,8 +2,8 @@
 
     new node --- TCP to 192.168.65.2:2377 ---> manager
              <-- Greeting: the certificate of the swarm's authority, and a nonce
-             --> EntryRequest: its name, and a proof that it knows the secret of the join token
-             <-- EntryAnswer: its role and the addresses of the swarm's store, or why not
+             --> ChallengeResponse: its name, and a proof that it knows the secret of the join token
+             <-- JoinResult: its role and the addresses of the swarm's store, or why not
 
 The secret itself is never sent. Each message is one line of JSON.
 """
@@ -37,27 +37,27 @@ MESSAGE_BYTES_MAX = 16 * 1024
 MESSAGE_S = 5.0
 """How long one message may take."""
 RETRY_S = 1.0
-CALLERS_MAX = 16
+CONNECTIONS_MAX = 16
 """Nodes that may ask at the same time."""
 DIGEST_MAX = 1 << 256
 Message = TypeVar("Message", bound=msgspec.Struct)
 
 
-class Greeting(msgspec.Struct, frozen=True):
+class JoinChallenge(msgspec.Struct, frozen=True):
     """What a manager says first. ``authority`` is a certificate (PEM)."""
 
     authority: str
     nonce: str
 
 
-class EntryRequest(msgspec.Struct, frozen=True):
+class ChallengeResponse(msgspec.Struct, frozen=True):
     """What a new node answers."""
 
     name: str
     proof: str
 
 
-class EntryAnswer(msgspec.Struct, frozen=True):
+class JoinResult(msgspec.Struct, frozen=True):
     """Lets the node in, unless there is an ``error``."""
 
     error: str = ""
@@ -65,7 +65,7 @@ class EntryAnswer(msgspec.Struct, frozen=True):
     store: tuple[str, ...] = ()
 
 
-class NobodyAnswers(NodeError):
+class ManagerUnreachable(NodeError):
     """No host has the address, or it cannot be reached now."""
 
 
@@ -83,7 +83,7 @@ def role_of(tokens: JoinTokens | None, nonce: str, shown: str) -> Role | None:
     return None
 
 
-class Entrance:
+class JoinListener:
     """Answers nodes that want to join, while this node is a manager."""
 
     def __init__(
@@ -123,21 +123,21 @@ class Entrance:
                 listener.close()
 
     async def _serve(self, listener: TcpListener, tasks: TaskScope) -> None:
-        places = asyncio.Semaphore(CALLERS_MAX)
+        slots = asyncio.Semaphore(CONNECTIONS_MAX)
         while True:
-            await places.acquire()
+            await slots.acquire()
             stream = await listener.accept()
             answering = tasks.start(self._answer(stream), "new node")
-            answering.add_done_callback(lambda _: places.release())
+            answering.add_done_callback(lambda _: slots.release())
 
     async def _answer(self, stream: TcpStream) -> None:
         settings = self._settings
         nonce = f"{self._key_rng.getrandbits(128):032x}"
         try:
-            await _send(stream, Greeting(settings.record.authority, nonce))
-            request = await _receive(stream, EntryRequest, self._clock)
+            await _send(stream, JoinChallenge(settings.record.authority, nonce))
+            request = await _receive(stream, ChallengeResponse, self._clock)
             role = role_of(settings.tokens, nonce, request.proof)
-            answer = EntryAnswer(error=NO_TOKEN) if role is None else EntryAnswer("", role, self.store)
+            answer = JoinResult(error=NO_TOKEN) if role is None else JoinResult("", role, self.store)
             await _send(stream, answer)
         except (OSError, Unavailable):
             return  # the caller has gone, or says something else
@@ -145,8 +145,8 @@ class Entrance:
             stream.close()
 
 
-async def ask_to_join(host: Sandbox, manager: tuple[str, int], token: str, name: str) -> EntryAnswer:
-    """Ask a manager to let this node in. Raises NodeError with the engine's text, NobodyAnswers."""
+async def ask_to_join(host: Sandbox, manager: tuple[str, int], token: str, name: str) -> JoinResult:
+    """Ask a manager to let this node in. Raises NodeError with the engine's text, ManagerUnreachable."""
     known = parse(token) if token else ("", "")
     if known is None:
         raise Failed("invalid join token")
@@ -156,15 +156,15 @@ async def ask_to_join(host: Sandbox, manager: tuple[str, int], token: str, name:
     try:
         stream = await host.connect_tcp(*manager)
     except OSError as error:
-        raise _unreached(manager, error) from None
+        raise _dial_error(manager, error) from None
     try:
-        greeting = await _receive(stream, Greeting, host.clock)
-        if digest and fingerprint(greeting.authority.encode()) != digest:
+        challenge = await _receive(stream, JoinChallenge, host.clock)
+        if digest and fingerprint(challenge.authority.encode()) != digest:
             raise Failed(f"remote CA does not match fingerprint. Expected: {int(digest, 36):064x}")
-        await _send(stream, EntryRequest(name, proof(secret, greeting.nonce)))
-        answer = await _receive(stream, EntryAnswer, host.clock)
+        await _send(stream, ChallengeResponse(name, proof(secret, challenge.nonce)))
+        answer = await _receive(stream, JoinResult, host.clock)
     except OSError as error:
-        raise _unreached(manager, error) from None
+        raise _dial_error(manager, error) from None
     finally:
         stream.close()
     if answer.error:
@@ -172,13 +172,13 @@ async def ask_to_join(host: Sandbox, manager: tuple[str, int], token: str, name:
     return answer
 
 
-def _unreached(manager: tuple[str, int], error: OSError) -> NodeError:
+def _dial_error(manager: tuple[str, int], error: OSError) -> NodeError:
     if error.errno == errno.ECONNREFUSED:
         return Unavailable(
             'rpc error: code = Unavailable desc = connection error: desc = "transport: Error while dialing: '
             f'dial tcp {manager[0]}:{manager[1]}: connect: connection refused"'
         )
-    return NobodyAnswers(str(error))
+    return ManagerUnreachable(str(error))
 
 
 async def _send(stream: TcpStream, message: msgspec.Struct) -> None:

@@ -30,7 +30,7 @@ from ..services.swarm_services import SwarmServices
 from ..state.store_cache import StoreCache
 from ..swarm.membership import Membership
 from ..tasks import TaskScope
-from .join_listener import Entrance
+from .join_listener import JoinListener
 
 TIMEOUT_S = 1.5
 """How long a node that enters a swarm waits for the store before it continues without."""
@@ -45,7 +45,7 @@ class Participation:
     """The ledger of ``store``."""
     membership: Membership
     balancers: Balancers
-    entrance: Entrance
+    join_listener: JoinListener
     services: SwarmServices
     networks: NetworkLifecycle
     clock: Clock
@@ -78,7 +78,7 @@ class Participation:
         except (TimeoutError, StoreError) as error:
             reason = str(error) or f"the store did not answer within {TIMEOUT_S:g} s"
             self.telemetry.emit("swarm.away", node=name, reason=reason)
-        tasks.start(self.entrance.run(tasks), "entrance for new nodes")
+        tasks.start(self.join_listener.run(tasks), "entrance for new nodes")
         self.services.start(tasks)
         tasks.keep_running(partial(membership.renew_lease, lease_s, clock, self.telemetry), "lease", clock)
         tasks.start(membership.probe_others(clock, self.rng), "probes")

@@ -25,7 +25,7 @@ from ..swarm.settings import SwarmSettings
 from ..swarm.swarm import Swarm
 from ..tasks import TaskScope
 from .formation import Formation
-from .join_listener import Entrance
+from .join_listener import JoinListener
 from .participation import Participation
 
 
@@ -84,7 +84,7 @@ class SwarmMode:
             cache,
             me,
             self.balancers,
-            Entrance(self.host, cache, me, settings, clock, self.key_rng),
+            JoinListener(self.host, cache, me, settings, clock, self.key_rng),
             self.services,
             self.networks,
             clock,

@@ -120,15 +120,15 @@ class Images:
                 await self._cache.change(lambda _: Transaction((), (Delete(keys.IMAGES + image.id),)))
             else:
                 await self._write(left)
-        told = [{"Untagged": each} for each in lost]
+        report = [{"Untagged": each} for each in lost]
         for each in lost:
             self._events.emit("image", "untag", image.id, {"name": each})
         if is_built_in or not is_deleted:
-            return told, 0
+            return report, 0
         self._events.emit("image", "delete", image.id, {"name": image.id})
         freed = await self.free(image.files.layers)
-        told += [{"Deleted": identity} for identity in (image.id, *(one.id for one in freed))]
-        return told, sum(one.size for one in freed)
+        report += [{"Deleted": identity} for identity in (image.id, *(one.id for one in freed))]
+        return report, sum(one.size for one in freed)
 
     async def unused(self) -> Sequence[Unused]:
         """List the files that no host of this user needs: the build cache."""

@@ -41,7 +41,7 @@ class Transfers:
         if before is not None and catalogue.has_no_original(name):
             await tell({"status": f"Status: Image is up to date for {name}"})
             return before
-        is_new, news = before is None or before.id in catalogue.records(), "Downloaded newer image"
+        is_new, status = before is None or before.id in catalogue.records(), "Downloaded newer image"
         try:
             async with self._content.lease() as lease:
                 try:
@@ -50,18 +50,18 @@ class Transfers:
                     if not is_new or (earlier := lease.last_pulled(name, platform)) is None:
                         raise
                     await tell({"status": f"{name} is not pulled: {error}"})
-                    image, news = earlier, "Using the image of an earlier pull"
+                    image, status = earlier, "Using the image of an earlier pull"
                 await self._images.add(image, [str(name), *image.digests], "pull")
         except Unavailable as error:
             if not is_new:
                 raise
-            return await self._stand_in(name, str(error), tell)
+            return await self._built_in_fallback(name, str(error), tell)
         await tell({"status": f"Digest: {image.digests[0].partition('@')[2]}"})
-        news = "Image is up to date" if before and before.id == image.id else news
-        await tell({"status": f"Status: {news} for {name}"})
+        status = "Image is up to date" if before and before.id == image.id else status
+        await tell({"status": f"Status: {status} for {name}"})
         return image
 
-    async def _stand_in(self, name: Reference, reason: str, tell: Tell) -> ImageRecord:
+    async def _built_in_fallback(self, name: Reference, reason: str, tell: Tell) -> ImageRecord:
         built_in = catalogue.find(name.repository)
         if built_in is None:
             raise NoRegistry(catalogue.missing(str(name), reason))
@@ -74,10 +74,10 @@ class Transfers:
     async def pull_quietly(self, term: str) -> ImageRecord:
         """Fetch the image of a service's task."""
 
-        async def tell_nobody(_: object) -> None:
+        async def ignore_progress(_: object) -> None:
             pass
 
-        return await self.pull(parse_reference(term), "", ANONYMOUS, tell_nobody)
+        return await self.pull(parse_reference(term), "", ANONYMOUS, ignore_progress)
 
     async def versions(self, name: Reference, credentials: Credentials) -> Sequence[Reference]:
         """Return what `docker pull` fetches: without tag and digest, that is all tags."""

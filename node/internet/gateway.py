@@ -183,11 +183,11 @@ def _plug(config: NodeConfig, machine: Machine, sandbox: Sandbox, link: LanLink)
     board, now, receive = machine.switchboard, sandbox.clock.now, sandbox.receiver(LAN_INTERFACE)
     network = IPv4Interface(config.lan_address).network
 
-    def deliver(frame: bytes, moment: float) -> None:
-        if machine.lan.bridge.addresses.find(frame[6:12], moment) is not None:  # else it has its own copy
+    def deliver(frame: bytes, timestamp: float) -> None:
+        if machine.lan.bridge.addresses.find(frame[6:12], timestamp) is not None:  # else it has its own copy
             link.carry(Direction.OUTGOING, frame, lambda late: receive(late, now()), board.counters.swallow)
 
-    def transmit(frame: bytes, _moment: float) -> None:
+    def transmit(frame: bytes, _timestamp: float) -> None:
         lost = partial(board.counters.count, Drop.UNDERLAY_FAULT)
         link.carry(Direction.INCOMING, frame, lambda late: board.transmit(port, late, now()), lost)
 
@@ -196,5 +196,5 @@ def _plug(config: NodeConfig, machine: Machine, sandbox: Sandbox, link: LanLink)
         LAN_INTERFACE, format_mac(port.mac), LAN_MTU, transmit, f"{config.lan_gateway}/{network.prefixlen}"
     )
     mask, lan = int(network.netmask), int(network.network_address)
-    sandbox.stack.own.further = lambda address: int.from_bytes(address, "big") & mask != lan
+    sandbox.stack.own.any_ip = lambda address: int.from_bytes(address, "big") & mask != lan
     board.plug(machine.lan, port)

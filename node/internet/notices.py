@@ -32,12 +32,12 @@ class Notices:
         self._instances, self._execs = instances, execs
         self.reason = SIMULATED
         """Why the host has no internet."""
-        self._told: weakref.WeakSet[Console] = weakref.WeakSet()
+        self._notified: weakref.WeakSet[Console] = weakref.WeakSet()
 
     def name_refused(self, container: str, name: str, is_internal: bool) -> None:
         """The name server of a container has passed no question on."""
         if is_public(name):
-            self._tell(container, name, INTERNAL if is_internal else self.reason)
+            self._notify(container, name, INTERNAL if is_internal else self.reason)
 
     def packet_refused(self, packet: Packet) -> None:
         """A packet was meant for the internet, or for a name server there."""
@@ -48,26 +48,26 @@ class Notices:
         )
         if is_question and not is_public(target := question_in(packet.payload[8:])):
             return
-        self._tell_sender(packet.source, target, self.reason)
+        self._notify_sender(packet.source, target, self.reason)
 
     def machine_refused(self, source: bytes, destination: bytes, port: int) -> None:
         """A connection was meant for the real machine. No option opens a link-local address."""
         if not (address := IPv4Address(destination)).is_link_local:
-            self._tell_sender(source, f"{address}:{port}", MACHINE.format(port))
+            self._notify_sender(source, f"{address}:{port}", MACHINE.format(port))
 
-    def _tell_sender(self, address: bytes, target: str, reason: str) -> None:
+    def _notify_sender(self, address: bytes, target: str, reason: str) -> None:
         source = f"{format_ipv4(address)}/"
         for identity, instance in self._instances.by_id.items():
             attachments = instance.running_sandbox.attachments.values() if instance.running_sandbox else ()
             if any(one.endpoint.address.startswith(source) for one in attachments):
-                self._tell(identity, target, reason)
+                self._notify(identity, target, reason)
 
-    def _tell(self, identity: str, target: str, reason: str) -> None:
+    def _notify(self, identity: str, target: str, reason: str) -> None:
         container, instance = self._instances.find(identity)
         line = f"shoal: {target} is out of reach: {reason}".encode()
         for console, is_terminal in self._execs.consoles(identity) or [
             (instance.console, container.spec.tty)
         ]:
-            if console not in self._told:
-                self._told.add(console)
+            if console not in self._notified:
+                self._notified.add(console)
                 console.write(STDOUT if is_terminal else STDERR, line + (b"\r\n" if is_terminal else b"\n"))

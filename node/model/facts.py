@@ -83,7 +83,7 @@ class SwarmFacts(msgspec.Struct, frozen=True, kw_only=True):
     """The revision of the last change of the swarm's own record."""
 
 
-class NodeSeen(msgspec.Struct, frozen=True, kw_only=True):
+class NodeDetails(msgspec.Struct, frozen=True, kw_only=True):
     """Describes a node of the swarm as a manager sees it now."""
 
     record: NodeRecord

@@ -37,7 +37,7 @@ class Pattern:
         finally:
             re2.purge()  # else RE2 keeps 128 patterns in its own cache
 
-    def stands_in(self, text: str) -> bool:
+    def is_found_in(self, text: str) -> bool:
         """Return whether it matches anywhere in the text. Raises BadPattern if that would take too long."""
         if len(text) * int(self._compiled.programsize) > STEPS_MAX:
             raise BadPattern("it takes too long on so long a text")
@@ -67,6 +67,6 @@ def wildcard(pattern: str, text: str) -> bool:
     parts = re.findall(r"\*\*[*/]?|\[[^]]+\]|.", pattern[: TEXT_LENGTH_MAX + 1])
     written = (meanings.get(part) or (part if len(part) > 1 else re2.escape(part)) for part in parts)
     try:
-        return compiled(f"^{''.join(written)}$").stands_in(text)
+        return compiled(f"^{''.join(written)}$").is_found_in(text)
     except BadPattern:
         return False

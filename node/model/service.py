@@ -200,8 +200,8 @@ class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     templating: dict[str, object] | None = None
 
 
-def newest(assigned: TaskStatus, said: TaskStatus | None) -> TaskStatus:
+def newest(assigned: TaskStatus, reported: TaskStatus | None) -> TaskStatus:
     """Return the status that is further on: what the managers know, or what the node has said."""
-    if said is None or RANK[assigned.state] > RANK[said.state]:
+    if reported is None or RANK[assigned.state] > RANK[reported.state]:
         return assigned
-    return said
+    return reported

@@ -61,10 +61,10 @@ class Balancers:
         self._services = services
         self._make_sandbox = make_sandbox
         self._rng = rng
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
         self._pauses_s: dict[str, float] = {}
         """How long the node has waited since the last failure, by the network's id."""
-        self._resting: set[str] = set()
+        self._backing_off: set[str] = set()
         """Networks that are not tried now."""
         swarm.listeners.append(self._changed)
 
@@ -80,29 +80,29 @@ class Balancers:
         for change in changes:
             match change.after or change.before:
                 case NetworkRecord() | NodeRecord() | ServiceRecord():
-                    self._news.set()
+                    self._wakeup.set()
                 case EndpointRecord(node=self._node):
-                    self._news.set()
+                    self._wakeup.set()
 
     async def run(self, clock: Clock, telemetry: Telemetry) -> None:
         """Connect and disconnect as the swarm changes, for ever."""
         self.attempted.clear()
-        self._resting.clear()
+        self._backing_off.clear()
         while True:
-            self._news.clear()
+            self._wakeup.clear()
             for network, reason in (await self._update()).items():
                 telemetry.emit("balancer.not_connected", node=self._node, reason=reason)
                 self._rest(network, clock)
-            await self._news.wait()
+            await self._wakeup.wait()
 
     def _rest(self, network: str, clock: Clock) -> None:
         """Leave a network alone for a while, and the longer, the more often it has refused the node."""
 
         def end() -> None:
-            self._resting.discard(network)
-            self._news.set()
+            self._backing_off.discard(network)
+            self._wakeup.set()
 
-        self._resting.add(network)
+        self._backing_off.add(network)
         pause_s = self._pauses_s[network] = min(2 * self._pauses_s.get(network, RETRY_S / 2), RETRY_MAX_S)
         clock.call_at(clock.now() + pause_s, end)
 
@@ -114,7 +114,7 @@ class Balancers:
         for identity in [one for one in self.running if one not in wanted]:
             await self._disconnect(identity)
         for network in wanted.values():
-            if network.id not in self.running and network.id not in self._resting:
+            if network.id not in self.running and network.id not in self._backing_off:
                 try:
                     await self._connect(network)
                     self._pauses_s.pop(network.id, None)

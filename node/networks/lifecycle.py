@@ -30,7 +30,7 @@ from ..state.view import View
 from .ipam_drivers import IpamDrivers
 
 
-class Overtaken(Exception):
+class ConcurrentChange(Exception):
     """Others changed what a network was planned upon while its driver was asked."""
 
 
@@ -85,16 +85,16 @@ class NetworkLifecycle:
         def plan(view: View) -> Transaction:
             record, transaction = self._plan(view, spec, new)
             if record != msgspec.structs.replace(agreed, driver_state=new.driver_state):
-                raise Overtaken
+                raise ConcurrentChange
             return transaction
 
         try:
             await cache.change(plan)
         except Unavailable:
             raise  # it may have happened or not: the compensations look
-        except (Overtaken, NodeError) as error:
+        except (ConcurrentChange, NodeError) as error:
             await self._undo(driver, new.id, agreed)
-            if isinstance(error, Overtaken):
+            if isinstance(error, ConcurrentChange):
                 return False
             raise
         return True

@@ -79,11 +79,11 @@ class NameServer:
         for server in forward.servers:
             try:
                 async with asyncio.timeout(FORWARD_S):
-                    heard = await self._sockets_for(forward).ask(server, forward.query)
+                    reply = await self._sockets_for(forward).ask(server, forward.query)
             except OSError:
                 continue  # it cannot be reached, or did not answer in time: TimeoutError is one too
-            if is_final(forward.query, heard):
-                response = heard
+            if is_final(forward.query, reply):
+                response = reply
                 break
         self._sockets.send(response, client)
 
@@ -132,11 +132,11 @@ class NameServer:
         for server in forward.servers:
             try:
                 async with asyncio.timeout(FORWARD_S):
-                    heard = await self._ask_by_stream(server, forward)
+                    reply = await self._ask_by_stream(server, forward)
             except OSError:
                 continue
-            if is_final(forward.query, heard):
-                return heard
+            if is_final(forward.query, reply):
+                return reply
         return failure(forward.query)
 
     async def _ask_by_stream(self, server: str, forward: Forward) -> bytes:

@@ -42,7 +42,7 @@ class PluginDiscovery:
         self._ipams = ipams
         self._telemetry = telemetry
         self._tasks = tasks
-        self._told: dict[str, dict[str, Member]] = {}
+        self._announced: dict[str, dict[str, Member]] = {}
         """The nodes that each driver was told of, by driver and name."""
         self._changes = asyncio.Event()
         self._pending: dict[str, asyncio.Event] = {}
@@ -63,7 +63,7 @@ class PluginDiscovery:
             self._changes.clear()
             for driver in list(self._drivers.values()):
                 if isinstance(driver, RemoteDriver) and driver.active and driver.spans:
-                    self._inform(driver)
+                    self._notify(driver)
             await self._changes.wait()
 
     async def _find(self, network: NetworkRecord) -> None:
@@ -75,29 +75,31 @@ class PluginDiscovery:
         except NodeError as error:
             self._telemetry.emit("plugin.not_found", network=network.name, reason=str(error))
 
-    def _inform(self, driver: RemoteDriver) -> None:
+    def _notify(self, driver: RemoteDriver) -> None:
         """Each plugin has a task of its own, so that one that hangs does not delay the others."""
         if (pending := self._pending.get(driver.name)) is not None:
             pending.set()
             return
         pending = self._pending[driver.name] = asyncio.Event()
-        self._tasks.start(self._keep_informed(driver, pending), f"nodes for plugin {driver.name}")
+        self._tasks.start(self._notify_loop(driver, pending), f"nodes for plugin {driver.name}")
 
-    async def _keep_informed(self, driver: RemoteDriver, pending: asyncio.Event) -> None:
+    async def _notify_loop(self, driver: RemoteDriver, pending: asyncio.Event) -> None:
         while True:
             pending.clear()
             await self._emit(driver, dict(self._caches["swarm"].view.members))
             await pending.wait()
 
     async def _emit(self, driver: RemoteDriver, members: Mapping[str, Member]) -> None:
-        told = self._told.setdefault(driver.name, {})
-        gone = [("DiscoverDelete", member) for name, member in told.items() if members.get(name) != member]
-        come = [("DiscoverNew", member) for name, member in members.items() if told.get(name) != member]
+        announced = self._announced.setdefault(driver.name, {})
+        gone = [
+            ("DiscoverDelete", member) for name, member in announced.items() if members.get(name) != member
+        ]
+        come = [("DiscoverNew", member) for name, member in members.items() if announced.get(name) != member]
         for method, member in [*gone, *come]:
             if method == "DiscoverNew":
-                told[member.name] = member
+                announced[member.name] = member
             else:
-                del told[member.name]
+                del announced[member.name]
             try:
                 is_self = member.name == self._node
                 await driver.plugin.discovered(method, member.lan_address, is_self=is_self)

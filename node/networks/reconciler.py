@@ -102,8 +102,8 @@ class Reconciler:
                     self._add_member(member)
                 case Member() as member, None:
                     self._remove_member(member)
-                case _, TaskStatusRecord() as said:
-                    self._update_tasks([said.task])
+                case _, TaskStatusRecord() as reported:
+                    self._update_tasks([reported.task])
                 case (_, TaskRecord() as task) | (TaskRecord() as task, None):
                     self._update_tasks([task.id])
                 case _, ServiceRecord() as service:

@@ -31,8 +31,8 @@ class RoutingMesh:
         self._ports = ports
         self._open: dict[tuple[str, OpenPort], Callable[[], None]] = {}
         """The functions that close the ports, by the balancer's address and port."""
-        self._news = asyncio.Event()
-        services.listeners.append(self._news.set)
+        self._wakeup = asyncio.Event()
+        services.listeners.append(self._wakeup.set)
 
     @property
     def open_ports(self) -> tuple[OpenPort, ...]:
@@ -44,14 +44,14 @@ class RoutingMesh:
         missing: dict[OpenPort, str] = {}
         try:
             while True:
-                self._news.clear()
+                self._wakeup.clear()
                 known, missing = missing, self._update()
                 for port, reason in missing.items():
                     if port not in known:
                         service, number = port.service, port.number
                         telemetry.emit("service.port_not_open", service=service, port=number, reason=reason)
-                again = clock.call_at(clock.now() + RETRY_S, self._news.set) if missing else None
-                await self._news.wait()
+                again = clock.call_at(clock.now() + RETRY_S, self._wakeup.set) if missing else None
+                await self._wakeup.wait()
                 if again is not None:
                     again.cancel()
         finally:

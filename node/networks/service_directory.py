@@ -38,7 +38,7 @@ class OpenPort(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class ServicePlace:
+class ServiceBinding:
     """A service in one network."""
 
     back_ends: BackEnds
@@ -56,7 +56,7 @@ class ServiceDirectory:
     def __init__(self, swarm: StoreCache, zones: Zones) -> None:
         self._swarm = swarm
         self._zones = zones
-        self._places: dict[str, dict[str, ServicePlace]] = {}
+        self._bindings: dict[str, dict[str, ServiceBinding]] = {}
         """By network and service."""
         self._services: dict[str, str] = {}
         """By endpoint."""
@@ -80,13 +80,13 @@ class ServiceDirectory:
             return
         is_stopping = not task.is_wanted or status.leaving
         is_stopping = is_stopping or task.service not in view.services.by_id
-        place = self._place(view, network, task)
+        binding = self._binding(view, network, task)
         self._services[endpoint.id] = task.service
-        place.addresses[endpoint.id] = parse_ipv4(endpoint.address.partition("/")[0])
-        place.back_ends.set(place.addresses[endpoint.id], takes_new=not is_stopping)
+        binding.addresses[endpoint.id] = parse_ipv4(endpoint.address.partition("/")[0])
+        binding.back_ends.set(binding.addresses[endpoint.id], takes_new=not is_stopping)
         self._zones.remove(endpoint)
         if not network.ingress:
-            self._name(endpoint, task, place.address, is_stopping=is_stopping)
+            self._name(endpoint, task, binding.address, is_stopping=is_stopping)
 
     def _name(self, endpoint: EndpointRecord, task: TaskRecord, address: str, *, is_stopping: bool) -> None:
         attached = [one for one in task.spec.networks if one.target == endpoint.network]
@@ -103,23 +103,23 @@ class ServiceDirectory:
         service = self._services.pop(endpoint.id, None)
         if service is None:
             return
-        places, balancing = self._places[endpoint.network], self.balancing.get(endpoint.network)
-        place = places[service]
-        address = place.addresses.pop(endpoint.id)
-        place.back_ends.remove(address)
+        bindings, balancing = self._bindings[endpoint.network], self.balancing.get(endpoint.network)
+        binding = bindings[service]
+        address = binding.addresses.pop(endpoint.id)
+        binding.back_ends.remove(address)
         if balancing is not None:
-            balancing.balancer.forget(place.back_ends, address)
-        if not place.addresses:
-            del places[service]
+            balancing.balancer.forget(binding.back_ends, address)
+        if not binding.addresses:
+            del bindings[service]
             if balancing is not None:
-                self._withdraw(balancing, place)
+                self._withdraw(balancing, binding)
 
-    def _place(self, view: View, network: NetworkRecord, task: TaskRecord) -> ServicePlace:
+    def _binding(self, view: View, network: NetworkRecord, task: TaskRecord) -> ServiceBinding:
         """A task's service in a network, with its address and ports of now; a removed one has neither."""
-        places = self._places.setdefault(network.id, {})
-        place = places.get(task.service)
-        if place is None:
-            place = places[task.service] = ServicePlace(BackEnds(task.service_name, self.failpoint))
+        bindings = self._bindings.setdefault(network.id, {})
+        binding = bindings.get(task.service)
+        if binding is None:
+            binding = bindings[task.service] = ServiceBinding(BackEnds(task.service_name, self.failpoint))
         address = ""
         ports: tuple[OpenPort, ...] = ()
         if (service := view.services.by_id.get(task.service)) is not None:
@@ -127,54 +127,56 @@ class ServiceDirectory:
                 ports = tuple(_open_ports(service))
             else:
                 address = service.virtual_addresses.get(network.id, "").partition("/")[0]
-        if (address, ports) != (place.address, place.ports):
+        if (address, ports) != (binding.address, binding.ports):
             balancing = self.balancing.get(network.id)
             if balancing is not None:
-                self._withdraw(balancing, place)
-            place.address, place.ports = address, ports
+                self._withdraw(balancing, binding)
+            binding.address, binding.ports = address, ports
             if balancing is not None:
-                self._serve(balancing, place)
-        return place
+                self._serve(balancing, binding)
+        return binding
 
     # -- the balancers of this node ---------------------------------------------------------------
 
     def balance(self, network: str, balancing: BalancingSandbox) -> None:
         """Let a sandbox serve the services of a network from now on."""
         self.balancing[network] = balancing
-        for place in self._places.get(network, {}).values():
-            self._serve(balancing, place)
+        for binding in self._bindings.get(network, {}).values():
+            self._serve(balancing, binding)
 
     def stop_balancing(self, network: str) -> None:
         """Undo balance."""
         del self.balancing[network]
-        for place in self._places.get(network, {}).values():
-            self._tell(place)
+        for binding in self._bindings.get(network, {}).values():
+            self._update_balancer(binding)
 
     @property
     def open_ports(self) -> frozenset[OpenPort]:
         """The ports that the balancers of this node serve."""
-        places = [place for network in self.balancing for place in self._places.get(network, {}).values()]
-        return frozenset(port for place in places for port in place.ports)
+        bindings = [
+            binding for network in self.balancing for binding in self._bindings.get(network, {}).values()
+        ]
+        return frozenset(port for binding in bindings for port in binding.ports)
 
-    def _serve(self, balancing: BalancingSandbox, place: ServicePlace) -> None:
-        if place.address:
-            balancing.take_address(place.address, place.back_ends)
-        for port in place.ports:
-            balancing.balancer.published[_key(port)] = place.back_ends, port.serving
-        self._tell(place)
+    def _serve(self, balancing: BalancingSandbox, binding: ServiceBinding) -> None:
+        if binding.address:
+            balancing.take_address(binding.address, binding.back_ends)
+        for port in binding.ports:
+            balancing.balancer.published[_key(port)] = binding.back_ends, port.serving
+        self._update_balancer(binding)
 
-    def _withdraw(self, balancing: BalancingSandbox, place: ServicePlace) -> None:
-        if place.address:
-            balancing.give_up_address(place.address, place.back_ends)
+    def _withdraw(self, balancing: BalancingSandbox, binding: ServiceBinding) -> None:
+        if binding.address:
+            balancing.give_up_address(binding.address, binding.back_ends)
         published = balancing.balancer.published
-        for port in place.ports:
+        for port in binding.ports:
             served = published.get(_key(port))
-            if served is not None and served[0] is place.back_ends:  # else another service has it by now
+            if served is not None and served[0] is binding.back_ends:  # else another service has it by now
                 del published[_key(port)]
-        self._tell(place)
+        self._update_balancer(binding)
 
-    def _tell(self, place: ServicePlace) -> None:
-        if place.ports:
+    def _update_balancer(self, binding: ServiceBinding) -> None:
+        if binding.ports:
             for listener in self.listeners:
                 listener()
 

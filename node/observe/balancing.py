@@ -21,10 +21,10 @@ def rows(balancer: Balancer, now: float) -> tuple[BackEndRow, ...]:
         services[f"{port}/{PROTOCOLS[protocol]}"] = back_ends
     connections: Counter[tuple[str, bytes]] = Counter()
     for one in balancer.conversations(now):
-        address, port = one.there.destination
+        address, port = one.original.destination
         is_virtual = address in balancer.virtual
-        called = format_ipv4(address) if is_virtual else f"{port}/{PROTOCOLS[one.there.protocol]}"
-        connections[called, one.back.source[0]] += 1
+        called = format_ipv4(address) if is_virtual else f"{port}/{PROTOCOLS[one.original.protocol]}"
+        connections[called, one.reply.source[0]] += 1
     found = [
         BackEndRow(
             service=back_ends.service,

@@ -145,32 +145,32 @@ class Capture:
         self._wanted = wanted
         self._test = test
         self._at: list[float] = []
-        self._places: list[hop.ObservationPoint] = []
+        self._points: list[hop.ObservationPoint] = []
         self._frames: list[bytes] = []
         """What waits, in columns."""
         self._left_out: Counter[tuple[str, str, Channel]] = Counter()
         """By segment, port and channel."""
-        self._told: frozenset[CaptureInterface] = frozenset()
-        self._stations: dict[hop.ObservationPoint, CapturePoint] = {}
+        self._sent_interfaces: frozenset[CaptureInterface] = frozenset()
+        self._capture_points: dict[hop.ObservationPoint, CapturePoint] = {}
         self._stale_at = -math.inf
         self._wall_offset_s = 0.0
         self.look_around()
         takes_all = wanted == CaptureFilter(frame_bytes_max=wanted.frame_bytes_max)
-        self.close = captures.observers.add(self._keep if takes_all else self._hear)
+        self.close = captures.observers.add(self._keep if takes_all else self._observe)
         """Catch nothing more."""
 
-    def _hear(self, at: float, place: hop.ObservationPoint, frame: bytes) -> None:
-        if self._wants(place, frame):
-            self._keep(at, place, frame)
+    def _observe(self, at: float, point: hop.ObservationPoint, frame: bytes) -> None:
+        if self._wants(point, frame):
+            self._keep(at, point, frame)
 
-    def _keep(self, at: float, place: hop.ObservationPoint, frame: bytes) -> None:
+    def _keep(self, at: float, point: hop.ObservationPoint, frame: bytes) -> None:
         """Keep a frame if there is room; never waits."""
         if len(self._at) < FRAMES_WAITING_MAX:
             self._at.append(at)
-            self._places.append(place)
+            self._points.append(point)
             self._frames.append(frame)
         else:
-            self._left_out[place.segment, place.port, place.channel] += 1
+            self._left_out[point.segment, point.port, point.channel] += 1
 
     @property
     def is_behind(self) -> bool:
@@ -180,24 +180,25 @@ class Capture:
     def take(self) -> Caught:
         """What has come since, or a part of it if it is much; empty if nothing has."""
         clock = self._captures.clock
-        now, news = clock.now(), tuple[CaptureInterface, ...]()
+        now, new_interfaces = clock.now(), tuple[CaptureInterface, ...]()
         if now >= self._stale_at:
             self._stale_at = now + FRESH_S
             self._wall_offset_s = wall_offset_s(clock)
             self.look_around()
-            news = self._news()
+            new_interfaces = self._new_interfaces()
         at, places, moved = self._some()
         if lead := self._captures.lead():
-            at = [moment - lead for moment in at]
+            at = [timestamp - lead for timestamp in at]
         points: dict[CapturePoint, int] = {}
         numbers = {
-            place: points.setdefault(self._station(place), len(points)) for place in dict.fromkeys(places)
+            point: points.setdefault(self._capture_point(point), len(points))
+            for point in dict.fromkeys(places)
         }
         again = list(map(is_, moved, [None, *moved]))
         frames = list(compress(moved, map(not_, again)))
         cut = self._wanted.frame_bytes_max
         return Caught(
-            interfaces=news,
+            interfaces=new_interfaces,
             points=tuple(points),
             where=list(map(numbers.__getitem__, places)),
             at=at,
@@ -209,7 +210,7 @@ class Capture:
         )
 
     def _some(self) -> tuple[list[float], list[hop.ObservationPoint], list[bytes]]:
-        at, places, frames = self._at, self._places, self._frames
+        at, places, frames = self._at, self._points, self._frames
         count = TAKEN_BYTES_MAX // (len(frames[0]) or 1) if frames else 0
         while count > TAKEN_MIN and sum(map(len, frames[:count])) > 2 * TAKEN_BYTES_MAX:
             count //= 2  # they are longer than the first
@@ -221,18 +222,18 @@ class Capture:
     def look_around(self) -> None:
         """Containers and networks come and go: find out again what is wanted."""
         wanted, captures = self._wanted, self._captures
-        self._stations.clear()
+        self._capture_points.clear()
         self._macs = captures.macs_of(wanted.container) if wanted.container else frozenset()
         names = captures.container_names() if wanted.container else {}
         self._sandboxes = frozenset(one for one, name in names.items() if name == wanted.container)
         self._segments = captures.segments_of(wanted.network) if wanted.network else frozenset()
 
-    def _news(self) -> tuple[CaptureInterface, ...]:
+    def _new_interfaces(self) -> tuple[CaptureInterface, ...]:
         """Interfaces that the reader does not know yet."""
         now = self._captures.interfaces()
-        news = tuple(one for one in now if one not in self._told)
-        self._told = frozenset(now)
-        return news
+        new_interfaces = tuple(one for one in now if one not in self._sent_interfaces)
+        self._sent_interfaces = frozenset(now)
+        return new_interfaces
 
     def _missing(self) -> dict[str, int]:
         """How many frames were left out, by interface."""
@@ -243,26 +244,26 @@ class Capture:
             missing[interface_name(hop.ObservationPoint("", segment, port, channel=channel), names)] += count
         return missing
 
-    def _wants(self, place: hop.ObservationPoint, frame: bytes) -> bool:
+    def _wants(self, point: hop.ObservationPoint, frame: bytes) -> bool:
         wanted = self._wanted
         return (
-            (place.drop is not None or not wanted.drops_only)
-            and (not wanted.network or place.segment in self._segments)
+            (point.drop is not None or not wanted.drops_only)
+            and (not wanted.network or point.segment in self._segments)
             and (
                 not wanted.container
                 or frame[6:12] in self._macs
                 or frame[0:6] in self._macs
-                or place.port.partition("/")[0] in self._sandboxes
+                or point.port.partition("/")[0] in self._sandboxes
             )
             and (self._test is None or self._test(subject(frame)))
         )
 
-    def _station(self, moved: hop.ObservationPoint) -> CapturePoint:
-        known = self._stations.get(moved)
+    def _capture_point(self, moved: hop.ObservationPoint) -> CapturePoint:
+        known = self._capture_points.get(moved)
         if known is None:
             known = self._described(moved)
             if moved.drop is None:  # each drop has a place of its own
-                self._stations[moved] = known
+                self._capture_points[moved] = known
         return known
 
     def _described(self, moved: hop.ObservationPoint) -> CapturePoint:

@@ -60,11 +60,13 @@ class OverviewReader:
                 ):
                     addresses[one.network.name] = one.endpoint.address.partition("/")[0]
                     sent[one.network.name] += interface.sent.packets
-        is_ill = instance and instance.running and instance.health and instance.health.status == "unhealthy"
+        is_unhealthy = (
+            instance and instance.running and instance.health and instance.health.status == "unhealthy"
+        )
         return ContainerOverview(
             name=container.name,
             image=container.spec.image.partition("@")[0],
-            status="unhealthy" if is_ill else container.state.status,
+            status="unhealthy" if is_unhealthy else container.state.status,
             is_simulated=container.runtime == "simulated",
             service=container.spec.labels.get(SERVICE_LABEL, "") if container.spec.task else "",
             addresses=addresses,

@@ -65,7 +65,7 @@ class TelemetryReporter:
         if not dot:
             kind, action = "node", event
         self._sequence += 1
-        happening = TelemetryEvent(
+        record = TelemetryEvent(
             node=self._identity.node,
             sequence=self._sequence,
             at=at,
@@ -73,8 +73,8 @@ class TelemetryReporter:
             action=_plain_text(action),
             fields={_plain_text(name): _plain(value) for name, value in fields.items()},
         )
-        self._recent.append(happening)
-        return self._message(f"events/{happening.kind}", happening)
+        self._recent.append(record)
+        return self._message(f"events/{record.kind}", record)
 
     def look(self, snapshot: NodeMetrics, now: float, *, caught_up: bool = True) -> list[Message]:
         """What a snapshot makes worth publishing; ``now`` in seconds of any clock that runs evenly.
@@ -92,7 +92,7 @@ class TelemetryReporter:
         )
         if state != self._state:
             self._state = state
-            messages.append(self._standing(msgspec.structs.replace(state, at=snapshot.at)))
+            messages.append(self._state_message(msgspec.structs.replace(state, at=snapshot.at)))
         if caught_up and self._sequence != self._published:
             self._published = self._sequence
             recent = Recent(node=self._identity.node, events=tuple(self._recent))
@@ -104,13 +104,13 @@ class TelemetryReporter:
 
     def will(self) -> Message:
         """What the broker says for the node when it has lost it."""
-        return self._standing(self._identity)
+        return self._state_message(self._identity)
 
     def farewell(self, at: str) -> Message:
         """What the node says itself when it ends in order."""
-        return self._standing(msgspec.structs.replace(self._identity, at=at))
+        return self._state_message(msgspec.structs.replace(self._identity, at=at))
 
-    def _standing(self, state: NodeState) -> Message:
+    def _state_message(self, state: NodeState) -> Message:
         return self._message("state", state, retain=True)
 
     def _message(self, rest: str, payload: msgspec.Struct, *, retain: bool = False) -> Message:

@@ -65,7 +65,7 @@ class Compensations:
         self._in_use: dict[str, None] = {}
         self._silent: dict[str, float] = {}
         """When each plugin that does not answer was last called."""
-        self._under_way: set[int] = set()
+        self._in_flight: set[int] = set()
         self._last_number = 0
         """No number is used twice: a call that was made meanwhile must not be taken for another one."""
 
@@ -118,12 +118,12 @@ class Compensations:
         return sorted(self._own.view.compensations.values(), key=lambda record: -record.number)
 
     async def _make(self, record: CompensationRecord) -> bool:
-        if record.number in self._under_way or record.number not in self._own.view.compensations:
+        if record.number in self._in_flight or record.number not in self._own.view.compensations:
             return True
         call = record.call
         if self._clock.now() - self._silent.get(call.plugin, -SILENCE_S) < SILENCE_S:
             return False
-        self._under_way.add(record.number)
+        self._in_flight.add(record.number)
         try:
             await self._plugins[call.plugin].emit(call)
         except (PluginRefused, PluginMethodMissing) as error:
@@ -134,7 +134,7 @@ class Compensations:
             self._telemetry.emit("plugin.not_told", plugin=call.plugin, method=call.method, reason=str(error))
             return False
         finally:
-            self._under_way.discard(record.number)
+            self._in_flight.discard(record.number)
         try:
             await self._delete([record])
         except Unavailable:

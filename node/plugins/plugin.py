@@ -127,8 +127,8 @@ class Plugin:
 
     @property
     def _host(self) -> str:
-        scheme, _, place = self._address.partition("://")
-        return place if scheme == "tcp" else UNIX_HOST
+        scheme, _, location = self._address.partition("://")
+        return location if scheme == "tcp" else UNIX_HOST
 
     async def emit(self, call: Call) -> None:
         """Make a call once. Raises PluginUnavailable, and what ``ask`` raises."""

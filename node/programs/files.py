@@ -76,8 +76,8 @@ class Files:
         """Mount everything anew, parents first. An empty volume gets the files that the image has there."""
         self._mounts = ()
         for mount in mounts:
-            above, place, _ = self.locate(mount.destination)
-            above.make_directory(place)
+            parent, inner_path, _ = self.locate(mount.destination)
+            parent.make_directory(inner_path)
             files = files_of(mount)
             if mount.copy_up and not files.below("/"):
                 for path, data in self._image.items():
@@ -96,12 +96,12 @@ class Files:
     def _at(self, path: str) -> bytes | Special:
         if path in self.private:
             return self.private[path]
-        files, place, _ = self.locate(path)
-        if place in files._changes:
-            return files._changes[place]
-        if place in files.given:
-            return files.given[place].encode()
-        return files._image.get(place, Special.NOTHING)
+        files, inner_path, _ = self.locate(path)
+        if inner_path in files._changes:
+            return files._changes[inner_path]
+        if inner_path in files.given:
+            return files.given[inner_path].encode()
+        return files._image.get(inner_path, Special.NOTHING)
 
     # -- reading ----------------------------------------------------------------------------------
 
@@ -120,13 +120,13 @@ class Files:
 
     def changed_s(self, path: str) -> float:
         """When a file or directory was last changed, in seconds since 1970."""
-        files, place, _ = self.locate(path)
-        return files._changed_s.get(place, files._made_s)
+        files, inner_path, _ = self.locate(path)
+        return files._changed_s.get(inner_path, files._made_s)
 
     def below(self, path: str) -> list[str]:
         """The paths of everything in a directory and in those below it, sorted."""
         known = {*self._image, *self.given, *self.private, *self._changes} - {"/"}
-        known |= {one.destination + place for one in self._mounts for place in one.files.below("/")}
+        known |= {one.destination + inner_path for one in self._mounts for inner_path in one.files.below("/")}
         inside = path.rstrip("/") + "/"
         return sorted(
             each for each in known if each.startswith(inside) and self._at(each) is not Special.NOTHING
@@ -136,29 +136,29 @@ class Files:
 
     def _change(self, path: str, to: bytes | Special) -> None:
         """Change what is at a path. Raises NoSpace, OSError."""
-        files, place, is_read_only = self.locate(path)
+        files, inner_path, is_read_only = self.locate(path)
         if is_read_only or path in self.private:
             raise OSError(errno.EROFS, "Read-only file system")
         now, is_gone = files._now(), to is Special.NOTHING
-        if is_gone and place == "/":
+        if is_gone and inner_path == "/":
             raise OSError(errno.EBUSY, "Device or resource busy")
         if is_gone != (self._at(path) is Special.NOTHING):
-            files._changed_s[posixpath.dirname(place)] = now
-        if not is_gone and place not in files._changes and len(files._changes) >= FILES_MAX:
+            files._changed_s[posixpath.dirname(inner_path)] = now
+        if not is_gone and inner_path not in files._changes and len(files._changes) >= FILES_MAX:
             raise NoSpace
-        files._changes[place] = to
-        files._changed_s[place] = now
+        files._changes[inner_path] = to
+        files._changed_s[inner_path] = now
         if is_gone:
-            del files._changed_s[place]
-            if place not in files._image and place not in files.given:
-                del files._changes[place]
+            del files._changed_s[inner_path]
+            if inner_path not in files._image and inner_path not in files.given:
+                del files._changes[inner_path]
         for listener in files.listeners:
             listener()
 
     def write(self, path: str, data: bytes) -> None:
         """Create or replace a file. Raises NoSpace, OSError."""
-        files, place, _ = self.locate(path)
-        before = files._changes.get(place)
+        files, inner_path, _ = self.locate(path)
+        before = files._changes.get(inner_path)
         others = files.written_bytes - (len(before) if isinstance(before, bytes) else 0)
         if others + len(data) > self._bytes_max:
             raise NoSpace
@@ -211,7 +211,9 @@ class Files:
         """All that `restore` needs to recreate these files in memory: the content by kind and path."""
         if not isinstance(self._changes, dict):
             return {}
-        written = {f"changed{path}": f"{moment:.3f}".encode() for path, moment in self._changed_s.items()}
+        written = {
+            f"changed{path}": f"{timestamp:.3f}".encode() for path, timestamp in self._changed_s.items()
+        }
         for path, now in self._changes.items():
             if isinstance(now, Special):
                 written[f"{now.value}{path}"] = b""

@@ -113,9 +113,9 @@ async def conntrack(process: Process) -> int:
         if wanted.get("-p", name) != name or wanted.get("--dport", to) != to or row.other is None:
             continue
         count += 1
-        heard = "" if row.other.is_heard else " [UNREPLIED]"
+        unreplied = "" if row.other.has_packets else " [UNREPLIED]"
         process.stdout.write(
-            f"{name:<8} {row.flow.protocol} {int(row.expiry - now)} {_ends(row.flow)}{heard} "
+            f"{name:<8} {row.flow.protocol} {int(row.expiry - now)} {_ends(row.flow)}{unreplied} "
             f"{_ends(row.other.flow)}\n"
         )
         if action == "-D" and translator is not None:

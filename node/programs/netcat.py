@@ -59,7 +59,7 @@ async def _call(process: Process, to: tuple[str, int], options: Options, idle_s:
     if "-z" in options:
         stream.close()
         return 0
-    return await _converse(process, stream, idle_s)
+    return await _relay(process, stream, idle_s)
 
 
 async def _listen_tcp(process: Process, own: int, idle_s: float | None, *, is_for_all: bool) -> int:
@@ -69,14 +69,14 @@ async def _listen_tcp(process: Process, own: int, idle_s: float | None, *, is_fo
             stream = await listener.accept()
             if not is_for_all:
                 listener.close()  # refuses all others
-            code = await _converse(process, stream, idle_s)
+            code = await _relay(process, stream, idle_s)
             if not is_for_all:
                 return code
     finally:
         listener.close()
 
 
-async def _converse(process: Process, stream: TcpStream, idle_s: float | None) -> int:
+async def _relay(process: Process, stream: TcpStream, idle_s: float | None) -> int:
     """Send and receive until the other end closes, or is silent for ``idle_s``. Raises OSError."""
     sending = process.start(_pump, process, stream)
     try:

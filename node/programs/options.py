@@ -15,7 +15,7 @@ REAL_ONES = "real programs run under `shoal up`, on machines that allow it"
 class Refusal(Exception):
     """A small program does not know what it is asked for; the text names it."""
 
-    def sentence(self, program: str) -> str:
+    def message(self, program: str) -> str:
         """What the program says."""
         return f"{program}: {self} is not known to this small simulated {program}: {REAL_ONES}"
 
@@ -23,7 +23,7 @@ class Refusal(Exception):
 class MissingWord(Refusal):
     """The command line ends too early."""
 
-    def sentence(self, program: str) -> str:
+    def message(self, program: str) -> str:
         """What the program says."""
         return f"{program}: a word is missing: docs/simulation.md shows what this small {program} knows"
 

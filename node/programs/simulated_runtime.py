@@ -177,10 +177,10 @@ class SimulatedTask:
     async def exec(self, spec: ExecSpec, user: User, console: Console) -> SimulatedTask:
         """Run another program in the container of this main one (`docker exec`). Raises NotExecutable."""
         files = self.userland.files
-        place = spec.working_directory or self.working_directory
+        directory = spec.working_directory or self.working_directory
         reason = ""
-        if not files.is_directory(place):
-            reason = cannot_enter(place, exists=files.read(place) is not None)
+        if not files.is_directory(directory):
+            reason = cannot_enter(directory, exists=files.read(directory) is not None)
         elif refusal := _refusal(spec.command[0], files, self.userland.programs):
             reason = f'exec: "{spec.command[0]}": {refusal}'
         if reason:
@@ -191,7 +191,7 @@ class SimulatedTask:
         given = dict(text.partition("=")[::2] for text in spec.environment)
         environment = {**self.environment, **home, **given}
         process = _process(self.userland, spec.command, environment, console, user, tty=spec.tty)
-        process.working_directory = place
+        process.working_directory = directory
         if not spec.attach_stdin:
             process.stdin.end()
         task = SimulatedTask(self.userland, process, console, self._bug)
@@ -292,10 +292,10 @@ class SimulatedRuntime:
         for one in program.private_files:
             files.make_directory(posixpath.dirname(one.path))
         files.private = {one.path: one.data for one in program.private_files}
-        place = spec.working_directory or "/"
-        if files.read(place) is not None:
-            raise Failed(f"Cannot mkdir: {place} is not a directory")
-        files.make_directory(place)
+        directory = spec.working_directory or "/"
+        if files.read(directory) is not None:
+            raise Failed(f"Cannot mkdir: {directory} is not a directory")
+        files.make_directory(directory)
         try:
             user = user_of(spec.user, tuple(spec.host_config.get("GroupAdd") or ()), files)
         except InvalidParameter as error:
@@ -317,7 +317,7 @@ class SimulatedRuntime:
         )
         environment = _environment(program, user.home)
         process = _process(userland, arguments, environment, program.console, user, tty=spec.tty)
-        process.working_directory = place
+        process.working_directory = directory
         if not spec.open_stdin:
             process.stdin.end()
         return SimulatedTask(

@@ -29,7 +29,7 @@ async def perform(program: Program, process: Process) -> int:
         await process.stdout.drain()
         return code
     except Refusal as refusal:
-        return process.fail(refusal.sentence(name), REFUSED_CODE)
+        return process.fail(refusal.message(name), REFUSED_CODE)
     except NoAddress as error:
         return process.fail(f"{name}: bad address '{error}'")
     except NoSpace:

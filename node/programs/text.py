@@ -74,7 +74,7 @@ async def grep(process: Process) -> int:
     try:
         pattern = compiled(text, ignores_case="-i" in options)
         async for line in _lines(process, options.words[1:]):
-            if pattern.stands_in(line) == ("-v" in options):
+            if pattern.is_found_in(line) == ("-v" in options):
                 continue
             found += 1
             if "-q" in options:

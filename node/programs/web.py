@@ -97,9 +97,9 @@ async def _answer(process: Process, stream: TcpStream) -> None:
             )
             await stream.write(answer.encode() + shown)
             stream.finish()
-        moment = datetime.fromtimestamp(process.clock.wall(), UTC)
+        timestamp = datetime.fromtimestamp(process.clock.wall(), UTC)
         process.stdout.write(
-            f'{stream.remote[0]} - - [{moment:%d/%b/%Y:%H:%M:%S} +0000] "{ascii(lines[0])[1:-1]}" '
+            f'{stream.remote[0]} - - [{timestamp:%d/%b/%Y:%H:%M:%S} +0000] "{ascii(lines[0])[1:-1]}" '
             f"{status[:3]} {len(shown)}\n"
         )
         async with asyncio.timeout(LINGER_S):

@@ -211,5 +211,5 @@ class Console:
 
 
 def _within(line: Output, spec: LogSpec) -> bool:
-    moment = seconds(line.time)
-    return moment >= spec.since_s and (not spec.until_s or moment <= spec.until_s)
+    timestamp = seconds(line.time)
+    return timestamp >= spec.since_s and (not spec.until_s or timestamp <= spec.until_s)

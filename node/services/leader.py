@@ -30,15 +30,15 @@ from ..state.store_cache import StoreCache
 from ..state.view import Change, View
 from ..swarm.membership import Membership
 from .orchestrator.decide import Decision, decide
-from .orchestrator.moment import Moment
-from .orchestrator.observations import ORPHANED_AFTER_S, Sightings
+from .orchestrator.moment import DecisionContext
+from .orchestrator.observations import ORPHANED_AFTER_S, Observations
 from .orchestrator.task_facts import runs_or_has_ended
 
 QUIET_S = 0.05
 """Changes that come together are decided together. The engine waits as long."""
 RETRY_S = 1.0
 """After the store could not be reached."""
-COURTESY_S = 1.0
+ELECTION_DELAY_S = 1.0
 """The first living manager stands at once, the others after this time, so that users know whom to expect."""
 
 
@@ -66,42 +66,42 @@ class Leader:
         self._gone_after_s = down_after_s, ORPHANED_AFTER_S
         self._term = 0
         """The revision of the leader's key that this node has written; 0 while it does not lead."""
-        self._sightings = Sightings()
+        self._observations = Observations()
         self._gone: tuple[Set[str], Set[str]] = frozenset(), frozenset()
         """Names of the nodes that count as down, and of those that are given up."""
         self._due: dict[str, float] = {}
         """When to look at a service again, on the node's clock."""
-        self._look_at_all = True
-        self._news = asyncio.Event()
+        self._check_all = True
+        self._wakeup = asyncio.Event()
         cache.listeners.append(self._on_changes)
 
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
         if not self._membership.is_manager and not self._term:
             return
-        self._sightings.note(changes, self._clock.now())
+        self._observations.note(changes, self._clock.now())
         for change in changes:
             match change.after or change.before:
                 case Member() | NodeRecord() | LeaderRecord() | SwarmRecord():
-                    self._look_at_all = True
-                    self._news.set()
+                    self._check_all = True
+                    self._wakeup.set()
                 case ServiceRecord(id=service) if self._term:
                     self._due[service] = 0.0
-                    self._news.set()
+                    self._wakeup.set()
                 case TaskStatusRecord(task=identity, status=status) if self._term:
                     task = self._cache.view.services.tasks.get(identity)
                     if task is not None and runs_or_has_ended(status):
                         self._due[task.service] = 0.0
-                        self._news.set()
+                        self._wakeup.set()
 
     async def run(self, report: Callable[[str, BaseException], None]) -> None:
         """Lead whenever no other manager does, until the node leaves the swarm.
 
         ``report`` hears of services for which a bug prevents a decision: (what was done, error).
         """
-        self._term, self._look_at_all = 0, True
+        self._term, self._check_all = 0, True
         while True:
             try:
-                if self._leads(self._cache.view) or await self._stand_for_election():
+                if self._leads(self._cache.view) or await self._campaign():
                     await self._decide(report)
             except Superseded:
                 self._telemetry.emit("leader.superseded", node=self._membership.me.name)
@@ -119,19 +119,19 @@ class Leader:
         is_latest = self._term != 0 and view.modified(keys.LEADER) == self._term
         return is_latest and self._membership.is_manager
 
-    async def _stand_for_election(self) -> bool:
+    async def _campaign(self) -> bool:
         """Become the leader if there is none, or resign if this node is no manager. Raises Unavailable."""
         self._term = 0
         me, view = self._membership.me, self._cache.view
         if view.services.leader is None and not _goes_first(me.name, view):
-            await self._clock.sleep(COURTESY_S)
+            await self._clock.sleep(ELECTION_DELAY_S)
         try:
             term = await self._cache.change(self._candidacy)
         except Superseded:
             return False
         if self._cache.view.services.leader != LeaderRecord(node=me.id):
             return False  # it has resigned
-        self._term, self._look_at_all = term, True
+        self._term, self._check_all = term, True
         self._telemetry.emit("leader.elected", node=me.name)
         return True
 
@@ -156,7 +156,7 @@ class Leader:
                 nonlocal decision
                 if not self._leads(view):
                     raise Superseded
-                decision = decide(view, due, self._moment())
+                decision = decide(view, due, self._decision_context())
                 return decision.transaction
 
             for service in due:
@@ -165,25 +165,25 @@ class Leader:
             for service, error in decision.bugs.items():
                 report(f"decision about service {service}", error)
             now = self._clock.now()
-            for service, seconds in decision.look_again_s.items():
+            for service, seconds in decision.recheck_s.items():
                 if seconds < math.inf:
                     self._due[service] = min(now + seconds, self._due.get(service, math.inf))
             if not decision.transaction.operations:
                 return
 
-    def _moment(self) -> Moment:
+    def _decision_context(self) -> DecisionContext:
         now = self._clock.now()
-        ran_for = partial(self._sightings.ran_for, now=now)
-        return Moment(self._clock.wall(), self._rng, *self._gone, ran_for)
+        ran_for = partial(self._observations.ran_for, now=now)
+        return DecisionContext(self._clock.wall(), self._rng, *self._gone, ran_for)
 
     def _services_due(self) -> Sequence[str]:
         view, now = self._cache.view, self._clock.now()
-        down, given_up = (self._sightings.gone_for(after_s, now) for after_s in self._gone_after_s)
-        if self._look_at_all or (down, given_up) != self._gone:
-            self._look_at_all, self._gone = False, (down, given_up)
-            self._sightings.catch_up(view, now)
+        down, given_up = (self._observations.gone_for(after_s, now) for after_s in self._gone_after_s)
+        if self._check_all or (down, given_up) != self._gone:
+            self._check_all, self._gone = False, (down, given_up)
+            self._observations.catch_up(view, now)
             self._due |= dict.fromkeys((*view.services.by_id, *view.services.services_with_tasks()), 0.0)
-        return sorted(service for service, moment in self._due.items() if moment <= now)
+        return sorted(service for service, due in self._due.items() if due <= now)
 
     async def _wait(self) -> None:
         """Wait for news, and a little for what comes with them, or until something is due.
@@ -192,18 +192,18 @@ class Leader:
         """
         due, timer = math.inf, None
         if self._term:
-            gone_at = self._sightings.next_gone_at(self._gone_after_s, self._clock.now())
+            gone_at = self._observations.next_gone_at(self._gone_after_s, self._clock.now())
             due = min(gone_at, *self._due.values(), math.inf)
         elif self._membership.is_manager and self._cache.view.services.leader is None:
             due = self._clock.now() + RETRY_S
         if due < math.inf:
-            timer = self._clock.call_at(due, self._news.set)
-        await self._news.wait()
+            timer = self._clock.call_at(due, self._wakeup.set)
+        await self._wakeup.wait()
         if timer is not None:
             timer.cancel()
         if self._clock.now() < due:
             await self._clock.sleep(QUIET_S)
-        self._news.clear()
+        self._wakeup.clear()
 
 
 def _goes_first(name: str, view: View) -> bool:

@@ -39,11 +39,11 @@ class ManagerEvents:
             return
         nodes = {record.id: record for record in self._cache.view.nodes.values()}
         for change in changes:
-            for told in events_of(change, nodes):
-                self._events.emit(told.kind, told.action, told.actor, told.attributes, "swarm")
+            for event in events_of(change, nodes):
+                self._events.emit(event.kind, event.action, event.actor, event.attributes, "swarm")
 
 
-class Told(NamedTuple):
+class ObjectEvent(NamedTuple):
     """What an event says of one object."""
 
     kind: str
@@ -52,20 +52,22 @@ class Told(NamedTuple):
     attributes: Attributes
 
 
-def events_of(change: Change, nodes: Mapping[str, NodeRecord]) -> Iterator[Told]:
+def events_of(change: Change, nodes: Mapping[str, NodeRecord]) -> Iterator[ObjectEvent]:
     """Yield the events of a change. ``nodes``: those of the swarm, by id."""
     before, after = change.before, change.after
     match after or before:
         case ServiceRecord() as service:
-            yield _told("service", change, service.id, {"name": service.spec.name, **_service(before, after)})
+            yield _event(
+                "service", change, service.id, {"name": service.spec.name, **_service(before, after)}
+            )
         case NodeRecord() as node:
-            yield _told("node", change, node.id, {"name": node.name, **_node(before, after)})
+            yield _event("node", change, node.id, {"name": node.name, **_node(before, after)})
         case NetworkRecord() as network:
-            yield _told("network", change, network.id, {"name": network.name, "type": network.driver})
+            yield _event("network", change, network.id, {"name": network.name, "type": network.driver})
         case SecretRecord() as secret:
-            yield _told("secret", change, secret.id, {"name": secret.name})
+            yield _event("secret", change, secret.id, {"name": secret.name})
         case ConfigRecord() as config:
-            yield _told("config", change, config.id, {"name": config.name})
+            yield _event("config", change, config.id, {"name": config.name})
         case Member() as member if (before is None or after is None) and member.id in nodes:
             yield _alive(nodes[member.id], is_alive=after is not None)
         case LeaderRecord():
@@ -75,9 +77,9 @@ def events_of(change: Change, nodes: Mapping[str, NodeRecord]) -> Iterator[Told]
                 yield _leads(nodes[after.node], leads=True)
 
 
-def _told(kind: str, change: Change, identity: str, attributes: Attributes) -> Told:
+def _event(kind: str, change: Change, identity: str, attributes: Attributes) -> ObjectEvent:
     action = "create" if change.before is None else "remove" if change.after is None else "update"
-    return Told(kind, action, identity, attributes)
+    return ObjectEvent(kind, action, identity, attributes)
 
 
 def _changed(name: str, before: str, after: str) -> Attributes:
@@ -115,15 +117,15 @@ def _node(before: Record | None, after: Record | None) -> Attributes:
     )
 
 
-def _alive(node: NodeRecord, *, is_alive: bool) -> Told:
+def _alive(node: NodeRecord, *, is_alive: bool) -> ObjectEvent:
     old, new = ("down", "ready") if is_alive else ("ready", "down")
     attributes = {"name": node.name, **_changed("state", old, new)}
     if node.role == "manager":
         old, new = ("unreachable", "reachable") if is_alive else ("reachable", "unreachable")
         attributes |= _changed("reachability", old, new)
-    return Told("node", "update", node.id, attributes)
+    return ObjectEvent("node", "update", node.id, attributes)
 
 
-def _leads(node: NodeRecord, *, leads: bool) -> Told:
+def _leads(node: NodeRecord, *, leads: bool) -> ObjectEvent:
     old, new = ("false", "true") if leads else ("true", "false")
-    return Told("node", "update", node.id, {"name": node.name, **_changed("leader", old, new)})
+    return ObjectEvent("node", "update", node.id, {"name": node.name, **_changed("leader", old, new)})

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from ..model.service import ServiceRecord
 from ..model.service_spec import ServiceSpec
-from ..state.refusals import invalid, untimely
+from ..state.refusals import failed_precondition, invalid
 from ..state.service_index import ServiceIndex
 from ..state.view import View
 
@@ -22,7 +22,7 @@ def check_networks(view: View, spec: ServiceSpec) -> None:
 def check_ingress(view: View, spec: ServiceSpec) -> None:
     """Check that there is an ingress network if the service needs it. Raises InvalidParameter."""
     if spec.has_ingress_port and not any(network.ingress for network in view.networks.values()):
-        raise untimely("service needs ingress network, but no ingress network is present")
+        raise failed_precondition("service needs ingress network, but no ingress network is present")
 
 
 def check_files(services: ServiceIndex, spec: ServiceSpec) -> None:

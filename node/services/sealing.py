@@ -19,11 +19,11 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 KEY_BYTES = 32
-ONCE = bytes(12)
+NONCE = bytes(12)
 """The nonce: every key encrypts one message only."""
 
 
-class Unreadable(Exception):
+class UnsealError(Exception):
     """The data was not sealed with this key, or has been changed."""
 
 
@@ -35,15 +35,15 @@ def public_key_of(private_key: bytes) -> bytes:
 def seal(data: bytes, rng: random.Random) -> tuple[bytes, bytes]:
     """Encrypt data with a new key; return the sealed data, and the key."""
     key = rng.randbytes(KEY_BYTES)
-    return AESGCM(key).encrypt(ONCE, data, None), key
+    return AESGCM(key).encrypt(NONCE, data, None), key
 
 
 def unseal(sealed: bytes, key: bytes) -> bytes:
-    """Return what was sealed. Raises Unreadable."""
+    """Return what was sealed. Raises UnsealError."""
     try:
-        return AESGCM(key).decrypt(ONCE, sealed, None)
+        return AESGCM(key).decrypt(NONCE, sealed, None)
     except (InvalidTag, ValueError):
-        raise Unreadable("it was sealed with another key") from None
+        raise UnsealError("it was sealed with another key") from None
 
 
 def seal_key(key: bytes, public_key: bytes, rng: random.Random) -> bytes:
@@ -51,17 +51,17 @@ def seal_key(key: bytes, public_key: bytes, rng: random.Random) -> bytes:
     once = X25519PrivateKey.from_private_bytes(rng.randbytes(KEY_BYTES))
     own = once.public_key().public_bytes_raw()
     shared = once.exchange(X25519PublicKey.from_public_bytes(public_key))
-    return own + AESGCM(_derived(shared, own + public_key)).encrypt(ONCE, key, None)
+    return own + AESGCM(_derived(shared, own + public_key)).encrypt(NONCE, key, None)
 
 
 def unseal_key(sealed: bytes, private_key: bytes) -> bytes:
-    """Return a key that was encrypted for the node with this private key. Raises Unreadable."""
+    """Return a key that was encrypted for the node with this private key. Raises UnsealError."""
     other, rest = sealed[:KEY_BYTES], sealed[KEY_BYTES:]
     try:
         own = X25519PrivateKey.from_private_bytes(private_key)
         shared = own.exchange(X25519PublicKey.from_public_bytes(other))
     except ValueError:
-        raise Unreadable("it is no sealed key") from None
+        raise UnsealError("it is no sealed key") from None
     return unseal(rest, _derived(shared, other + own.public_key().public_bytes_raw()))
 
 

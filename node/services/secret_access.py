@@ -25,7 +25,7 @@ from ..state.view import Change, View
 from ..swarm.membership import Membership
 from .orchestrator.task_facts import has_ended
 from .sealing import (
-    Unreadable,
+    UnsealError,
     public_key_of,
     seal,
     seal_key,
@@ -52,7 +52,7 @@ class SecretAccess:
         self._clock = clock
         self._rng = rng
         self._private_key = b""
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
         swarm.listeners.append(self._changed)
 
     def use(self, private_key: bytes) -> None:
@@ -78,7 +78,7 @@ class SecretAccess:
             return None
         try:
             return unseal(secret.sealed, unseal_key(held.sealed, self._private_key))
-        except Unreadable as error:
+        except UnsealError as error:
             raise Failed(f"secret {secret.name} cannot be read: {error}") from None
 
     # -- access -----------------------------------------------------------------------------------
@@ -88,19 +88,19 @@ class SecretAccess:
         if self._membership.is_manager and any(
             isinstance(change.after or change.before, kinds) for change in changes
         ):
-            self._news.set()
+            self._wakeup.set()
 
     async def run(self) -> None:
         """Keep the keys as they should be, for ever."""
         while True:
-            await self._news.wait()
+            await self._wakeup.wait()
             await self._clock.sleep(QUIET_S)
-            self._news.clear()
+            self._wakeup.clear()
             try:
                 await self._swarm.change(self._plan)
             except Unavailable:
                 await self._clock.sleep(RETRY_S)
-                self._news.set()
+                self._wakeup.set()
 
     def _plan(self, view: View) -> Transaction:
         """Add and delete keys, if this is the manager that does it."""
@@ -110,23 +110,23 @@ class SecretAccess:
         wanted = _wanted(view)
         operations: list[Put | Delete] = []
         for secret in sorted(wanted.keys() | held.keys()):
-            if self._guardian(view, secret) != self._membership.me.id:
+            if self._key_distributor(view, secret) != self._membership.me.id:
                 continue
             present, readers = held.get(secret, {}), wanted.get(secret, {})
-            lacking = [
+            missing = [
                 node
                 for identity, node in sorted(readers.items())
                 if identity not in present or present[identity].public_key != node.public_key
             ]
-            if lacking:
+            if missing:
                 own = present[self._membership.me.id]
                 key = unseal_key(own.sealed, self._private_key)
-                operations += [self._put(secret, node, key) for node in lacking]
+                operations += [self._put(secret, node, key) for node in missing]
             operations += [Delete(_key(secret, node)) for node in sorted(present.keys() - readers.keys())]
         some = tuple(operations[:KEYS_MAX])
         return Transaction(tuple(Compare(one.key, view.modified(one.key)) for one in some), some)
 
-    def _guardian(self, view: View, secret: str) -> str:
+    def _key_distributor(self, view: View, secret: str) -> str:
         """Return the id of the manager that gives others access: the first living one that has access itself.
 
         Of a deleted secret, it is the first living manager.

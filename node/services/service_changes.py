@@ -15,7 +15,7 @@ from ..model.service import ServiceRecord, UpdateStatus
 from ..model.service_spec import ServiceSpec
 from ..state import keys
 from ..state.codec import encode
-from ..state.refusals import OUT_OF_SEQUENCE, exists, failed, gone, unsupported, untimely
+from ..state.refusals import OUT_OF_SEQUENCE, exists, failed, failed_precondition, gone, unsupported
 from ..state.view import View
 from .published_ports import check_ports, choose_ports
 from .references import check_files, check_ingress, check_networks
@@ -54,7 +54,7 @@ def roll_back_service(view: View, identity: str, version: int, now: str) -> Tran
     """Give a service its previous spec, so that a second rollback leads forward again. Raises NodeError."""
     before = _current(view, identity)
     if before.previous is None:
-        raise untimely(f"service {identity} does not have a previous spec")
+        raise failed_precondition(f"service {identity} does not have a previous spec")
     _check_version(view, identity, version)
     status = UpdateStatus(state="rollback_started", started=now, message="manually requested rollback")
     return _write(view, replace(_renewed(before, before.previous, now), update=status), before)

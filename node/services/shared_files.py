@@ -71,27 +71,27 @@ class SharedFiles:
         """The revision of its last change. An update must name it."""
         return self._cache().view.modified(key_of(record))
 
-    async def create(self, wish: SharedFile) -> str:
-        """Create one, and return its id. ``wish`` has no id and no times yet, and is not sealed.
+    async def create(self, spec: SharedFile) -> str:
+        """Create one, and return its id. ``spec`` has no id and no times yet, and is not sealed.
 
         Raises NodeError.
         """
         cache, now = self._cache(), rfc3339(self._clock.wall())
-        _check(self._kind, wish)
-        record = replace(wish, id=swarm_id(self._rng), created=now, updated=now)
+        _check(self._kind, spec)
+        record = replace(spec, id=swarm_id(self._rng), created=now, updated=now)
         further: tuple[Put, ...] = ()
         if isinstance(record, SecretRecord) and self._access is not None:
             record, further = self._access.seal(record, content(record))
         await cache.change(partial(_create, record=record, kind=self._kind, further=further))
         return record.id
 
-    async def update(self, term: str, version: int, wish: SharedFile) -> None:
+    async def update(self, term: str, version: int, spec: SharedFile) -> None:
         """Change the labels, if it still has this version. Raises NodeError."""
         cache, now = self._cache(), rfc3339(self._clock.wall())
         record = self.find(term)
-        if wish.name != record.name or (content(wish) and content(wish) != self._read(record)):
+        if spec.name != record.name or (content(spec) and content(spec) != self._read(record)):
             raise invalid("only updates to Labels are allowed")
-        after = replace(record, labels=wish.labels, updated=now)
+        after = replace(record, labels=spec.labels, updated=now)
         await cache.change(partial(_update, record=after, version=version, kind=self._kind))
 
     def _read(self, record: SharedFile) -> bytes:
@@ -122,19 +122,19 @@ def _records(view: View, kind: str) -> Mapping[str, SharedFile]:
     return view.services.secrets if kind == "secret" else view.services.configs
 
 
-def _check(kind: str, wish: SharedFile) -> None:
+def _check(kind: str, spec: SharedFile) -> None:
     """Raises InvalidParameter, Failed."""
-    if not wish.name:
+    if not spec.name:
         raise invalid("name must be provided")
-    if len(wish.name) > NAME_MAX or not _NAME.fullmatch(wish.name):
+    if len(spec.name) > NAME_MAX or not _NAME.fullmatch(spec.name):
         raise invalid(
             f"invalid name, only {NAME_MAX} [a-zA-Z0-9-_.] characters allowed, "
             "and the start and end character must be [a-zA-Z0-9]"
         )
-    if isinstance(wish, SecretRecord) and wish.driver is not None:
-        raise failed(f'plugin "{wish.driver.get("Name", "")}" not found')
+    if isinstance(spec, SecretRecord) and spec.driver is not None:
+        raise failed(f'plugin "{spec.driver.get("Name", "")}" not found')
     bytes_max = SECRET_BYTES_MAX if kind == "secret" else CONFIG_BYTES_MAX
-    if not 0 < len(content(wish)) < bytes_max:
+    if not 0 < len(content(spec)) < bytes_max:
         raise invalid(f"{kind} data must be larger than 0 and less than {bytes_max} bytes")
 
 

@@ -75,20 +75,20 @@ class TaskController:
         self._status = status
         self._context = context
         self._gone = False
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
 
     def update(self, task: TaskRecord | None) -> None:
         """Take the task's new record; None if it is gone."""
         self._gone = task is None
         self._task = task or self._task
-        self._news.set()
+        self._wakeup.set()
 
-    def look_again(self) -> None:
+    def recheck(self) -> None:
         """The node can read more secrets than before."""
-        self._news.set()
+        self._wakeup.set()
 
     @property
-    def _wants_end(self) -> bool:
+    def _should_stop(self) -> bool:
         return self._gone or not self._task.is_wanted
 
     async def run(self) -> None:
@@ -98,47 +98,47 @@ class TaskController:
                 await self._live()
             except Exception as error:  # noqa: BLE001 - the leader must hear that the task needs a successor
                 self._context.report(f"task {self._task.name}", error)
-                self._say("failed", error=f"a bug of Shoal: {error!r}")
+                self._report("failed", error=f"a bug of Shoal: {error!r}")
                 await self._remove()
         while not self._gone:
-            self._news.clear()
-            await self._news.wait()
+            self._wakeup.clear()
+            await self._wakeup.wait()
             known = self._context.swarm.view.services.status(self._task)
             if RANK[known.state] < RANK[self._status.state]:  # the store has lost how the task ended
-                self._context.reports.say(self._task.id, self._status)
+                self._context.reports.report(self._task.id, self._status)
         await self._remove()
 
     async def _live(self) -> None:
         container = self._container()
         if container is not None and container.state.status != "created":
-            return self._say_end(Ended(container.state.exit_code))  # the node has started anew
+            return self._report_exit(Ended(container.state.exit_code))  # the node has started anew
         if RANK[self._status.state] >= RANK["starting"]:
-            return self._say("failed", error="No such container: " + self._task.name)
-        if container is None and not self._wants_end:
+            return self._report("failed", error="No such container: " + self._task.name)
+        if container is None and not self._should_stop:
             container = await self._prepare()
             if container is None:
                 return None
-        while not self._wants_end and self._task.desired == "ready":
-            self._news.clear()
-            await self._news.wait()
-        if self._wants_end or container is None:
-            return self._say("shutdown", "shutdown")
+        while not self._should_stop and self._task.desired == "ready":
+            self._wakeup.clear()
+            await self._wakeup.wait()
+        if self._should_stop or container is None:
+            return self._report("shutdown", "shutdown")
         return await self._run(container)
 
     async def _prepare(self) -> ContainerRecord | None:
         """Make the container; None if that is not possible."""
         context, task = self._context, self._task
-        self._say("preparing", "preparing")
+        self._report("preparing", "preparing")
         try:
             spec = container_spec(task, context.swarm.view, context.host)
             if context.transfers.present(spec.image) is None and not await self._pull(spec.image):
-                self._say("shutdown", "shutdown")
+                self._report("shutdown", "shutdown")
                 return None
             identity, _ = await context.containers.create(task.name, spec)
         except NodeError as error:
-            self._say("rejected", error=str(error))
+            self._report("rejected", error=str(error))
             return None
-        self._say("ready", "prepared")
+        self._report("ready", "prepared")
         return context.containers.find(identity)
 
     async def _pull(self, image: str) -> bool:
@@ -146,11 +146,11 @@ class TaskController:
         pulling = start_task(
             self._context.transfers.pull_quietly(image), f"pull {image}", raises=(NodeError,)
         )
-        pulling.add_done_callback(lambda _: self._news.set())
+        pulling.add_done_callback(lambda _: self._wakeup.set())
         try:
-            while not (pulling.done() or self._wants_end):
-                self._news.clear()
-                await self._news.wait()
+            while not (pulling.done() or self._should_stop):
+                self._wakeup.clear()
+                await self._wakeup.wait()
             return pulling.done() and bool(pulling.result())
         except NoRegistry:
             raise NotFound(f"No such image: {parse_reference(image)} {SEE_IMAGES}") from None
@@ -161,19 +161,19 @@ class TaskController:
         """Start the container, and watch it until it ends."""
         instance = self._context.instances.of(container)
         try:
-            while (files := self._files()) is None and not self._wants_end:
-                self._news.clear()
+            while (files := self._files()) is None and not self._should_stop:
+                self._wakeup.clear()
                 try:
                     async with asyncio.timeout(ACCESS_S):
-                        await self._news.wait()
+                        await self._wakeup.wait()
                 except TimeoutError:
-                    self._say(self._status.state, error=NO_ACCESS)
+                    self._report(self._status.state, error=NO_ACCESS)
         except Failed as error:
-            return self._say("rejected", error=str(error))
+            return self._report("rejected", error=str(error))
         if files is None:
-            return self._say("shutdown", "shutdown")
+            return self._report("shutdown", "shutdown")
         instance.private_files = files
-        self._say("starting", "starting")
+        self._report("starting", "starting")
         try:
             return await self._watch(container, instance)
         finally:
@@ -188,38 +188,38 @@ class TaskController:
     async def _watch(self, container: ContainerRecord, instance: ContainerInstance) -> None:
         context = self._context
         ended = instance.wait("next-exit")
-        ended.add_done_callback(lambda _: self._news.set())
-        instance.health_listeners.append(self._news.set)
+        ended.add_done_callback(lambda _: self._wakeup.set())
+        instance.health_listeners.append(self._wakeup.set)
         try:
             await self._start(container)
         except NodeError as error:
             ended.cancel()
-            return self._say("failed", error=f"starting container failed: {error}")
+            return self._report("failed", error=f"starting container failed: {error}")
         while not ended.done():
-            self._news.clear()
+            self._wakeup.clear()
             health = instance.health.status if instance.health is not None else "healthy"
             if self._gone and not context.swarm.is_present:
                 return None  # the node has left the swarm, and removes the container at once
-            if self._wants_end:
+            if self._should_stop:
                 await self._stop(container)
-                return self._say("shutdown", "shutdown")
+                return self._report("shutdown", "shutdown")
             if health == "unhealthy":
-                self._say(self._status.state, leaving=True)
+                self._report(self._status.state, leaving=True)
                 await self._stop(container)
-                return self._say_end(await ended, ": dockerexec: unhealthy container")
+                return self._report_exit(await ended, ": dockerexec: unhealthy container")
             if health == "healthy" and self._status.state == "starting":
-                self._say("running", "started")
-            await self._news.wait()
-        return self._say_end(ended.result())
+                self._report("running", "started")
+            await self._wakeup.wait()
+        return self._report_exit(ended.result())
 
     async def _start(self, container: ContainerRecord) -> None:
         """Start the container in its turn, again and again while the store is away. Raises NodeError."""
-        while not self._wants_end:
+        while not self._should_stop:
             async with self._context.starting:
                 try:
                     return await self._context.containers.start(container.id)
                 except Unavailable as error:
-                    self._say("starting", error=str(error))
+                    self._report("starting", error=str(error))
             await self._context.clock.sleep(RETRY_S)
         return None
 
@@ -246,13 +246,13 @@ class TaskController:
         except NodeError:
             return None
 
-    def _say_end(self, ended: Ended, cause: str = "") -> None:
+    def _report_exit(self, ended: Ended, cause: str = "") -> None:
         if ended.exit_code == 0:
-            self._say("complete", "finished")
+            self._report("complete", "finished")
         else:
-            self._say("failed", error=f"task: non-zero exit ({ended.exit_code}){cause}")
+            self._report("failed", error=f"task: non-zero exit ({ended.exit_code}){cause}")
 
-    def _say(self, state: TaskState, message: str = "", error: str = "", *, leaving: bool = False) -> None:
+    def _report(self, state: TaskState, message: str = "", error: str = "", *, leaving: bool = False) -> None:
         """Tell the swarm how far the task is; without a new message the last one stays."""
         container = self._container()
         known = container.state if container is not None else None
@@ -268,7 +268,7 @@ class TaskController:
             leaving=leaving,
             ports=_published(known.ports) if known is not None else (),
         )
-        self._context.reports.say(self._task.id, self._status)
+        self._context.reports.report(self._task.id, self._status)
 
 
 async def remove_container(context: TaskContext, identity: str) -> None:

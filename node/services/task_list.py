@@ -25,7 +25,7 @@ class Attached(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class TaskSeen:
+class TaskDetails:
     """Holds a task with all that the records of others say of it."""
 
     record: TaskRecord
@@ -55,7 +55,7 @@ class Tasks:
     def __init__(self, cache: Callable[[], StoreCache]) -> None:
         self._cache = cache
 
-    def list(self, services: Collection[str] = ()) -> Sequence[TaskSeen]:
+    def list(self, services: Collection[str] = ()) -> Sequence[TaskDetails]:
         """The tasks of some services, given by their ids, or of all, by id. Raises Unavailable."""
         view = self._cache().view
         if not services:
@@ -63,7 +63,7 @@ class Tasks:
         chosen = {key: task for each in services for key, task in view.services.of_service(each).items()}
         return tasks_seen(view, in_order(chosen))
 
-    def find(self, term: str) -> TaskSeen:
+    def find(self, term: str) -> TaskDetails:
         """Find a task by id, name or beginning of an id. Raises NotFound, InvalidParameter, Unavailable."""
         return find("task", self.list(), term, lambda seen: seen.name)
 
@@ -77,11 +77,11 @@ class Tasks:
         return find("node", self._cache().view.nodes.values(), term, lambda node: node.name).id
 
 
-def tasks_seen(view: View, chosen: Iterable[TaskRecord]) -> Sequence[TaskSeen]:
+def tasks_seen(view: View, chosen: Iterable[TaskRecord]) -> Sequence[TaskDetails]:
     """Return tasks with their state and networks."""
     services, nodes = view.services, {node.id: node for node in view.nodes.values()}
     return [
-        TaskSeen(
+        TaskDetails(
             record=task,
             status=services.status(task),
             version=view.modified(keys.TASKS + task.id),

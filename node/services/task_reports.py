@@ -21,7 +21,7 @@ from ..state.view import View
 
 TASKS_MAX = 40
 """So many in one transaction."""
-GATHER_S = 0.1
+BATCH_S = 0.1
 """What is said within this time is written together, as in the engine: most steps take milliseconds only."""
 RETRY_S = 1.0
 
@@ -34,9 +34,9 @@ class TaskReports:
         self._telemetry = telemetry
         self._clock = clock
         self._unwritten: dict[str, TaskStatus] = {}
-        self._news = asyncio.Event()
+        self._wakeup = asyncio.Event()
 
-    def say(self, task: str, status: TaskStatus) -> None:
+    def report(self, task: str, status: TaskStatus) -> None:
         """Say how far a task is, given by its id."""
         known, before = self._swarm.view.services.tasks.get(task), self._unwritten.get(task)
         if known is not None and (before is None or before.state != status.state):
@@ -45,18 +45,18 @@ class TaskReports:
                 f"task.{status.state}", service=known.service_name, task=known.name, **fields
             )
         self._unwritten[task] = status
-        self._news.set()
+        self._wakeup.set()
 
     async def run(self) -> None:
         """Write what is said, for ever."""
         while True:
-            await self._news.wait()
-            await self._clock.sleep(GATHER_S)
-            self._news.clear()
+            await self._wakeup.wait()
+            await self._clock.sleep(BATCH_S)
+            self._wakeup.clear()
             while self._unwritten:
                 some = dict(islice(self._unwritten.items(), TASKS_MAX))
                 try:
-                    await self._swarm.change(partial(_written, said=some))
+                    await self._swarm.change(partial(_written, reported=some))
                 except Unavailable:
                     await self._clock.sleep(RETRY_S)
                     continue
@@ -65,16 +65,18 @@ class TaskReports:
                         del self._unwritten[task]
 
 
-def _written(view: View, said: dict[str, TaskStatus]) -> Transaction:
+def _written(view: View, reported: dict[str, TaskStatus]) -> Transaction:
     """Write statuses; not those of tasks that are gone, or whose keys cannot be read."""
     readable = [
         task
-        for task in said
+        for task in reported
         if task in view.services.tasks and not view.undecodable.keys() & {keys.TASKS + task, _key(task)}
     ]
     return Transaction(
         tuple(Compare(keys.TASKS + task, view.modified(keys.TASKS + task)) for task in readable),
-        tuple(Put(_key(task), encode(TaskStatusRecord(task=task, status=said[task]))) for task in readable),
+        tuple(
+            Put(_key(task), encode(TaskStatusRecord(task=task, status=reported[task]))) for task in readable
+        ),
     )
 
 

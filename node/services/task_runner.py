@@ -49,7 +49,7 @@ class TaskRunner:
                 self._controllers[change.before.id].update(None)
             elif isinstance(change.after, SecretKeyRecord) and change.after.node == self._membership.me.id:
                 for controller in self._controllers.values():
-                    controller.look_again()
+                    controller.recheck()
 
     def _follow(self, task: TaskRecord) -> None:
         if (controller := self._controllers.get(task.id)) is not None:

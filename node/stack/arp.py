@@ -57,7 +57,7 @@ class AddressResolution:
                 released = self.neighbors.learn(interface.name, packet.sender_ip, packet.sender_mac, now)
             else:
                 is_reply = packet.operation == arp.REPLY and is_for_us
-                released = self.neighbors.hear(
+                released = self.neighbors.update(
                     interface.name, packet.sender_ip, packet.sender_mac, now, is_reply=is_reply
                 )
             for waiting in released:

@@ -12,7 +12,7 @@ BURST = 6
 DESTINATIONS_MAX = 1024
 
 
-class ErrorLimit:
+class IcmpRateLimiter:
     """Holds the token buckets of one stack."""
 
     def __init__(self) -> None:

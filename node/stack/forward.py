@@ -39,21 +39,21 @@ class ForwardedPacket:
 
 
 @dataclass(frozen=True, slots=True)
-class Refusal:
+class Rejection:
     """Why a packet may not come in, and whether the sender gets an ICMP error (as with iptables' REJECT)."""
 
     drop: Drop
-    is_told: bool
+    sends_icmp: bool
     code: int = icmp.PORT_UNREACHABLE
 
 
 Filter = Callable[[ForwardedPacket], Drop | None]
 """The reason for which a packet is dropped; None lets it pass."""
-HideAs = Callable[[ForwardedPacket], bytes | None]
+ChooseSnatAddress = Callable[[ForwardedPacket], bytes | None]
 """The own address that replaces the source of a new connection; None leaves the source."""
 
 
-Admit = Callable[[Packet, float], Refusal | None]
+Admit = Callable[[Packet, float], Rejection | None]
 """Whether a packet may come in at this time; None lets it pass."""
 
 
@@ -63,7 +63,7 @@ class Rules:
 
     admit: Admit | None = None
     judge: Filter | None = None
-    hide_as: HideAs | None = None
+    snat_address: ChooseSnatAddress | None = None
     translator: Translator | None = None
     relays: Relays = field(default_factory=Relays)
 
@@ -122,5 +122,7 @@ class Forwarder:
 def _translated(arrived: ArrivedPacket, crossing: ForwardedPacket, rules: Rules, now: float) -> Packet:
     if rules.translator is None:
         return crossing.packet
-    hide_as = None if rules.hide_as is None or arrived.row is not None else rules.hide_as(crossing)
-    return rules.translator.leave(arrived, crossing.packet, hide_as, now)
+    snat_address = (
+        None if rules.snat_address is None or arrived.row is not None else rules.snat_address(crossing)
+    )
+    return rules.translator.leave(arrived, crossing.packet, snat_address, now)

@@ -39,7 +39,7 @@ class DiscardedFragments:
 
 
 @dataclass(slots=True)
-class _Pile:
+class _FragmentQueue:
     deadline: float
     fragments: dict[int, Packet] = field(default_factory=dict)
     """By the offset of their first byte."""
@@ -52,73 +52,73 @@ class Reassembly:
     """Holds the incomplete packets of one stack."""
 
     def __init__(self) -> None:
-        self._piles: dict[Key, _Pile] = {}
+        self._queues: dict[Key, _FragmentQueue] = {}
         self._held_bytes = 0
 
     @property
     def wake_at(self) -> float | None:
         """When the oldest packet expires, in seconds; None if there is none."""
-        for pile in self._piles.values():
-            return pile.deadline
+        for queue in self._queues.values():
+            return queue.deadline
         return None
 
     def add(self, fragment: Packet, now: float) -> Packet | DiscardedFragments | None:
         """Add a fragment. Return the packet if it is complete now, or the fragments that were discarded."""
         key = (fragment.source, fragment.destination, fragment.protocol, fragment.identification)
-        pile = self._piles.get(key)
-        if pile is None:
-            if len(self._piles) >= PACKETS_MAX:
+        queue = self._queues.get(key)
+        if queue is None:
+            if len(self._queues) >= PACKETS_MAX:
                 return DiscardedFragments(1)
-            pile = self._piles[key] = _Pile(now + REASSEMBLY_S)
-        if pile.fragments.get(fragment.fragment_offset) == fragment:
+            queue = self._queues[key] = _FragmentQueue(now + REASSEMBLY_S)
+        if queue.fragments.get(fragment.fragment_offset) == fragment:
             return DiscardedFragments(1)  # a duplicate: the first one is kept
-        if not _fits(pile, fragment):
+        if not _fits(queue, fragment):
             return DiscardedFragments(1 + len(self._take(key).fragments))
         if self._held_bytes + _cost(fragment) > HELD_MAX_BYTES:
-            if not pile.fragments:
+            if not queue.fragments:
                 self._take(key)
             return DiscardedFragments(1)
-        pile.fragments[fragment.fragment_offset] = fragment
-        pile.payload_bytes += len(fragment.payload)
+        queue.fragments[fragment.fragment_offset] = fragment
+        queue.payload_bytes += len(fragment.payload)
         self._held_bytes += _cost(fragment)
         if not fragment.more_fragments:
-            pile.length = fragment.fragment_offset + len(fragment.payload)
-        return _join(self._take(key)) if pile.payload_bytes == pile.length else None
+            queue.length = fragment.fragment_offset + len(fragment.payload)
+        return _join(self._take(key)) if queue.payload_bytes == queue.length else None
 
     def expire(self, now: float) -> list[DiscardedFragments]:
         """Remove and return the packets that have waited too long."""
         expired = []
-        for key, pile in list(self._piles.items()):
-            if pile.deadline > now:
+        for key, queue in list(self._queues.items()):
+            if queue.deadline > now:
                 break
             self._take(key)
-            expired.append(DiscardedFragments(len(pile.fragments), pile.fragments.get(0)))
+            expired.append(DiscardedFragments(len(queue.fragments), queue.fragments.get(0)))
         return expired
 
-    def _take(self, key: Key) -> _Pile:
-        pile = self._piles.pop(key)
-        self._held_bytes -= sum(_cost(fragment) for fragment in pile.fragments.values())
-        return pile
+    def _take(self, key: Key) -> _FragmentQueue:
+        queue = self._queues.pop(key)
+        self._held_bytes -= sum(_cost(fragment) for fragment in queue.fragments.values())
+        return queue
 
 
 def _cost(fragment: Packet) -> int:
     return FRAGMENT_COST_BYTES + len(fragment.payload)
 
 
-def _fits(pile: _Pile, fragment: Packet) -> bool:
+def _fits(queue: _FragmentQueue, fragment: Packet) -> bool:
     """Whether a fragment can belong to the same packet as the others."""
     begin, end = fragment.fragment_offset, fragment.fragment_offset + len(fragment.payload)
     header_bytes = ipv4.HEADER_BYTES + len(fragment.options)
     if begin == end or header_bytes + end > ipv4.PACKET_BYTES_MAX:
         return False
     if fragment.more_fragments:
-        if len(fragment.payload) % 8 or (pile.length is not None and end >= pile.length):
+        if len(fragment.payload) % 8 or (queue.length is not None and end >= queue.length):
             return False
-    elif pile.length is not None:
+    elif queue.length is not None:
         return False
-    if len(pile.fragments) >= FRAGMENTS_PER_PACKET_MAX:
+    if len(queue.fragments) >= FRAGMENTS_PER_PACKET_MAX:
         return False
-    for other_begin, other in pile.fragments.items():
+    for other_begin, other in queue.fragments.items():
         other_end = other_begin + len(other.payload)
         if begin < other_end and other_begin < end:
             return False
@@ -127,9 +127,9 @@ def _fits(pile: _Pile, fragment: Packet) -> bool:
     return True
 
 
-def _join(pile: _Pile) -> Packet:
-    payload = b"".join(pile.fragments[offset].payload for offset in sorted(pile.fragments))
-    return replace(pile.fragments[0], payload=payload, more_fragments=False)
+def _join(queue: _FragmentQueue) -> Packet:
+    payload = b"".join(queue.fragments[offset].payload for offset in sorted(queue.fragments))
+    return replace(queue.fragments[0], payload=payload, more_fragments=False)
 
 
 def split(packet: Packet, mtu: int) -> list[Packet]:

@@ -19,7 +19,7 @@ from ..wire import icmp, ipv4
 from ..wire.ipv4 import Packet
 from ..wire.malformed import Malformed
 from .echo import EchoBinding, EchoError, EchoReply, EchoRequest, EchoTable
-from .errorlimit import ErrorLimit
+from .errorlimit import IcmpRateLimiter
 from .errors import os_error
 from .interface import OwnAddresses
 from .output import IpOutput
@@ -68,7 +68,7 @@ class Icmp:
         self._uppers = uppers
         self._echo = echo
         self._counters = counters
-        self._limit = ErrorLimit()
+        self._limit = IcmpRateLimiter()
 
     def receive(self, packet: Packet, now: float) -> None:
         """Process an ICMP message."""
@@ -83,7 +83,7 @@ class Icmp:
             else:
                 self._hand_over(packet, message, now)
         elif isinstance(message, icmp.Error):
-            self._hear_error(packet, message, now)
+            self._receive_error(packet, message, now)
         else:
             self._counters.drop(Drop.UNKNOWN_PROTOCOL)
 
@@ -148,7 +148,7 @@ class Icmp:
         elif not binding.put(event):
             self._counters.drop(Drop.SOCKET_QUEUE_FULL)
 
-    def _hear_error(self, packet: Packet, error: icmp.Error, now: float) -> None:
+    def _receive_error(self, packet: Packet, error: icmp.Error, now: float) -> None:
         quotation = _read(error.quoted)
         if quotation is None:
             self._counters.drop(Drop.MALFORMED_PACKET)

@@ -20,7 +20,7 @@ Transmit = Callable[[bytes, float], None]
 """Sends an Ethernet frame: (frame, now in seconds)."""
 WAITING_MAX = 1_000
 """Linux's net.core.netdev_max_backlog."""
-IN_A_ROW_MAX = 10_000
+LOOPBACK_BURST_MAX = 10_000
 """After so many packets in a row the rest is dropped, so that two programs cannot block the node."""
 
 
@@ -119,7 +119,7 @@ class OwnAddresses:
         self._broadcast: dict[bytes, int] = {}
         self._counted: dict[str, tuple[InterfaceAddress, ...]] = {}
         """The addresses that were counted for each interface."""
-        self.further: Callable[[bytes], bool] | None = None
+        self.any_ip: Callable[[bytes], bool] | None = None
         """Names addresses that no interface has, and that are own ones all the same (Linux: AnyIP)."""
 
     def update(self, interface: Interface) -> None:
@@ -139,9 +139,7 @@ class OwnAddresses:
     def hold(self, address: bytes) -> bool:
         """Whether an address belongs to this stack; all of 127.0.0.0/8 does (RFC 1122 section 3.2.1.3)."""
         return (
-            address in self._own
-            or is_loopback(address)
-            or (self.further is not None and self.further(address))
+            address in self._own or is_loopback(address) or (self.any_ip is not None and self.any_ip(address))
         )
 
     def is_group(self, address: bytes) -> bool:
@@ -192,7 +190,7 @@ class Loopback:
             self._is_delivering = False
 
     def _deliver_all(self, now: float) -> None:
-        for _ in range(IN_A_ROW_MAX):
+        for _ in range(LOOPBACK_BURST_MAX):
             if not self._waiting:
                 return
             packet = self._waiting.popleft()

@@ -161,7 +161,7 @@ class NeighborTable:
         self._waiting += 1
         return is_new, given_up
 
-    def hear(
+    def update(
         self, interface: str, address: bytes, mac: bytes, now: float, *, is_reply: bool
     ) -> tuple[bytes, ...]:
         """Update a neighbour's row, if there is one; return the packets that can be sent now.
@@ -185,7 +185,7 @@ class NeighborTable:
         key = (interface, address)
         if key not in self._entries and (len(self._entries) < NEIGHBORS_MAX or self._evict()):
             self._entries[key] = _Entry(NeighborState.STALE, mac)
-        return self.hear(interface, address, mac, now, is_reply=False)
+        return self.update(interface, address, mac, now, is_reply=False)
 
     def announce(self, interface: str, address: bytes, how: AnnouncementSchedule, now: float) -> None:
         """Schedule announcements of an own address, the first one now."""

@@ -28,12 +28,10 @@ from .namespace import Namespace
 from .neighbors import ONCE, AnnouncementSchedule
 from .sockets import (
     UNBOUND,
-    Answer,
     EchoSocket,
     Expose,
     Socket,
     TextAddress,
-    UdpServer,
     UdpSocket,
 )
 from .stack import Stack
@@ -142,10 +140,6 @@ class Sandbox:
     def echo_socket(self) -> EchoSocket:
         """Open a socket for pings. Raises OSError EMFILE, ENFILE."""
         return EchoSocket(self._namespace, self._sockets)
-
-    def serve_udp(self, address: str, udp_port: int, answer: Answer) -> UdpServer:
-        """Answer every datagram to a UDP port at once, until closed. Raises OSError EADDRINUSE and others."""
-        return UdpServer(self._namespace, self._sockets, (address, udp_port), answer)
 
     def name_sockets(self) -> NameSockets:
         """The sockets of the container's name server."""

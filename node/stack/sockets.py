@@ -39,7 +39,7 @@ It takes "tcp" or "udp", the address, and how to connect each client; None: thro
 """
 
 
-def _nobody() -> None:
+def _noop() -> None:
     """Do nothing: nobody wants to know."""
 
 
@@ -53,7 +53,7 @@ class Socket:
         self._namespace = namespace
         self._owned = owned
         self._waiting: list[asyncio.Future[None]] = []
-        self.news: Callable[[], None] = _nobody
+        self.on_event: Callable[[], None] = _noop
         """Called when there may be something new, for those who do not wait."""
         self.exposed: Closable | None = None
         """Set while real programs can reach the socket."""
@@ -84,13 +84,13 @@ class Socket:
             raise os_error(errno.EBADF)
 
     def _notify(self) -> None:
-        self.news()
+        self.on_event()
         waiting, self._waiting = self._waiting, []
         for future in waiting:
             if not future.done():
                 future.set_result(None)
 
-    async def _news(self) -> None:
+    async def _wait_for_event(self) -> None:
         future = asyncio.get_running_loop().create_future()
         self._waiting.append(future)
         try:
@@ -175,7 +175,7 @@ class UdpSocket(Socket):
         while True:
             if (datagram := self.take()) is not None:
                 return datagram
-            await self._news()
+            await self._wait_for_event()
 
     def _release(self) -> None:
         self._udp.release(self._binding)
@@ -214,7 +214,7 @@ class EchoSocket(Socket):
             self._check_open()
             if self._binding.inbox:
                 return self._binding.inbox.popleft()
-            await self._news()
+            await self._wait_for_event()
 
     def _release(self) -> None:
         self._namespace.stack.echo.release(self._binding)

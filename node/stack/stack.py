@@ -202,7 +202,7 @@ class Stack:
         if refusal is None:
             return True
         self._counters.drop(refusal.drop)
-        if refusal.is_told:
+        if refusal.sends_icmp:
             # Without a limit: a program asks name servers eight times, and waits 5 s for a lost answer.
             self.icmp.refuse(packet, icmp.UNREACHABLE, refusal.code, now, is_limited=False)
         return False

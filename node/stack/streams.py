@@ -73,7 +73,7 @@ class TcpStream(Socket):
 
     @property
     def room(self) -> int:
-        """How many bytes ``give`` takes now."""
+        """How many bytes ``try_write`` takes now."""
         return self._connection.room
 
     def take(self, bytes_max: int = READ_BYTES_MAX) -> bytes | None:
@@ -84,7 +84,7 @@ class TcpStream(Socket):
             self._flush()
         return data
 
-    def give(self, data: bytes) -> int:
+    def try_write(self, data: bytes) -> int:
         """Send as much as there is room for; return how many bytes. Raises OSError EPIPE, ECONNRESET, ..."""
         self._check_open()
         taken = self._connection.write(data, self._namespace.clock.now())
@@ -94,7 +94,7 @@ class TcpStream(Socket):
     async def connected(self) -> None:
         """Wait until the connection is established. Raises OSError ECONNREFUSED, ETIMEDOUT, EHOSTUNREACH."""
         while self.is_connecting:
-            await self._news()
+            await self._wait_for_event()
             self._check_open()
         if self.error:
             raise os_error(self.error)
@@ -104,17 +104,17 @@ class TcpStream(Socket):
         while True:
             if (data := self.take(bytes_max)) is not None:
                 return data
-            await self._news()
+            await self._wait_for_event()
 
     async def write(self, data: bytes) -> None:
         """Send data; waits while the buffer is full. Raises OSError EPIPE, ECONNRESET, ETIMEDOUT."""
         rest = memoryview(data)
         while True:
-            rest = rest[self.give(bytes(rest)) if rest else 0 :]
+            rest = rest[self.try_write(bytes(rest)) if rest else 0 :]
             if not rest:
                 return
             if self._connection.room == 0:
-                await self._news()
+                await self._wait_for_event()
 
     def finish(self) -> None:
         """Close the sending side; reading continues (shutdown)."""
@@ -130,7 +130,7 @@ class TcpStream(Socket):
 
     def _release(self) -> None:
         self._connection.close(self._namespace.clock.now())
-        self._connection.notify = _nobody
+        self._connection.notify = _noop
         self._flush()
 
     def _flush(self) -> None:
@@ -182,7 +182,7 @@ class TcpListener(Socket):
         while True:
             if (stream := self.take()) is not None:
                 return stream
-            await self._news()
+            await self._wait_for_event()
 
     def _release(self) -> None:
         self._tcp.unlisten(self._listener, self._namespace.clock.now())
@@ -197,7 +197,7 @@ def begin(
     connection = tcp.connect(
         (parse_ipv4(remote[0]), remote[1]),
         (parse_ipv4(source[0]), source[1]),
-        _nobody,
+        _noop,
         namespace.clock.now(),
     )
     try:
@@ -223,5 +223,5 @@ async def connect(
     return stream
 
 
-def _nobody() -> None:
+def _noop() -> None:
     """Do nothing: nobody waits yet."""

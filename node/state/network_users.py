@@ -17,7 +17,7 @@ def check_unused(view: View, network: NetworkRecord) -> None:
     """
     for service in view.services.by_id.values():
         if network.ingress and service.spec.has_ingress_port:
-            raise refusals.untimely(
+            raise refusals.failed_precondition(
                 f"ingress network cannot be removed because service {service.id} depends on it"
             )
         if any(attachment.target == network.id for attachment in service.spec.task_template.networks):
@@ -34,7 +34,7 @@ def check_unused(view: View, network: NetworkRecord) -> None:
 
 
 def _in_use(network: NetworkRecord, user: str) -> InvalidParameter:
-    return refusals.untimely(f"network {network.id} is in use by {user}")
+    return refusals.failed_precondition(f"network {network.id} is in use by {user}")
 
 
 def _is_ending(view: View, endpoint: EndpointRecord) -> bool:

@@ -64,8 +64,8 @@ class TakenPools:
         return None
 
     def _begins_within(self, first: int, length: int) -> bool:
-        place = bisect_left(self._firsts, first)
-        return place < len(self._firsts) and self._firsts[place] < first + (1 << (ADDRESS_BITS - length))
+        index = bisect_left(self._firsts, first)
+        return index < len(self._firsts) and self._firsts[index] < first + (1 << (ADDRESS_BITS - length))
 
     def lowest_free(self, pools: Pools, reserved: Iterable[IPv4Network] = ()) -> IPv4Network | None:
         """The first block of the first pool that overlaps nothing taken or reserved; None if none does."""

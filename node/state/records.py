@@ -152,8 +152,8 @@ def _check(record: Record) -> None:
             if len(record.public_key) not in (0, PUBLIC_KEY_BYTES):
                 raise ValueError("not a public key")
         case ContainerRecord():
-            for moment in (record.created, record.state.started, record.state.finished):
-                seconds(moment)
+            for timestamp in (record.created, record.state.started, record.state.finished):
+                seconds(timestamp)
         case VolumeRecord():
             seconds(record.created)
         case ServiceRecord() | SecretRecord() | ConfigRecord():
@@ -162,8 +162,8 @@ def _check(record: Record) -> None:
             for address in record.virtual_addresses.values() if isinstance(record, ServiceRecord) else ():
                 parse_cidr(address)
         case TaskRecord():
-            for moment in (record.created, record.run_after, record.assigned.since):
-                seconds(moment)
+            for timestamp in (record.created, record.run_after, record.assigned.since):
+                seconds(timestamp)
         case TaskStatusRecord():
             seconds(record.status.since)
 

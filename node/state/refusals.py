@@ -11,7 +11,7 @@ def invalid(reason: str) -> InvalidParameter:
     return InvalidParameter(f"rpc error: code = InvalidArgument desc = {reason}")
 
 
-def untimely(reason: str) -> InvalidParameter:
+def failed_precondition(reason: str) -> InvalidParameter:
     """Return the error for a wish that does not fit the present state."""
     return InvalidParameter(f"rpc error: code = FailedPrecondition desc = {reason}")
 

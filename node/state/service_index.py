@@ -45,7 +45,7 @@ class ServiceIndex:
         self.configs: dict[str, ConfigRecord] = {}
         self.leader: LeaderRecord | None = None
         """The manager that leads; None while none does."""
-        self._said: dict[str, TaskStatus] = {}
+        self._reported: dict[str, TaskStatus] = {}
         self._of_service: dict[str, dict[str, TaskRecord]] = {}
         self._on_node: dict[str, dict[str, TaskRecord]] = {}
         self._endpoints: dict[str, dict[str, EndpointRecord]] = {}
@@ -55,7 +55,11 @@ class ServiceIndex:
         fork = ServiceIndex()
         fork.by_id, fork.tasks, fork.leader = self.by_id.copy(), self.tasks.copy(), self.leader
         fork.waiting = self.waiting.copy()
-        fork.secrets, fork.configs, fork._said = self.secrets.copy(), self.configs.copy(), self._said.copy()
+        fork.secrets, fork.configs, fork._reported = (
+            self.secrets.copy(),
+            self.configs.copy(),
+            self._reported.copy(),
+        )
         fork.secret_keys = {secret: held.copy() for secret, held in self.secret_keys.items()}
         fork._of_service = {service: tasks.copy() for service, tasks in self._of_service.items()}
         fork._on_node = {node: tasks.copy() for node, tasks in self._on_node.items()}
@@ -80,7 +84,7 @@ class ServiceIndex:
 
     def status(self, task: TaskRecord) -> TaskStatus:
         """How far a task is."""
-        return newest(task.assigned, self._said.get(task.id))
+        return newest(task.assigned, self._reported.get(task.id))
 
     def add(self, record: ServicePart | EndpointRecord) -> None:
         """Add a record, or replace an older one. Of endpoints, only those of tasks matter."""
@@ -99,7 +103,7 @@ class ServiceIndex:
                 self._of_service.setdefault(record.service, {})[record.id] = record
                 self._on_node.setdefault(record.node, {})[record.id] = record
             case TaskStatusRecord():
-                self._said[record.task] = record.status
+                self._reported[record.task] = record.status
             case LeaderRecord():
                 self.leader = record
             case SecretRecord():
@@ -119,7 +123,7 @@ class ServiceIndex:
             case TaskRecord():
                 self._remove_task(record)
             case TaskStatusRecord():
-                self._said.pop(record.task, None)
+                self._reported.pop(record.task, None)
             case LeaderRecord():
                 self.leader = None
             case SecretRecord():

@@ -33,9 +33,9 @@ Fold = Callable[[View, Snapshot | Batch], tuple[View, tuple[Change, ...]]]
 """Takes a view and news of the store; returns the new view, which may be the same object, and the changes."""
 
 
-def fold_in_place(view: View, news: Snapshot | Batch) -> tuple[View, tuple[Change, ...]]:
+def fold_in_place(view: View, update: Snapshot | Batch) -> tuple[View, tuple[Change, ...]]:
     """Fold the news into the view itself."""
-    return view, view.fold(news)
+    return view, view.fold(update)
 
 
 class StoreCache:
@@ -73,19 +73,19 @@ class StoreCache:
 
     async def follow(self) -> None:
         """Fold what the store sends, for ever. State reaches the node on no other path."""
-        async for news in follow(
+        async for update in follow(
             self.store, keys.ROOT, sleep=self._clock.sleep, random=self._rng, on_state=self._on_state
         ):
-            self._take(news)
+            self._apply(update)
 
     def forget(self) -> None:
         """Empty the view, because the node has left the store: all records are gone for its parts."""
         self.is_present = self.connected = False
         self.reason, self.committed = "not connected yet", 0
-        self._take(Snapshot(0, ()))
+        self._apply(Snapshot(0, ()))
 
-    def _take(self, news: Snapshot | Batch) -> None:
-        self.view, changes = self._fold(self.view, news)
+    def _apply(self, update: Snapshot | Batch) -> None:
+        self.view, changes = self._fold(self.view, update)
         self.folded_at = self._clock.now()
         for listener in self.listeners:
             try:

@@ -134,26 +134,26 @@ class View:
         """The number given out last, as a guard's key says: a VNI, or a published port; 0 if none was."""
         return int(self._texts.get(guard) or 0)
 
-    def fold(self, news: Snapshot | Batch) -> tuple[Change, ...]:
+    def fold(self, update: Snapshot | Batch) -> tuple[Change, ...]:
         """Apply news of the store. A snapshot replaces everything: keys that it lacks were deleted."""
         changes: list[Change] = []
-        if isinstance(news, Snapshot):
-            present = {item.key for item in news.items}
+        if isinstance(update, Snapshot):
+            present = {item.key for item in update.items}
             for key in sorted(self._modified.keys() - present):  # endpoints go before their networks
                 self._forget(key, changes)
-            for item in news.items:
-                self._take(item, changes)
+            for item in update.items:
+                self._apply(item, changes)
             self.revision = 0  # a store that has lost its data begins anew
         else:
-            for event in news.events:
+            for event in update.events:
                 if event.item is None:
                     self._forget(event.key, changes)
                 else:
-                    self._take(event.item, changes)
-        self.revision = max(self.revision, news.revision)
+                    self._apply(event.item, changes)
+        self.revision = max(self.revision, update.revision)
         return tuple(changes)
 
-    def _take(self, item: KeyValue, changes: list[Change]) -> None:
+    def _apply(self, item: KeyValue, changes: list[Change]) -> None:
         key, is_known = item.key, self._modified.get(item.key) == item.modified
         self._modified[key] = item.modified
         try:

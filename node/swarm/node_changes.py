@@ -13,7 +13,7 @@ import msgspec
 from shoal.kvstore.store import Compare, Delete, Put, Transaction
 
 from ..errors import NotFound, Unavailable
-from ..model.facts import NodeSeen
+from ..model.facts import NodeDetails
 from ..model.member import FormerNode, NodeRecord, NodeSpec
 from ..model.network import EndpointRecord
 from ..state import keys, refusals
@@ -21,19 +21,19 @@ from ..state.codec import encode
 from ..state.view import View
 
 
-def check_removal(seen: NodeSeen, *, force: bool) -> None:
+def check_removal(seen: NodeDetails, *, force: bool) -> None:
     """Refuse to remove a manager, and a living node without ``force``. Raises InvalidParameter."""
     begin = f"node {seen.record.id}"
     if seen.record.role == "manager":
-        raise refusals.untimely(
+        raise refusals.failed_precondition(
             f"{begin} is a cluster manager and is a member of the raft cluster. "
             "It must be demoted to worker before removal"
         )
     if seen.member is not None and not force:
-        raise refusals.untimely(f"{begin} is not down and can't be removed")
+        raise refusals.failed_precondition(f"{begin} is not down and can't be removed")
 
 
-def check_leaving(found: Sequence[NodeSeen]) -> None:
+def check_leaving(found: Sequence[NodeDetails]) -> None:
     """Refuse to let a manager leave without `--force` (moby: daemon/cluster/swarm.go). Raises Unavailable.
 
     ``found`` is empty if the swarm does not answer.
@@ -57,15 +57,15 @@ def check_leaving(found: Sequence[NodeSeen]) -> None:
     )
 
 
-def check_update(nodes: Sequence[NodeSeen], seen: NodeSeen, version: int, spec: NodeSpec) -> None:
+def check_update(nodes: Sequence[NodeDetails], seen: NodeDetails, version: int, spec: NodeSpec) -> None:
     """Refuse an outdated update, and one that leaves too few managers. Raises InvalidParameter, Failed."""
     if spec.role == "worker" and seen.record.role == "manager":
         managers = [node for node in nodes if node.record.role == "manager"]
         if len(managers) == 1:
-            raise refusals.untimely("attempting to demote the last manager of the swarm")
+            raise refusals.failed_precondition("attempting to demote the last manager of the swarm")
         reachable = sum(node.member is not None for node in managers if node.record.id != seen.record.id)
         if reachable < (len(managers) - 1) // 2 + 1:
-            raise refusals.untimely(
+            raise refusals.failed_precondition(
                 "can't remove member from the raft: this would result in a loss of quorum"
             )
     if version != seen.version:

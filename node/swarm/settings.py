@@ -95,13 +95,13 @@ class SwarmSettings:
         return max(view.modified(key) for key in KEYS)
 
     async def change(
-        self, version: int, wish: Mapping[str, Any], roles: Sequence[Role] = (), *, renew_key: bool = False
+        self, version: int, changes: Mapping[str, Any], roles: Sequence[Role] = (), *, renew_key: bool = False
     ) -> None:
         """Change the swarm's spec, and replace the join tokens of these roles. Raises NodeError.
 
         ``renew_key``: replace the key that unlocks managers.
         """
-        spec, authority = merged(self.record.spec, wish), ""
+        spec, authority = merged(self.record.spec, changes), ""
         if spec.ca_config.force_rotate != self.record.spec.ca_config.force_rotate:
             if self.record.authority == self._stores.given_authority():
                 raise errors.NotImplemented(FIXED_AUTHORITY)
@@ -145,10 +145,10 @@ class SwarmSettings:
         return UNLOCK_PREFIX + b64encode(self.key_rng.randbytes(UNLOCK_BYTES)).decode().rstrip("=")
 
 
-def merged(spec: SwarmSpec, wish: Mapping[str, Any]) -> SwarmSpec:
+def merged(spec: SwarmSpec, changes: Mapping[str, Any]) -> SwarmSpec:
     """Return the spec with the fields that the user has sent. Raises InvalidParameter."""
     try:
-        changed = msgspec.convert(_merged(msgspec.to_builtins(spec), wish), SwarmSpec)
+        changed = msgspec.convert(_merged(msgspec.to_builtins(spec), changes), SwarmSpec)
     except msgspec.ValidationError as error:
         raise InvalidParameter(f"invalid spec of the swarm: {error}") from None
     if changed.ca_config.node_cert_expiry < EXPIRY_MIN_NS:
@@ -156,9 +156,9 @@ def merged(spec: SwarmSpec, wish: Mapping[str, Any]) -> SwarmSpec:
     return changed
 
 
-def _merged(before: dict[str, Any], wish: Mapping[str, Any]) -> dict[str, Any]:
+def _merged(before: dict[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
     after = dict(before)
-    for key, value in wish.items():
+    for key, value in changes.items():
         if isinstance(value, Mapping) and isinstance(before.get(key), dict) and key != "Labels":
             after[key] = _merged(before[key], value)
         elif value or (key in ALWAYS_TAKEN and value is not None):

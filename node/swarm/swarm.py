@@ -9,7 +9,7 @@ from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Transaction
 
 from ..errors import NotFound, Unavailable
-from ..model.facts import NodeSeen, SwarmFacts
+from ..model.facts import NodeDetails, SwarmFacts
 from ..model.member import Member, NodeRecord, NodeSpec, Role
 from ..state import transactions
 from ..state.store_cache import StoreCache
@@ -89,12 +89,12 @@ class Swarm:
         membership.check_quorum()
         return cache
 
-    def nodes(self) -> Sequence[NodeSeen]:
+    def nodes(self) -> Sequence[NodeDetails]:
         """Every node of the swarm, by name. Raises Unavailable if this node is no manager."""
         cache = self.managing()
         leader = cache.view.services.leader
         return [
-            NodeSeen(
+            NodeDetails(
                 record=record,
                 member=_living(cache.view, record),
                 leader=leader is not None and record.id == leader.node,
@@ -155,7 +155,7 @@ class Swarm:
             raise Unavailable(f"the swarm's store cannot be reached ({error}): try again later") from None
         await cache.change(partial(joining.reserve_name, request=request, lease=lease))
 
-    def _seen(self, identity: str) -> NodeSeen:
+    def _seen(self, identity: str) -> NodeDetails:
         """Raises NotFound, Unavailable."""
         for seen in self.nodes():
             if seen.record.id == identity:

@@ -105,21 +105,21 @@ def parse(data: bytes, source: bytes, destination: bytes) -> Segment:
 def _options(data: bytes) -> tuple[int | None, int | None]:
     """Maximum segment size and window scale, where they are given."""
     mss = scale = None
-    place = 0
-    while place < len(data) and data[place] != _END:
-        kind = data[place]
+    offset = 0
+    while offset < len(data) and data[offset] != _END:
+        kind = data[offset]
         if kind == _NOTHING:
-            place += 1
+            offset += 1
             continue
-        length = data[place + 1] if place + 1 < len(data) else 0
-        if length < 2 or place + length > len(data):
+        length = data[offset + 1] if offset + 1 < len(data) else 0
+        if length < 2 or offset + length > len(data):
             raise Malformed("a TCP option does not fit its header")
-        value = data[place + 2 : place + length]
+        value = data[offset + 2 : offset + length]
         if kind == _MSS and length == 4:
             mss = int.from_bytes(value, "big")
         elif kind == _WINDOW_SCALE and length == 3:
             scale = min(value[0], WINDOW_SCALE_MAX)
-        place += length
+        offset += length
     return mss, scale
 
 

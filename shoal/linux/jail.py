@@ -68,14 +68,14 @@ class Jail:
 class Template:
     """What the jails of a fork server share."""
 
-    place: str
+    directory: str
     """Where the machine's files are mounted, as "0", "1" ..."""
     paths: Sequence[str] = ()
     """Where programs see them."""
     links: Mapping[str, str] = field(default_factory=dict)
     """Symbolic links among them, such as /bin."""
-    numbers: int = -1
-    """An open file: the process numbers that the fork server itself has."""
+    pid_namespace: int = -1
+    """A file descriptor of the fork server's own PID namespace."""
     missing: Mapping[str, str] = field(default_factory=dict)
     """What this machine does not permit, and why: all of PARTS, or "proc", or "users"."""
 
@@ -110,28 +110,28 @@ def unshare() -> None:
     namespaces.unshare(OWN_NAMESPACES)
 
 
-def prepare(place: str, paths: Iterable[str]) -> Template:
+def prepare(directory: str, paths: Iterable[str]) -> Template:
     """Prepare jails for the children of this process, after `unshare`. Raises OSError.
 
-    ``place`` is an empty folder. What is mounted there, only this process and its children see. Programs can
-    read ``paths``. This function returns in a new process, with which all programs end. The old one waits for
-    it, and ends with the same code.
+    ``directory`` is empty. Only this process and its children see what is mounted there. Programs can read
+    ``paths``. This function returns in a new process, with which all programs end. The old one waits for it,
+    and exits with the same code.
     """
-    _become_first()
+    _become_pid_1()
     syscalls.leave_keys()
     syscalls.mount("", "/", flags=syscalls.MOUNT_RECURSIVE | syscalls.MOUNT_PRIVATE)
-    syscalls.mount("tmpfs", place, "tmpfs", syscalls.MOUNT_NOSUID, "size=16m,mode=0755")
+    syscalls.mount("tmpfs", directory, "tmpfs", syscalls.MOUNT_NOSUID, "size=16m,mode=0755")
     links = {path: os.readlink(path) for path in FOLDERS if os.path.islink(path)}
-    shown = _outermost(path for path in (*FOLDERS, *SETTINGS, *paths) if path not in links)
-    for number, path in enumerate(shown):
-        _show(path, f"{place}/{number}")
-    _make_devices(f"{place}/{len(shown)}")
-    numbers = os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
-    template = Template(place, (*shown, "/dev"), links, numbers)
-    return Template(place, template.paths, links, numbers, _find_missing(template))
+    visible = _outermost(path for path in (*FOLDERS, *SETTINGS, *paths) if path not in links)
+    for index, path in enumerate(visible):
+        _bind_read_only(path, f"{directory}/{index}")
+    _make_devices(f"{directory}/{len(visible)}")
+    pid_namespace = os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
+    template = Template(directory, (*visible, "/dev"), links, pid_namespace)
+    return Template(directory, template.paths, links, pid_namespace, _find_missing(template))
 
 
-def _become_first() -> None:
+def _become_pid_1() -> None:
     """Continue as PID 1 of a new PID namespace: `fork` must return to a namespace that this user owns."""
     namespaces.unshare(syscalls.NEW_PID)
     child = _fork()
@@ -159,7 +159,7 @@ def _outermost(paths: Iterable[str]) -> list[str]:
     return found
 
 
-def _show(path: str, target: str) -> None:
+def _bind_read_only(path: str, target: str) -> None:
     """Mount a file or folder of this machine, so that it can only be read."""
     _make_target(target, is_folder=os.path.isdir(path))
     if path in SETTINGS and os.path.isfile(path):
@@ -190,7 +190,7 @@ def _find_missing(template: Template) -> dict[str, str]:
         syscalls.unshare(syscalls.NEW_MOUNT)
         syscalls.mount("proc", "/proc", "proc", PROC_FLAGS)
 
-    def divide_users() -> None:
+    def nest_user_namespace() -> None:
         proc = os.open("/proc", syscalls.O_PATH | os.O_CLOEXEC)
         if os.geteuid() == 0:
             _change_user(NOBODY, NOBODY)
@@ -198,9 +198,9 @@ def _find_missing(template: Template) -> dict[str, str]:
 
     tried = {
         name: namespaces.attempt(action, lambda: fork(template))
-        for name, action in (("proc", mount_proc), ("users", divide_users))
+        for name, action in (("proc", mount_proc), ("users", nest_user_namespace))
     }
-    return {name: os.strerror(number) for name, number in tried.items() if number}
+    return {name: os.strerror(code) for name, code in tried.items() if code}
 
 
 def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
@@ -217,7 +217,7 @@ def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
 
 def fork(template: Template) -> int:
     """Fork, as os.fork does. The child is process 1, and sees no others."""
-    if template.numbers < 0:
+    if template.pid_namespace < 0:
         return _fork()
     syscalls.unshare(syscalls.NEW_PID)
     child = -1
@@ -225,7 +225,7 @@ def fork(template: Template) -> int:
         child = _fork()
     finally:
         if child:
-            syscalls.setns(template.numbers, syscalls.NEW_PID)
+            syscalls.setns(template.pid_namespace, syscalls.NEW_PID)
     return child
 
 
@@ -246,37 +246,38 @@ def enter(template: Template, jail: Jail, keep: Iterable[int] = ()) -> None:
                 f"{jail.root} belongs to root: give it to another user, as whom the program runs"
             )
         syscalls.unshare(OWN_NAMESPACES)
-        syscalls.set_host_name(jail.hostname)
+        syscalls.sethostname(jail.hostname)
         proc = os.open("/proc", syscalls.O_PATH | os.O_CLOEXEC)
         namespaces.write("self/oom_score_adj", "1000", proc)  # a machine without memory ends programs first
-        _change_root(template, jail, (owner.st_uid, owner.st_gid))
-        _become(proc, owner.st_uid, owner.st_gid, is_divided="users" not in template.missing)
+        _pivot_root(template, jail, (owner.st_uid, owner.st_gid))
+        _drop_privileges(proc, owner.st_uid, owner.st_gid, has_user_namespace="users" not in template.missing)
         os.close(proc)
     # Without a jail, the kernel would count all processes of the user against the limit.
     limits.apply(jail.limits, counts_processes="files" not in template.missing)
     syscalls.drop_capabilities()
-    syscalls.forbid_new_privileges()
+    syscalls.set_no_new_privs()
     if not jail.has_locks:
         seccomp.hide_locks()
 
 
 def _close_all_but(keep: Iterable[int]) -> None:
     first = 3
-    for number in sorted({*keep} - {0, 1, 2}):
-        os.closerange(first, number)
-        first = number + 1
+    for fd in sorted({*keep} - {0, 1, 2}):
+        os.closerange(first, fd)
+        first = fd + 1
     os.closerange(first, os.sysconf("SC_OPEN_MAX"))
 
 
-def _change_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None:
+def _pivot_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None:
     """Make the container's folder the root, and mount the rest below it.
 
     The folder may hold links that an earlier program has made. So this process takes what it mounts, and
     leaves the machine, before it follows any of them: then they lead nowhere else. /proc comes last, because
     through it a link could lead to the open files of this process.
     """
-    taken = [
-        (syscalls.open_tree(f"{template.place}/{number}"), path) for number, path in enumerate(template.paths)
+    trees = [
+        (syscalls.open_tree(f"{template.directory}/{index}"), path)
+        for index, path in enumerate(template.paths)
     ]
     mounts = [
         (syscalls.open_tree(os.path.realpath(one.source)) if one.source else -1, one) for one in jail.mounts
@@ -284,9 +285,9 @@ def _change_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None
     if "proc" not in template.missing:
         syscalls.mount("proc", "/proc", "proc", PROC_FLAGS)
         mounts.append((syscalls.open_tree("/proc"), Mount("/proc", "/proc")))
-    for number, mount in mounts:
+    for fd, mount in mounts:
         if mount.source and mount.is_read_only:
-            syscalls.make_read_only(number)
+            syscalls.make_read_only(fd)
     machine = os.open("/", syscalls.O_PATH | os.O_DIRECTORY)
     syscalls.mount(jail.root, jail.root, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
     os.chdir(jail.root)
@@ -297,11 +298,11 @@ def _change_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None
     os.chdir("/")
     for path, target in template.links.items():
         _make_link(path, target)
-    for number, path in taken:
-        _put(number, path, owner)
-    for number, mount in mounts:
+    for fd, path in trees:
+        _attach_tree(fd, path, owner)
+    for fd, mount in mounts:
         if mount.source:
-            _put(number, mount.target, owner)
+            _attach_tree(fd, mount.target, owner)
         else:
             _make_target(mount.target, is_folder=True, owner=owner)
             options = f"size={mount.bytes_max},mode=1777"
@@ -312,11 +313,11 @@ def _change_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None
                 _make_read_only(mount.target)
 
 
-def _put(taken: int, path: str, owner: tuple[int, int]) -> None:
+def _attach_tree(tree: int, path: str, owner: tuple[int, int]) -> None:
     """Mount what was taken from the machine, and make a place for it at the first start."""
-    _make_target(path, is_folder=stat.S_ISDIR(os.fstat(taken).st_mode), owner=owner)
-    syscalls.move_mount(taken, path)
-    os.close(taken)
+    _make_target(path, is_folder=stat.S_ISDIR(os.fstat(tree).st_mode), owner=owner)
+    syscalls.move_mount(tree, path)
+    os.close(tree)
 
 
 def _make_link(path: str, target: str) -> None:
@@ -344,15 +345,15 @@ def _make_target(path: str, *, is_folder: bool, owner: tuple[int, int] | None = 
         os.chown(path, *owner)
 
 
-def _become(proc: int, user: int, group: int, *, is_divided: bool) -> None:
+def _drop_privileges(proc: int, user: int, group: int, *, has_user_namespace: bool) -> None:
     """Become the owner of the files. Inside, that is root, who has no rights over anything else.
 
     In a further user namespace, the program would have capabilities again. So it can make none.
     """
     if os.geteuid() == 0:
         _change_user(user, group)
-    syscalls.forbid_new_privileges()
-    if is_divided:
+    syscalls.set_no_new_privs()
+    if has_user_namespace:
         namespaces.enter_new_user(namespaces.own_ids((0, 0)), proc)
         with suppress(OSError):  # Docker mounts /proc/sys read-only
             namespaces.write("sys/user/max_user_namespaces", "0", proc)

@@ -95,13 +95,13 @@ def enter_new_user(maps: IdMaps, proc: int | None = None) -> None:
         with step(USER_STEP):
             syscalls.unshare(syscalls.NEW_USER)
         os.write(go, b"1")
-        said = os.read(answer, 4096).decode()
+        reply = os.read(answer, 4096).decode()
     finally:
         os.close(go)
         os.close(answer)
         os.waitpid(child, 0)
-    if said != _MAPPED:
-        raise OSError(errno.EPERM, said, IDS_STEP)
+    if reply != _MAPPED:
+        raise OSError(errno.EPERM, reply, IDS_STEP)
 
 
 def join_user(namespace: int) -> None:
@@ -184,9 +184,9 @@ def why_forbidden(error: str, crun_error: str, settings: str = "/proc/sys") -> s
 
     ``error`` is the message of Shoal's own attempt, and ``crun_error`` that of the attempt through crun.
     """
-    for name, forbidding, remedy in _SWITCHES:
+    for name, forbidding, fix in _SWITCHES:
         if read(f"{settings}/{name}") == forbidding:
-            return f"this system forbids user namespaces: {remedy}"
+            return f"this system forbids user namespaces: {fix}"
     if read(f"{settings}/{_APPARMOR}") == "1":
         return (
             f"AppArmor lets /usr/bin/crun make user namespaces for Shoal, and that failed ({crun_error}): "

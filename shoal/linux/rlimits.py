@@ -6,7 +6,7 @@ import os
 import resource
 from dataclasses import dataclass
 
-ADDRESS_BYTES = 256 << 20
+ADDRESS_SPACE_BYTES = 256 << 20
 """What a warm Python has at most, where nobody can look it up."""
 
 
@@ -27,12 +27,12 @@ class Limits:
     than they use."""
 
 
-def _address_bytes() -> int:
+def _address_space_bytes() -> int:
     """How many bytes of addresses this process has (proc_pid_statm(5))."""
     try:
         file = os.open("/proc/self/statm", os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:  # there is no /proc
-        return ADDRESS_BYTES
+        return ADDRESS_SPACE_BYTES
     try:
         return int(os.read(file, 64).split()[0]) * resource.getpagesize()
     finally:
@@ -43,7 +43,7 @@ def apply(limits: Limits, *, counts_processes: bool) -> None:
     """Limit this process and its children, for ever. A lower limit that it has already stays."""
     memory = (resource.RLIMIT_DATA, limits.memory_bytes)
     if limits.counts_addresses:
-        memory = (resource.RLIMIT_AS, _address_bytes() + limits.memory_bytes)
+        memory = (resource.RLIMIT_AS, _address_space_bytes() + limits.memory_bytes)
     for kind, most in (
         memory,
         (resource.RLIMIT_FSIZE, limits.file_bytes),

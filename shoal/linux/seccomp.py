@@ -10,11 +10,11 @@ from . import syscalls
 
 _LOAD, _IF_EQUAL, _IF_AT_LEAST, _IF_ANY_BIT, _RETURN = 0x20, 0x15, 0x35, 0x45, 0x06
 _NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _SECOND_ARGUMENT = 0, 4, 16, 24
-_PERMIT, _SKIP = 0x7FFF_0000, 0x0005_0000
-_REFUSE = _SKIP | errno.ENOSYS
+_RET_ALLOW, _RET_ERRNO = 0x7FFF_0000, 0x0005_0000
+_RET_ENOSYS = _RET_ERRNO | errno.ENOSYS
 _X32 = 0x4000_0000
-_SET_LOCK = (6, 7, 37, 38)
-_SET_LEASE, _NOTIFY = 1024, 1026
+_F_SETLK_COMMANDS = (6, 7, 37, 38)
+_F_SETLEASE, _F_NOTIFY = 1024, 1026
 _CLONE3 = 435
 _NAMES = ("architecture", "fcntl", "flock", "inotify_add_watch", "fanotify_mark", "clone", "unshare")
 _NUMBERS = {
@@ -43,13 +43,13 @@ def hide_locks() -> None:
     """
     number = _numbers()
     _install(
-        _when(number["flock"], _SKIP),
-        _when(number["inotify_add_watch"], _REFUSE),
-        _when(number["fanotify_mark"], _REFUSE),
-        _unless(number["fcntl"], _PERMIT),
+        _when(number["flock"], _RET_ERRNO),
+        _when(number["inotify_add_watch"], _RET_ENOSYS),
+        _when(number["fanotify_mark"], _RET_ENOSYS),
+        _unless(number["fcntl"], _RET_ALLOW),
         _instruction(_LOAD, _SECOND_ARGUMENT),
-        *(_when(command, _SKIP) for command in _SET_LOCK),
-        *(_when(command, _REFUSE) for command in (_SET_LEASE, _NOTIFY)),
+        *(_when(command, _RET_ERRNO) for command in _F_SETLK_COMMANDS),
+        *(_when(command, _RET_ENOSYS) for command in (_F_SETLEASE, _F_NOTIFY)),
     )
 
 
@@ -57,11 +57,11 @@ def forbid_user_namespaces() -> None:
     """Refuse new user namespaces with ENOSPC, as a limit of 0 does. Raises OSError."""
     number = _numbers()
     _install(
-        _when(_CLONE3, _REFUSE),  # a filter cannot read its flags; the C library then calls clone
+        _when(_CLONE3, _RET_ENOSYS),  # a filter cannot read its flags; the C library then calls clone
         _instruction(_IF_EQUAL, number["unshare"], 2, 0),
-        _unless(number["clone"], _PERMIT),
+        _unless(number["clone"], _RET_ALLOW),
         _instruction(_LOAD, _FIRST_ARGUMENT),
-        _when(syscalls.NEW_USER, _SKIP | errno.ENOSPC, _IF_ANY_BIT),
+        _when(syscalls.NEW_USER, _RET_ERRNO | errno.ENOSPC, _IF_ANY_BIT),
     )
 
 
@@ -75,10 +75,10 @@ def _install(*rules: bytes) -> None:
     """Filter the calls of this process and its children, for ever. The rules begin with the call's number."""
     program = [
         _instruction(_LOAD, _ARCHITECTURE),
-        _unless(_numbers()["architecture"], _REFUSE),  # calls of 32 bits have other numbers
+        _unless(_numbers()["architecture"], _RET_ENOSYS),  # calls of 32 bits have other numbers
         _instruction(_LOAD, _NUMBER),
-        _when(_X32, _REFUSE, _IF_AT_LEAST),
+        _when(_X32, _RET_ENOSYS, _IF_AT_LEAST),
         *rules,
-        _instruction(_RETURN, _PERMIT),
+        _instruction(_RETURN, _RET_ALLOW),
     ]
-    syscalls.filter_calls(b"".join(program))
+    syscalls.set_seccomp_filter(b"".join(program))

@@ -64,7 +64,7 @@ def setns(namespace: int, kind: int) -> None:
     _check(_libc.setns(namespace, kind))
 
 
-def set_host_name(name: str) -> None:
+def sethostname(name: str) -> None:
     """Name the host, in this UTS namespace."""
     data = name.encode()
     _check(_libc.sethostname(data, ctypes.c_size_t(len(data))))
@@ -161,12 +161,12 @@ def set_dumpable() -> None:
     _prctl(_PR_SET_DUMPABLE, 1)
 
 
-def forbid_new_privileges() -> None:
+def set_no_new_privs() -> None:
     """Keep all programs that this process starts from gaining privileges (prctl(2), PR_SET_NO_NEW_PRIVS)."""
     _prctl(_PR_SET_NO_NEW_PRIVS, 1)
 
 
-def filter_calls(program: bytes) -> None:
+def set_seccomp_filter(program: bytes) -> None:
     """Pass each system call through a BPF program from now on (seccomp(2))."""
     kept = ctypes.create_string_buffer(program)
     described = struct.pack("HP", len(program) // 8, ctypes.addressof(kept))

@@ -20,7 +20,7 @@ UNNETWORKED = ("host", "none")
 
 
 @dataclass(frozen=True, slots=True)
-class Shown:
+class ContainerDetails:
     """Holds all data that the JSON of a container shows."""
 
     container: ContainerRecord
@@ -68,7 +68,7 @@ def status_text(container: ContainerRecord, now: float, health: Health | None = 
     return texts[state.status]
 
 
-def listed(shown: Shown, *, with_size: bool = False) -> dict[str, Any]:
+def listed(shown: ContainerDetails, *, with_size: bool = False) -> dict[str, Any]:
     """Build one element of GET /containers/json."""
     container = shown.container
     size = {"SizeRootFs": shown.image_bytes + shown.written_bytes}
@@ -101,7 +101,7 @@ def _command_line(arguments: Sequence[str]) -> str:
     )
 
 
-def ports_in_list(shown: Shown) -> list[dict[str, Any]]:
+def ports_in_list(shown: ContainerDetails) -> list[dict[str, Any]]:
     """List the published ports of a container, then those that it only exposes."""
     published = shown.container.state.ports if shown.running else ()
     listed = [
@@ -121,7 +121,7 @@ def ports_in_list(shown: Shown) -> list[dict[str, Any]]:
     ]
 
 
-def _port_map(shown: Shown) -> dict[str, list[dict[str, str]] | None]:
+def _port_map(shown: ContainerDetails) -> dict[str, list[dict[str, str]] | None]:
     """Map each exposed port to the host addresses and ports where it is published."""
     ports: dict[str, list[dict[str, str]] | None] = dict.fromkeys(_open_ports(shown))
     for port in shown.container.state.ports if shown.running else ():
@@ -131,14 +131,14 @@ def _port_map(shown: Shown) -> dict[str, list[dict[str, str]] | None]:
     return ports
 
 
-def _open_ports(shown: Shown) -> list[str]:
+def _open_ports(shown: ContainerDetails) -> list[str]:
     is_networked = shown.endpoints and main_network(shown.container) not in UNNETWORKED
     if not is_networked or shown.exposes_nothing:
         return []
     return exposed_ports(shown.container)
 
 
-def inspected(shown: Shown, execs: Sequence[str] = ()) -> dict[str, Any]:
+def inspected(shown: ContainerDetails, execs: Sequence[str] = ()) -> dict[str, Any]:
     """Build the answer of GET /containers/{name}/json. ``execs`` holds the ids of its running execs."""
     container = shown.container
     return {
@@ -168,7 +168,7 @@ def inspected(shown: Shown, execs: Sequence[str] = ()) -> dict[str, Any]:
     }
 
 
-def _state(shown: Shown) -> dict[str, Any]:
+def _state(shown: ContainerDetails) -> dict[str, Any]:
     state = shown.container.state
     return {
         "Status": state.status,
@@ -194,7 +194,7 @@ def _health(health: Health) -> dict[str, Any]:
     return {"Status": health.status, "FailingStreak": health.failures, "Log": log}
 
 
-def _network_settings(shown: Shown) -> dict[str, Any]:
+def _network_settings(shown: ContainerDetails) -> dict[str, Any]:
     own = not main_network(shown.container).startswith("container:")
     sandbox = _sandbox_id(shown.container) if shown.running and own else ""
     in_host = main_network(shown.container) == "host"

@@ -136,7 +136,7 @@ def config(container: ContainerRecord, node: str) -> dict[str, Any]:
     spec = container.spec
     ports = exposed_ports(container)
     kept = {**CONFIG_KEPT, **spec.config}
-    main_wish = container.networks.get(main_network(container))
+    main_endpoint = container.networks.get(main_network(container))
     shape: dict[str, Any] = {
         "Hostname": _hostname(container, node),
         "Domainname": spec.domainname,
@@ -153,7 +153,7 @@ def config(container: ContainerRecord, node: str) -> dict[str, Any]:
         "Volumes": kept["Volumes"],
         "WorkingDir": spec.working_directory,
         "Entrypoint": list(spec.entrypoint or ()) or None,
-        "MacAddress": main_wish.mac if main_wish else "",
+        "MacAddress": main_endpoint.mac if main_endpoint else "",
         "OnBuild": None,
         "Labels": spec.labels,
         "StopSignal": spec.stop_signal,

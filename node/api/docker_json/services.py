@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ...model.service import ConfigRecord, ServiceRecord, TaskStatus, UpdateStatus
 from ...services.shared_files import SharedFile
-from ...services.task_list import Attached, TaskCounts, TaskSeen
+from ...services.task_list import Attached, TaskCounts, TaskDetails
 from ...state.vni import VNI_OPTION
 
 
@@ -62,7 +62,7 @@ def _update(status: UpdateStatus) -> dict[str, Any]:
     return shape | {"Message": status.message}
 
 
-def task(seen: TaskSeen) -> dict[str, Any]:
+def task(seen: TaskDetails) -> dict[str, Any]:
     """Build one task."""
     record = seen.record
     shape: dict[str, Any] = {

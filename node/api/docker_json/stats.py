@@ -25,18 +25,18 @@ def stats(container: ContainerRecord, facts: NodeFacts, sample: Sample, before: 
     """Build one sample, with the one before it, from which clients compute rates."""
     who, usage = {"name": f"/{container.name}", "id": container.id}, sample.usage
     if usage is None:
-        return {**who, **_still(facts, Sample(), Sample()), "pids_stats": {}, "memory_stats": {}}
+        return {**who, **_static_fields(facts, Sample(), Sample()), "pids_stats": {}, "memory_stats": {}}
     limit = container.spec.host_config.get("Memory") or facts.memory_bytes
     return {
         **who,
-        **_still(facts, sample, before),
+        **_static_fields(facts, sample, before),
         "pids_stats": {"current": usage.processes},
         "memory_stats": {"usage": usage.memory_bytes, "stats": {}, "limit": limit},
         "networks": {traffic.interface: _network(traffic) for traffic in usage.traffic},
     }
 
 
-def _still(facts: NodeFacts, sample: Sample, before: Sample) -> dict[str, Any]:
+def _static_fields(facts: NodeFacts, sample: Sample, before: Sample) -> dict[str, Any]:
     """Build the fields that containers have also while they do not run."""
     return {
         "read": times.rfc3339(sample.time_s) if sample.time_s else times.NEVER,

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from ...containers.log_drivers import DRIVERS
-from ...model.facts import ENGINE_VERSION, NodeFacts, NodeSeen, SwarmFacts
+from ...model.facts import ENGINE_VERSION, NodeDetails, NodeFacts, SwarmFacts
 from ...model.times import NANOSECONDS
 
 
@@ -60,7 +60,7 @@ def ping_header(swarm: SwarmFacts) -> str:
     return "active/manager" if swarm.manager else "active/worker"
 
 
-def node(seen: NodeSeen, facts: NodeFacts, swarm: SwarmFacts) -> dict[str, Any]:
+def node(seen: NodeDetails, facts: NodeFacts, swarm: SwarmFacts) -> dict[str, Any]:
     """Build one node. Each node shows all resources of the real machine, because they share it."""
     record, alive = seen.record, seen.member is not None
     shape: dict[str, Any] = {

@@ -15,34 +15,34 @@ from ..http import Answer, Request, Response, json_response
 from ..parse_container import container_spec, create_warnings, restart_policy
 from ..parse_image import NO_BUILDKIT
 from ..router import route
-from ..select_containers import CONTAINER_FILTERS, Listing
+from ..select_containers import CONTAINER_FILTERS, ListOptions
 from ..shapes import RESOURCES, kept
-from ..showing import Showing
+from ..showing import ContainerInspector
 from .networks import prune_until
 
 
 class ContainerRoutes:
     """Answers requests about containers."""
 
-    def __init__(self, backend: Backend, showing: Showing, clock: Clock) -> None:
+    def __init__(self, backend: Backend, inspector: ContainerInspector, clock: Clock) -> None:
         self._backend = backend
         self._containers = backend.containers
-        self._showing = showing
+        self._inspector = inspector
         self._clock = clock
 
     @route("GET", "/containers/json")
     async def list(self, request: Request) -> Answer:
         """Return the containers for `docker ps`."""
-        listing = Listing(
+        listing = ListOptions(
             filters=by.parse(request.text("filters"), CONTAINER_FILTERS),
             all=request.flag("all"),
             limit=request.number("limit") or 0,
         )
-        found = self._showing.all()
+        found = self._inspector.all()
         chosen = select_containers.containers(found, listing, self._image_id)
         if not request.flag("size"):
             return json_response([container_json.listed(shown) for shown in chosen])
-        measured = [await self._showing.with_size(shown) for shown in chosen]
+        measured = [await self._inspector.with_size(shown) for shown in chosen]
         return json_response([container_json.listed(shown, with_size=True) for shown in measured])
 
     def _image_id(self, term: str) -> str:
@@ -59,7 +59,7 @@ class ContainerRoutes:
     @route("GET", "/containers/{name}/json")
     async def inspect(self, _request: Request, name: str) -> Answer:
         """Return all data of one container."""
-        return json_response(container_json.inspected(self._showing.of(self._containers.find(name))))
+        return json_response(container_json.inspected(self._inspector.of(self._containers.find(name))))
 
     @route("POST", "/containers/create")
     async def create(self, request: Request) -> Answer:
@@ -152,7 +152,7 @@ class ContainerRoutes:
         reclaimed = 0
         for container in self._containers.list():
             created = times.seconds(container.created)
-            running = self._showing.of(container).running
+            running = self._inspector.of(container).running
             if running or not select.prunable(container.spec.labels, created, filters, until):
                 continue
             size = await self._backend.programs.files(container.id).size()

@@ -14,7 +14,7 @@ from ..http import Answer, Connection, Hijack, Request, Response, json_response
 from ..log_options import stream_type
 from ..parse_container import console_size, exec_spec
 from ..router import route
-from ..session import Manner, converse, parse_keys
+from ..session import SessionOptions, parse_keys, run_session
 from .programs import dimensions
 
 
@@ -43,18 +43,18 @@ class ExecRoutes:
         except NodeError as error:
             if body.flag("Detach"):
                 raise
-            return _said(error, request, tty=tty)
+            return _error_as_output(error, request, tty=tty)
         if body.flag("Detach"):
             terminal.close()
             return Response(200)
         wanted = ((STDOUT, spec.attach_stdout), (STDERR, spec.attach_stderr))
-        manner = Manner(
+        options = SessionOptions(
             tty=tty,
             stdin=spec.attach_stdin,
             streams=tuple(number for number, attached in wanted if attached),
             detach_keys=parse_keys(spec.detach_keys),
         )
-        talk = partial(converse, terminal=terminal, manner=manner)
+        talk = partial(run_session, terminal=terminal, options=options)
         return Hijack(stream_type(request, tty=tty), talk, terminal.close, upgrades=request.upgrades)
 
     @route("POST", "/exec/{id}/resize")
@@ -93,7 +93,7 @@ def _inspected(record: ExecRecord) -> dict[str, Any]:
     }
 
 
-def _said(error: NodeError, request: Request, *, tty: bool) -> Hijack:
+def _error_as_output(error: NodeError, request: Request, *, tty: bool) -> Hijack:
     """Send an error as output, as the engine does, because the client reads only the stream."""
     text = f"{error}\r\n".encode()
 

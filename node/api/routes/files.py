@@ -26,7 +26,7 @@ class FileRoutes:
         self._files = backend.programs.files
 
     @route("HEAD", "/containers/{name}/archive")
-    async def look(self, request: Request, name: str) -> Answer:
+    async def head_archive(self, request: Request, name: str) -> Answer:
         """Return type and size of a path in the container."""
         return Response(200, headers=await self._stat(name, _path(request)))
 
@@ -37,14 +37,14 @@ class FileRoutes:
         return {STAT_HEADER: described(found)}
 
     @route("GET", "/containers/{name}/archive")
-    async def take(self, request: Request, name: str) -> Answer:
+    async def get_archive(self, request: Request, name: str) -> Answer:
         """Return a file or directory of the container as a tar archive."""
         path = _path(request)
         head = {**await self._stat(name, path), "Content-Type": TAR_TYPE}
         return Stream(self._files(name).pack(path), head)
 
     @route("PUT", "/containers/{name}/archive", streams=True)
-    async def put(self, request: Request, name: str) -> Answer:
+    async def put_archive(self, request: Request, name: str) -> Answer:
         """Unpack a tar archive into a directory of the container."""
         path = _path(request)
         files = self._files(name)

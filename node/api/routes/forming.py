@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ...errors import InvalidParameter
-from ...forming.formation import NewSwarm, Place
+from ...forming.formation import AddressOptions, NewSwarm
 from ...model.member import Role
 from ...model.swarm import EncryptionConfig, SwarmSpec
 from ...swarm.settings import merged
@@ -16,7 +16,6 @@ from ..http import Answer, Request, Response, json_response
 from ..router import route
 
 SUBNET_SIZE = 24
-NO_VERSION = "invalid swarm version '': strconv.ParseUint: parsing \"\": invalid syntax"
 ROTATIONS: dict[str, Role] = {"rotateWorkerToken": "worker", "rotateManagerToken": "manager"}
 
 
@@ -40,21 +39,21 @@ class FormingRoutes:
         spec = merged(SwarmSpec(), body.raw("Spec"))
         if body.flag("AutoLockManagers"):
             spec = replace(spec, encryption_config=EncryptionConfig(auto_lock_managers=True))
-        wish = NewSwarm(
+        new_swarm = NewSwarm(
             spec,
-            _place(body),
+            _address_options(body),
             address_pools=body.texts("DefaultAddrPool"),
             subnet_size=body.number("SubnetSize") or SUBNET_SIZE,
             data_port=body.number("DataPathPort"),
             recovers=body.flag("ForceNewCluster"),
         )
-        return json_response(await self._formation.init(wish))
+        return json_response(await self._formation.init(new_swarm))
 
     @route("POST", "/swarm/join")
     async def join(self, request: Request) -> Answer:
         """Join the swarm of a manager."""
         body = request.fields()
-        await self._formation.join(_place(body), body.texts("RemoteAddrs"), body.text("JoinToken"))
+        await self._formation.join(_address_options(body), body.texts("RemoteAddrs"), body.text("JoinToken"))
         return Response(200)
 
     @route("POST", "/swarm/leave")
@@ -90,8 +89,8 @@ class FormingRoutes:
         return json_response({"UnlockKey": self._swarm.settings.record.unlock_key})
 
 
-def _place(body: Fields) -> Place:
-    return Place(
+def _address_options(body: Fields) -> AddressOptions:
+    return AddressOptions(
         listen=body.text("ListenAddr"),
         advertise=body.text("AdvertiseAddr"),
         data_path=body.text("DataPathAddr"),

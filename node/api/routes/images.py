@@ -80,8 +80,8 @@ class ImageRoutes:
     @route("DELETE", "/images/{name}")
     async def remove(self, request: Request, name: str) -> Answer:
         """Take a name from an image, and delete it with its last one."""
-        told, _ = await self._images.remove(name, force=request.flag("force"))
-        return json_response(told)
+        report, _ = await self._images.remove(name, force=request.flag("force"))
+        return json_response(report)
 
     @route("POST", "/images/prune")
     async def prune(self, request: Request) -> Answer:
@@ -94,9 +94,9 @@ class ImageRoutes:
             if is_chosen and (also_tagged or not image.tags) and not self._images.users(image):
                 with contextlib.suppress(Conflict, NotFound):  # it is built in, or has changed meanwhile
                     removed.append(await self._images.remove(image.id, force=True))
-        told = [line for lines, _ in removed for line in lines]
+        report = [line for lines, _ in removed for line in lines]
         return json_response(
-            {"ImagesDeleted": told or None, "SpaceReclaimed": sum(size for _, size in removed)}
+            {"ImagesDeleted": report or None, "SpaceReclaimed": sum(size for _, size in removed)}
         )
 
     @route("POST", "/build/prune")

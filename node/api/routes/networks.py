@@ -66,8 +66,8 @@ class NetworkRoutes:
     async def connect(self, request: Request, name: str) -> Answer:
         """Connect a container to a network."""
         body = request.fields()
-        wish = endpoint_spec(body.object("EndpointConfig"))
-        await self._container_networks.connect(name, body.text("Container"), wish)
+        spec = endpoint_spec(body.object("EndpointConfig"))
+        await self._container_networks.connect(name, body.text("Container"), spec)
         return Response(200)
 
     @route("POST", "/networks/{name}/disconnect")

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from ...errors import InvalidParameter
-from ...model.facts import NodeSeen
+from ...model.facts import NodeDetails
 from ...model.member import NodeSpec, Role
 from ...services.lookup import find
 from .. import filters as by
@@ -39,7 +39,7 @@ class NodeRoutes:
         """Return one node, by id, name or beginning of an id."""
         return json_response(self._shape(_find(self._swarm.nodes(), term)))
 
-    def _shape(self, seen: NodeSeen) -> dict[str, object]:
+    def _shape(self, seen: NodeDetails) -> dict[str, object]:
         return swarm_json.node(seen, self._system.facts(), self._swarm.facts())
 
     @route("DELETE", "/nodes/{id}")
@@ -68,7 +68,7 @@ class NodeRoutes:
         return Response(200)
 
 
-def _find(found: Sequence[NodeSeen], term: str) -> NodeSeen:
+def _find(found: Sequence[NodeDetails], term: str) -> NodeDetails:
     """Find a node by id, name or beginning of an id. Raises NotFound, InvalidParameter."""
     record = find("node", [seen.record for seen in found], term, lambda record: record.name)
     return next(seen for seen in found if seen.record is record)

@@ -12,7 +12,7 @@ from ...errors import InvalidParameter, NotFound
 from ...interfaces import Clock
 from ...model.container import Ended, WaitCondition
 from ...model.output import STDERR, STDOUT, AttachSpec, Output
-from ..backend import Backend, Flow
+from ..backend import Backend, ItemStream
 from ..docker_json.stats import Sample, stats
 from ..frames import LogLines
 from ..http import (
@@ -28,7 +28,7 @@ from ..http import (
 from ..log_options import log_spec, stream_type
 from ..ps import listing
 from ..router import route
-from ..session import Manner, converse, parse_keys
+from ..session import SessionOptions, parse_keys, run_session
 
 CONDITIONS: dict[str, WaitCondition] = {name: name for name in get_args(WaitCondition)}
 SAMPLES_S = 1.0
@@ -52,7 +52,7 @@ class ProgramRoutes:
         if condition is None:
             raise InvalidParameter(f'invalid condition: "{text}"')
         ending = self._programs.wait(name, condition)
-        return Stream(_told(ending), {"Content-Type": JSON_TYPE}, ending.cancel)
+        return Stream(_wait_response(ending), {"Content-Type": JSON_TYPE}, ending.cancel)
 
     @route("POST", "/containers/{name}/attach")
     async def attach(self, request: Request, name: str) -> Answer:
@@ -81,8 +81,10 @@ class ProgramRoutes:
         streams = tuple(n for n, wanted in ((STDOUT, spec.stdout), (STDERR, spec.stderr)) if wanted)
         stdin = spec.stdin and spec.stream and container.spec.open_stdin
         terminal = self._programs.attach(name, spec)
-        manner = Manner(tty=tty, stdin=stdin, streams=streams, detach_keys=keys, framed=not websocket)
-        talk = partial(converse, terminal=terminal, manner=manner)
+        options = SessionOptions(
+            tty=tty, stdin=stdin, streams=streams, detach_keys=keys, framed=not websocket
+        )
+        talk = partial(run_session, terminal=terminal, options=options)
         content_type = stream_type(request, tty=tty)
         return Hijack(content_type, talk, terminal.close, upgrades=request.upgrades, websocket=websocket)
 
@@ -144,12 +146,12 @@ def dimensions(request: Request) -> tuple[int, int]:
     return sizes[0], sizes[1]
 
 
-async def _told(ending: asyncio.Future[Ended]) -> AsyncGenerator[bytes, None]:
+async def _wait_response(ending: asyncio.Future[Ended]) -> AsyncGenerator[bytes, None]:
     ended = await ending
     reason = {"Error": {"Message": ended.error}} if ended.error else {}
     yield json_bytes({**reason, "StatusCode": ended.exit_code})
 
 
-async def _encoded(flow: Flow[Output], lines: LogLines) -> AsyncGenerator[bytes, None]:
+async def _encoded(flow: ItemStream[Output], lines: LogLines) -> AsyncGenerator[bytes, None]:
     async for output in flow:
         yield lines.encode(output)

@@ -21,7 +21,7 @@ BODY_BYTES_MAX = 2 * 1024 * 1024
 """The largest config is a third longer in the request, in base64; and it has labels."""
 
 
-class _Wish(msgspec.Struct, frozen=True, rename="pascal"):
+class _SpecBody(msgspec.Struct, frozen=True, rename="pascal"):
     """Describes a secret or config as a client sends it."""
 
     name: str = ""
@@ -49,12 +49,12 @@ class SharedFileRoutes:
     @route("POST", "/secrets/create", "/configs/create")
     async def create(self, request: Request) -> Answer:
         """Create one."""
-        return json_response({"ID": await self._of(request).create(_wish(request))}, 201)
+        return json_response({"ID": await self._of(request).create(_read_spec(request))}, 201)
 
     @route("POST", "/secrets/{id}/update", "/configs/{id}/update")
     async def update(self, request: Request, term: str) -> Answer:
         """Change its labels."""
-        await self._of(request).update(term, version_of(request, request.path[1:7]), _wish(request))
+        await self._of(request).update(term, version_of(request, request.path[1:7]), _read_spec(request))
         return Response(200)
 
     @route("GET", "/secrets/{id}", "/configs/{id}")
@@ -74,17 +74,17 @@ class SharedFileRoutes:
         return self._files[request.path.split("/")[1]]
 
 
-def _wish(request: Request) -> SharedFile:
+def _read_spec(request: Request) -> SharedFile:
     """Read the body. Raises InvalidParameter."""
-    wish = read_struct(request.object(BODY_BYTES_MAX), _Wish)
+    spec = read_struct(request.object(BODY_BYTES_MAX), _SpecBody)
     common: dict[str, Any] = {
         "id": "",
         "created": "",
         "updated": "",
-        "name": wish.name,
-        "labels": wish.labels,
-        "templating": None if wish.templating is None else driver(wish.templating),
+        "name": spec.name,
+        "labels": spec.labels,
+        "templating": None if spec.templating is None else driver(spec.templating),
     }
     if request.path.startswith("/secrets/"):
-        return SecretRecord(**common, sealed=wish.data, driver=wish.driver and driver(wish.driver))
-    return ConfigRecord(**common, data=wish.data)
+        return SecretRecord(**common, sealed=spec.data, driver=spec.driver and driver(spec.driver))
+    return ConfigRecord(**common, data=spec.data)

@@ -11,7 +11,7 @@ from ...model.event import EngineEvent
 from ...model.times import NANOSECONDS, rfc3339
 from .. import filters as by
 from .. import select
-from ..backend import Backend, Flow
+from ..backend import Backend, ItemStream
 from ..docker_json import images as image_json
 from ..docker_json import swarm as swarm_json
 from ..docker_json import system as system_json
@@ -19,16 +19,16 @@ from ..docker_json import volumes as volume_json
 from ..filters import Filters
 from ..http import JSON_TYPE, Answer, Request, Response, Stream, json_bytes, json_response
 from ..router import route
-from ..showing import Showing
+from ..showing import ContainerInspector
 from ..timestamps import moment
 
 
 class SystemRoutes:
     """Answers requests about the engine."""
 
-    def __init__(self, backend: Backend, showing: Showing, clock: Clock) -> None:
+    def __init__(self, backend: Backend, inspector: ContainerInspector, clock: Clock) -> None:
         self._backend = backend
-        self._showing = showing
+        self._inspector = inspector
         self._clock = clock
 
     @route("HEAD", "/_ping")
@@ -69,7 +69,7 @@ class SystemRoutes:
         used = [container.image_id for container in containers]
         shape = {
             **image_json.disk_usage(images, used, await self._backend.images.unused()),
-            "Containers": [self._showing.listed(container) for container in containers],
+            "Containers": [self._inspector.listed(container) for container in containers],
             "Volumes": await self._used_volumes(),
         }
         return json_response(shape)
@@ -100,7 +100,7 @@ class SystemRoutes:
         return Stream(pieces, {"Content-Type": JSON_TYPE}, flow.close)
 
     async def _emit(
-        self, past: Sequence[EngineEvent], flow: Flow[EngineEvent], filters: Filters, until: float
+        self, past: Sequence[EngineEvent], flow: ItemStream[EngineEvent], filters: Filters, until: float
     ) -> AsyncGenerator[bytes, None]:
         for event in past:
             if select.event(event, filters) and not 0 < until * NANOSECONDS < event.time_ns:

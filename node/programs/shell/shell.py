@@ -33,7 +33,7 @@ from .words import ShellSyntaxError, Unfinished
 NOT_FOUND_CODE = 127
 INTERRUPTED_CODE = 128 + SIGINT
 BROKEN_PIPE_CODE = 141
-TURN_S = 0.001
+ITERATION_S = 0.001
 """The time that a turn of a loop takes, so that other tasks run and virtual time passes."""
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 
@@ -56,19 +56,19 @@ class Shell(ShellState):
         except Unfinished:
             raise
         except (ShellSyntaxError, Refusal, LimitReached, LoopEnded) as error:
-            self.status = self._told(error)
+            self.status = self._report_error(error)
         except asyncio.CancelledError:
             if (task := asyncio.current_task()) is None or task.cancelling():
                 raise
             self.status = INTERRUPTED_CODE
         return self.status
 
-    def _told(self, error: Exception) -> int:
+    def _report_error(self, error: Exception) -> int:
         """Print why commands end early; return their exit code."""
         if isinstance(error, LoopEnded):
             return 0  # `break` without a loop
         if isinstance(error, Refusal):
-            return self.process.fail(error.sentence(self.name), REFUSED_CODE)
+            return self.process.fail(error.message(self.name), REFUSED_CODE)
         return self.process.fail(f"{self.name}: {error}", REFUSED_CODE)
 
     def interrupt(self) -> None:
@@ -116,7 +116,7 @@ class Shell(ShellState):
 
     async def _part(self, command: Command, process: Process, reads: Pipe | None, writes: Pipe | None) -> int:
         try:
-            return await self.apart((Pipeline((command,), "", False, False),), process)
+            return await self.subshell((Pipeline((command,), "", False, False),), process)
         finally:
             if reads is not None:
                 reads.abandon()
@@ -126,14 +126,14 @@ class Shell(ShellState):
     async def _job(self, commands: Commands, process: Process) -> int:
         """Run commands in the background, where nobody waits for their exceptions."""
         try:
-            return await self.apart(commands, process)
+            return await self.subshell(commands, process)
         except BrokenPipe:
             return 1
         except Exception as error:  # noqa: BLE001 - a bug ends this job, not the shell
             report_bug("background job of a shell", error)
             return 1
 
-    async def apart(self, commands: Commands, process: Process) -> int:
+    async def subshell(self, commands: Commands, process: Process) -> int:
         """Run commands in a shell of their own."""
         inner = Shell(process, self)
         try:
@@ -141,7 +141,7 @@ class Shell(ShellState):
         except Exit as end:
             return end.code
         except (ShellSyntaxError, Refusal, LimitReached, LoopEnded) as error:
-            return inner._told(error)
+            return inner._report_error(error)
 
     async def _command(self, command: Command, process: Process) -> int:
         process = replace(
@@ -167,7 +167,7 @@ class Shell(ShellState):
             case "while":
                 status = 0
                 while await self.run(parts[0], process) == 0:
-                    if not await self._turn(parts[1], process):
+                    if not await self._iteration(parts[1], process):
                         break
                     status = self.status
                 return status
@@ -175,13 +175,13 @@ class Shell(ShellState):
                 self.status = 0
                 for value in fields(self, command.words):
                     self.set(command.name, value)
-                    if not await self._turn(parts[0], process):
+                    if not await self._iteration(parts[0], process):
                         break
                 return self.status
 
-    async def _turn(self, body: Commands, process: Process) -> bool:
+    async def _iteration(self, body: Commands, process: Process) -> bool:
         """Run the body of a loop once; return False after `break`."""
-        await process.clock.sleep(TURN_S)
+        await process.clock.sleep(ITERATION_S)
         try:
             await self.run(body, process)
         except LoopEnded as end:

@@ -58,7 +58,7 @@ class Branch:
                 return load
         while self._best:
             (*_, number), load = heappop(self._best)
-            if self._filters.obstacle(load) is None:
+            if self._filters.failed_filter(load) is None:
                 self.tasks += 1
                 failures, same, tasks, new, _ = self._rank(load, number)
                 heappush(self._best, ((failures, same + 1, tasks + 1, new + 1, number), load))

@@ -11,8 +11,8 @@ from shoal.kvstore.store import Compare, Transaction
 from ...state import keys
 from ...state.view import View
 from . import history, jobs, per_node, replicated, restarts, updates
-from .draft import Draft, Full
-from .moment import Moment
+from .draft import Draft, TransactionFull
+from .moment import DecisionContext
 from .plan import ServicePlan
 from .scheduler import place_tasks
 
@@ -50,31 +50,31 @@ class Decision:
     """What to change, and in how many seconds each service needs another look if nothing happens."""
 
     transaction: Transaction = field(default_factory=Transaction)
-    look_again_s: Mapping[str, float] = field(default_factory=dict)
+    recheck_s: Mapping[str, float] = field(default_factory=dict)
     bugs: Mapping[str, Exception] = field(default_factory=dict)
     """By service: why nothing more could be decided for it."""
 
 
-def decide(view: View, services: Iterable[str], moment: Moment) -> Decision:
+def decide(view: View, services: Iterable[str], context: DecisionContext) -> Decision:
     """Look at some services, given by their ids, and at all tasks that wait for a node.
 
     Nothing is remembered. If the transaction is full, the rest is decided after it.
     """
-    draft = Draft(view, moment)
-    look_again = dict.fromkeys(sorted(services), 0.0)
+    draft = Draft(view, context)
+    recheck = dict.fromkeys(sorted(services), 0.0)
     bugs: dict[str, Exception] = {}
     try:
         unreadable = _with_unreadable_records(view)
-        readable = [service for service in look_again if service not in unreadable]
+        readable = [service for service in recheck if service not in unreadable]
         plans = [plan for service in readable if (plan := _decide_service(draft, service, bugs)) is not None]
         place_tasks(draft)
         for plan in plans:
             history.trim(plan)
-        look_again |= dict.fromkeys(look_again, math.inf) | {p.service.id: p.look_again_s for p in plans}
-    except Full:
+        recheck |= dict.fromkeys(recheck, math.inf) | {p.service.id: p.recheck_s for p in plans}
+    except TransactionFull:
         pass
     leader = Compare(keys.LEADER, view.modified(keys.LEADER))
-    return Decision(draft.transaction(leader), look_again, bugs)
+    return Decision(draft.transaction(leader), recheck, bugs)
 
 
 def _decide_service(draft: Draft, identity: str, bugs: dict[str, Exception]) -> ServicePlan | None:
@@ -86,7 +86,7 @@ def _decide_service(draft: Draft, identity: str, bugs: dict[str, Exception]) -> 
         plan = ServicePlan(draft, service)
         for step in STEPS[service.mode]:
             step(plan)
-    except Full:
+    except TransactionFull:
         raise
     except Exception as error:  # noqa: BLE001 - a bug in one service must not stop all others
         bugs[identity] = error

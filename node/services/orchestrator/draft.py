@@ -9,12 +9,12 @@ from ...model.service import ServiceRecord, TaskRecord
 from ...state import keys
 from ...state.codec import encode
 from ...state.view import View
-from .moment import Moment
+from .moment import DecisionContext
 from .nodes import Nodes
 from .task_facts import is_waiting
 
 
-class Full(Exception):
+class TransactionFull(Exception):
     """The transaction can hold no more changes. The others are decided again, after it."""
 
 
@@ -25,10 +25,10 @@ class Draft:
     transaction leaves the swarm in a state from which the next decision goes on.
     """
 
-    def __init__(self, view: View, moment: Moment) -> None:
+    def __init__(self, view: View, context: DecisionContext) -> None:
         self.view = view
-        self.moment = moment
-        self.nodes = Nodes(view, moment.down, moment.given_up)
+        self.context = context
+        self.nodes = Nodes(view, context.down, context.given_up)
         self._tasks: dict[str, dict[str, TaskRecord | None]] = {}
         """By service: tasks that are new or changed; None for those that are deleted."""
         self._operations: dict[str, Put | Delete] = {}
@@ -37,7 +37,7 @@ class Draft:
 
     def new_id(self) -> str:
         """Return an id for a new task."""
-        return ids.swarm_id(self.moment.rng)
+        return ids.swarm_id(self.context.rng)
 
     def tasks(self, service: str) -> list[TaskRecord]:
         """Return all tasks of a service, given by its id."""
@@ -53,7 +53,7 @@ class Draft:
         return [task for task in tasks.values() if task is not None and is_waiting(task)]
 
     def write(self, *tasks: TaskRecord, service: ServiceRecord | None = None) -> None:
-        """Create or change tasks, and their service, all of them in one transaction. Raises Full.
+        """Create or change tasks, and their service, all of them in one transaction. Raises TransactionFull.
 
         If somebody else changes the service at the same time, everything is decided again.
         """
@@ -67,12 +67,12 @@ class Draft:
             self._tasks.setdefault(task.service, {})[task.id] = task
 
     def include(self, transaction: Transaction) -> None:
-        """Make a change that others have planned on the same view. Raises Full."""
+        """Make a change that others have planned on the same view. Raises TransactionFull."""
         self._add(list(transaction.operations))
         self._compares |= {compare.key: compare for compare in transaction.compares}
 
     def delete(self, task: TaskRecord) -> None:
-        """Delete a task, and what its node says of it. Raises Full."""
+        """Delete a task, and what its node says of it. Raises TransactionFull."""
         self._add([Delete(keys.TASKS + task.id), Delete(keys.TASK_STATUS + task.id)])
         self._tasks.setdefault(task.service, {})[task.id] = None
 
@@ -81,7 +81,7 @@ class Draft:
         size = sum(len(operation.value) for operation in operations if isinstance(operation, Put))
         # One compare is for the leader's own key.
         if len(self._operations) + new >= OPERATIONS_MAX or self._bytes + size > VALUE_BYTES_MAX:
-            raise Full
+            raise TransactionFull
         for operation in operations:
             self._operations[operation.key] = operation
         self._bytes += size

@@ -38,7 +38,7 @@ class Filters:
         self._ports = frozenset(host_ports(task))
         self._placement = task.spec.placement or Placement()
 
-    def obstacle(self, load: NodeLoad) -> str | None:
+    def failed_filter(self, load: NodeLoad) -> str | None:
         """Return the first check that a node does not pass; None if it can run the task."""
         placement, reserved = self._placement, self._reserved
         if not self._nodes.accepts(load.node):
@@ -57,7 +57,7 @@ class Filters:
 
     def explain(self, loads: Iterable[NodeLoad]) -> str:
         """Return why none of these nodes can run the task, the most frequent reason first."""
-        found = Counter(filter(None, map(self.obstacle, loads)))
+        found = Counter(filter(None, map(self.failed_filter, loads)))
         order: Sequence[str] = sorted(REASONS, key=lambda check: -found[check])
         return "; ".join(
             REASONS[check].format("1 node" if found[check] == 1 else f"{found[check]} nodes")

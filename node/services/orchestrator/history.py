@@ -17,14 +17,14 @@ def trim(plan: ServicePlan) -> None:
     update = plan.service.update
     is_updating = update is not None and update.state in RUNNING_UPDATES
     kept, by_id = records_kept(plan.service, plan.draft.view.swarm), plan.draft.nodes.by_id
-    for slot in list(plan.restless):
+    for slot in list(plan.unsettled):
         tasks, has_node = plan.slots[slot], not plan.is_global or slot in by_id
         surplus = len(tasks) - kept
         for task in list(tasks):
             is_removed = task.desired == "remove" or not has_node
             if (is_removed or surplus > 0) and has_ended(plan.status(task)):
                 if is_updating and task.specs != plan.service.specs:
-                    plan.look_again_s = 0.0  # the update may have waited for the slot
+                    plan.recheck_s = 0.0  # the update may have waited for the slot
                 plan.delete(slot, task)
                 surplus -= 1
 

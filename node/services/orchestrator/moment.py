@@ -12,7 +12,7 @@ def _never(_task: str) -> float | None:
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
+class DecisionContext:
     """When a decision is made, and what the leader has seen until then (sightings.py)."""
 
     now: float

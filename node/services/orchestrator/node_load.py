@@ -10,7 +10,7 @@ from ...model.member import NodeRecord
 from ...model.service import TaskRecord, TaskStatus
 from ...model.service_spec import Reservations
 from ...model.times import NANOSECONDS
-from .task_facts import has_ended, moment
+from .task_facts import has_ended, timestamp
 
 FAILURES_REMEMBERED_S = 300.0
 NOTHING = Reservations()
@@ -39,7 +39,7 @@ class NodeLoad:
         """Count a task. What it has reserved is free again when it has stopped, not when it is to stop."""
         if has_ended(status):
             is_failure = status.state in ("failed", "rejected")
-            if is_failure and now - moment(status.since) < FAILURES_REMEMBERED_S:
+            if is_failure and now - timestamp(status.since) < FAILURES_REMEMBERED_S:
                 self.failures[task.service, task.specs] += 1
             return
         if task.is_wanted:

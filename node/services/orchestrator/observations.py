@@ -18,7 +18,7 @@ ORPHANED_AFTER_S = 24 * 3600.0
 """When a node has been gone for so long, nobody waits for its tasks any more (swarmkit: dispatcher.go)."""
 
 
-class Sightings:
+class Observations:
     """Remembers when nodes went away and tasks began to run. All times are those of one monotonic clock."""
 
     def __init__(self) -> None:
@@ -54,8 +54,8 @@ class Sightings:
 
     def next_gone_at(self, times_s: Iterable[float], now: float) -> float:
         """Return when the next node will have been gone for one of these times; infinity if there is none."""
-        moments = (since + after_s for after_s in times_s for since in self._gone.values())
-        return min((moment for moment in moments if moment > now), default=math.inf)
+        timestamps = (since + after_s for after_s in times_s for since in self._gone.values())
+        return min((timestamp for timestamp in timestamps if timestamp > now), default=math.inf)
 
     def ran_for(self, task: str, now: float) -> float | None:
         """Return how long ago a task began to run, or ended without; None if it has not."""

@@ -17,7 +17,7 @@ from ...model.swarm import SwarmRecord, SwarmSpec
 from ...model.times import NEVER, rfc3339
 from ..constraints import meets
 from .draft import Draft
-from .task_facts import age, has_ended, is_waiting, moment
+from .task_facts import age, has_ended, is_waiting, timestamp
 from .up_to_date import is_up_to_date
 
 Slot = int | str
@@ -34,18 +34,18 @@ STEP_S = 0.001
 
 
 class ServicePlan:
-    """The tasks of one service by slot. Another decision is due in ``look_again_s``."""
+    """The tasks of one service by slot. Another decision is due in ``recheck_s``."""
 
     def __init__(self, draft: Draft, service: ServiceRecord) -> None:
         self.draft = draft
         self.service = service
-        self.now = draft.moment.now
-        self.look_again_s = float("inf")
+        self.now = draft.context.now
+        self.recheck_s = float("inf")
         self.is_job = service.mode.endswith("job")
         self.is_global = service.mode.startswith("global")
         self.slots: dict[Slot, list[TaskRecord]] = {}
         """The oldest task first."""
-        self.restless: dict[Slot, None] = {}
+        self.unsettled: dict[Slot, None] = {}
         """All slots but those where one task runs as it should and all others have ended."""
         self.outdated: list[Slot] = []
         """Slots that are not restless, but where the service wants another task by now."""
@@ -66,17 +66,17 @@ class ServicePlan:
             state = services.status(task).state
             if state == "running" and task.desired == "running" and task.node in steady:
                 if slot in running:
-                    self.restless[slot] = None
+                    self.unsettled[slot] = None
                 running[slot] = task
             elif task.desired != "shutdown" or state not in ENDED or task.node not in by_id:
-                self.restless[slot] = None
+                self.unsettled[slot] = None
         kept = records_kept(self.service, self.draft.view.swarm)
         for slot, tasks in self.slots.items():
             if len(tasks) > 1:
                 tasks.sort(key=age)
             if slot not in running or len(tasks) > kept:
-                self.restless[slot] = None
-            elif slot not in self.restless and not self.is_up_to_date(running[slot]):
+                self.unsettled[slot] = None
+            elif slot not in self.unsettled and not self.is_up_to_date(running[slot]):
                 self.outdated.append(slot)
 
     def _is_steady(self, node: NodeRecord) -> bool:
@@ -114,28 +114,28 @@ class ServicePlan:
         """Return whether a time is over, of which so much is left; if not, there is another decision then."""
         if left_s < STEP_S:
             return True
-        self.look_again_s = min(self.look_again_s, left_s)
+        self.recheck_s = min(self.recheck_s, left_s)
         return False
 
     # -- changing ---------------------------------------------------------------------------------
 
     def write(self, *tasks: TaskRecord, service: ServiceRecord | None = None) -> None:
-        """Create or change tasks, and the service, all in one transaction. Raises Full."""
+        """Create or change tasks, and the service, all in one transaction. Raises TransactionFull."""
         self.draft.write(*tasks, service=service)
         self.service = service or self.service
         for task in tasks:
             slot = task.node if self.is_global else task.slot
             others = (other for other in self.slots.get(slot, ()) if other.id != task.id)
             self.slots[slot] = sorted([*others, task], key=age)
-            self.restless[slot] = None
+            self.unsettled[slot] = None
 
     def delete(self, slot: Slot, task: TaskRecord) -> None:
-        """Delete the record of a task. Raises Full."""
+        """Delete the record of a task. Raises TransactionFull."""
         self.draft.delete(task)
         self.slots[slot].remove(task)
         if not self.slots[slot]:
             del self.slots[slot]
-            del self.restless[slot]
+            del self.unsettled[slot]
 
     def ended(self, task: TaskRecord, desired: TaskState = "shutdown") -> TaskRecord:
         """Return a task that is to live no longer. If it never got to a node, it has ended with that."""
@@ -150,7 +150,7 @@ class ServicePlan:
         It is to run, or to complete a job, unless ``desired`` says otherwise.
         """
         service, others = self.service, self.slots.get(slot, ())
-        created = max([self.now, *(moment(task.created) + STEP_S for task in others)])
+        created = max([self.now, *(timestamp(task.created) + STEP_S for task in others)])
         return TaskRecord(
             id=self.draft.new_id(),
             service=service.id,

@@ -23,7 +23,7 @@ def wanted_replicas(plan: ServicePlan) -> int:
 def scale(plan: ServicePlan) -> None:
     """Create tasks in the lowest free slots, or remove slots."""
     wanted = wanted_replicas(plan)
-    used = {slot for slot in plan.slots if slot not in plan.restless or current(plan, slot)}
+    used = {slot for slot in plan.slots if slot not in plan.unsettled or current(plan, slot)}
     free = (number for number in count(1) if number not in used)
     missing: list[Slot] = [next(free) for _ in range(wanted - len(used))]
     surplus = _least_useful_first(plan, used)[: len(used) - wanted] if len(used) > wanted else []
@@ -55,12 +55,12 @@ def _least_useful_first(plan: ServicePlan, used: Iterable[Slot]) -> list[Slot]:
         for slot, tasks in current_tasks.items()
     }
     on_node: Counter[str] = Counter()
-    place: dict[Slot, float] = {}
+    rank: dict[Slot, float] = {}
     for slot in sorted(used, key=lambda slot: (not runs[slot], slot)):
         tasks = current_tasks[slot]
         if len(tasks) > 1 or not tasks[0].node:
-            place[slot] = math.inf
+            rank[slot] = math.inf
         else:
             on_node[tasks[0].node] += 1
-            place[slot] = on_node[tasks[0].node]
-    return sorted(used, key=lambda slot: (place[slot], not runs[slot], slot), reverse=True)
+            rank[slot] = on_node[tasks[0].node]
+    return sorted(used, key=lambda slot: (rank[slot], not runs[slot], slot), reverse=True)

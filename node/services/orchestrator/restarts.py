@@ -16,7 +16,7 @@ from ...model.service_spec import TaskRestartPolicy
 from ...model.times import NANOSECONDS, NEVER, rfc3339
 from ..constraints import meets
 from .plan import ServicePlan, Slot
-from .task_facts import has_ended, moment
+from .task_facts import has_ended, timestamp
 from .update_rules import with_failure
 
 DELAY_S = 5.0
@@ -30,7 +30,7 @@ NOT_MET = "assigned node no longer meets constraints"
 def replace_ended(plan: ServicePlan) -> None:
     """Replace every task that can't go on, if the restart policy allows it."""
     nodes = plan.draft.nodes
-    for slot in list(plan.restless):
+    for slot in list(plan.unsettled):
         for task in list(plan.slots[slot]):
             status = plan.status(task)
             if task.node and nodes.is_given_up(task.node) and not has_ended(status):
@@ -43,7 +43,7 @@ def replace_ended(plan: ServicePlan) -> None:
                 continue
             elif has_ended(status):
                 # A task that could not even be prepared has a delay of its own, which passes first.
-                if task.desired != "ready" or plan.is_over(moment(task.run_after) - plan.now):
+                if task.desired != "ready" or plan.is_over(timestamp(task.run_after) - plan.now):
                     _replace(plan, slot, task)
             elif task.node and not nodes.can_keep(task.node):
                 _replace(plan, slot, task)
@@ -110,9 +110,9 @@ def may_restart(plan: ServicePlan, slot: Slot, task: TaskRecord) -> bool:
         return False
     if not policy.max_attempts:
         return True
-    since = moment(status.since) - policy.window / NANOSECONDS if policy.window else 0.0
+    since = timestamp(status.since) - policy.window / NANOSECONDS if policy.window else 0.0
     alike = [other for other in plan.slots[slot] if other.specs == task.specs]
-    restarts = [other for other in alike[1:] if moment(other.created) >= since]
+    restarts = [other for other in alike[1:] if timestamp(other.created) >= since]
     return len(restarts) < policy.max_attempts
 
 
@@ -123,15 +123,15 @@ def _delay_s(task: TaskRecord) -> float:
 
 def release_prepared(plan: ServicePlan) -> None:
     """Let prepared replacements run when their delay has passed and the old tasks have stopped."""
-    for slot in list(plan.restless):
+    for slot in list(plan.unsettled):
         for task in list(plan.slots[slot]):
             if task.desired == "ready" and _may_run(plan, slot, task):
                 plan.write(replace(task, desired=plan.goal))
 
 
 def _may_run(plan: ServicePlan, slot: Slot, task: TaskRecord) -> bool:
-    if not plan.is_over(moment(task.run_after) - plan.now):
+    if not plan.is_over(timestamp(task.run_after) - plan.now):
         return False
     older = plan.slots[slot][: plan.slots[slot].index(task)]
     stopping = (other for other in older if not other.is_wanted)
-    return all(map(plan.is_gone, stopping)) or plan.is_over(moment(task.created) + TIMEOUT_S - plan.now)
+    return all(map(plan.is_gone, stopping)) or plan.is_over(timestamp(task.created) + TIMEOUT_S - plan.now)

@@ -22,7 +22,7 @@ CONFIRMED = "scheduler confirmed task can run on preassigned node"
 
 
 def place_tasks(draft: Draft) -> None:
-    """Give a node to every task that waits for one, or say why it gets none. Raises Full."""
+    """Give a node to every task that waits for one, or say why it gets none. Raises TransactionFull."""
     groups: dict[tuple[str, int], list[TaskRecord]] = {}
     for task in sorted((task for task in draft.waiting() if task.is_wanted), key=age):
         groups.setdefault((task.service, task.specs), []).append(task)
@@ -41,7 +41,7 @@ def _loads(draft: Draft) -> Mapping[str, NodeLoad]:
     for service in sorted({*services.by_id, *services.services_with_tasks()}):
         for task in draft.tasks(service):
             if (load := loads.get(task.node)) is not None and not is_waiting(task):
-                load.add(task, services.status(task), draft.moment.now)
+                load.add(task, services.status(task), draft.context.now)
     return loads
 
 
@@ -70,14 +70,14 @@ def _confirm(tasks: list[TaskRecord], loads: Mapping[str, NodeLoad], draft: Draf
     for task in tasks:
         if (load := loads.get(task.node)) is not None:
             filters = Filters(task, draft.nodes)
-            if filters.obstacle(load) is None:
+            if filters.failed_filter(load) is None:
                 _assign(task, CONFIRMED, load, draft)
             else:
                 _refuse(task, filters.explain([load]), draft)
 
 
 def _assign(task: TaskRecord, message: str, load: NodeLoad, draft: Draft) -> None:
-    now = draft.moment.now
+    now = draft.context.now
     assigned = replace(task, assigned=TaskStatus(state="assigned", since=rfc3339(now), message=message))
     draft.write(assigned)
     load.add(assigned, assigned.assigned, now)
@@ -85,5 +85,5 @@ def _assign(task: TaskRecord, message: str, load: NodeLoad, draft: Draft) -> Non
 
 def _refuse(task: TaskRecord, error: str, draft: Draft) -> None:
     if task.assigned.error != error:
-        status = replace(task.assigned, error=error, since=rfc3339(draft.moment.now))
+        status = replace(task.assigned, error=error, since=rfc3339(draft.context.now))
         draft.write(replace(task, assigned=status))

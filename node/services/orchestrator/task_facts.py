@@ -11,7 +11,7 @@ TIMES_REMEMBERED_MAX = 16_384
 
 
 @lru_cache(TIMES_REMEMBERED_MAX)
-def moment(text: str) -> float:
+def timestamp(text: str) -> float:
     """Return an RFC 3339 time as seconds since 1970."""
     return times.seconds(text)
 
@@ -33,4 +33,4 @@ def is_waiting(task: TaskRecord) -> bool:
 
 def age(task: TaskRecord) -> tuple[float, int, str]:
     """Sort the older task first, and tasks of the same age by slot."""
-    return moment(task.created), task.slot, task.id
+    return timestamp(task.created), task.slot, task.id

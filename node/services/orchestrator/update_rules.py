@@ -63,7 +63,7 @@ def with_failure(plan: ServicePlan, slot: Slot, task: TaskRecord) -> ServiceReco
     first = first_of_update(plan, slot)
     if first is None or first.id != task.id or not has_ended(plan.status(task)):
         return None
-    ran_for_s = plan.draft.moment.ran_for(task.id)
+    ran_for_s = plan.draft.context.ran_for(task.id)
     if ran_for_s is not None and ran_for_s > rules.monitor_s:
         return None
     return replace(plan.service, update=replace(update, failures=update.failures + 1, failed=task.id))

@@ -46,7 +46,7 @@ def advance(plan: ServicePlan) -> None:
     rules = UpdateRules.of(plan.service)
     if is_running and _has_failed(plan, rules):
         return
-    begun = plan.slots if rules.delay_s else plan.restless
+    begun = plan.slots if rules.delay_s else plan.unsettled
     busy = [slot for slot in begun if _is_busy(plan, slot, rules)]
     free = (rules.parallelism or len(plan.slots)) - len(busy)
     for slot in dirty[: max(free, 0)]:
@@ -57,7 +57,7 @@ def advance(plan: ServicePlan) -> None:
 
 def _stop_replaced(plan: ServicePlan) -> None:
     """Shut down the old task of each slot where the new one runs already."""
-    for slot in list(plan.restless):
+    for slot in list(plan.unsettled):
         if len(wanted := plan.wanted(slot)) > 1:
             newest = wanted[-1]
             if plan.status(newest).state == "running" and plan.is_up_to_date(newest):
@@ -67,7 +67,7 @@ def _stop_replaced(plan: ServicePlan) -> None:
 def _dirty_slots(plan: ServicePlan) -> Sequence[Slot]:
     """Return the slots without a task that is up to date, in their order."""
     dirty = list(plan.outdated)
-    for slot in plan.restless:
+    for slot in plan.unsettled:
         tasks = current(plan, slot)
         if tasks and not any(map(plan.is_up_to_date, tasks)):
             dirty.append(slot)
@@ -93,7 +93,7 @@ def _is_busy(plan: ServicePlan, slot: Slot, rules: UpdateRules) -> bool:
     task = first_of_update(plan, slot)
     if task is None:
         return False
-    ran_for_s = plan.draft.moment.ran_for(task.id)
+    ran_for_s = plan.draft.context.ran_for(task.id)
     if ran_for_s is None:
         return not plan.is_gone(task)
     return not plan.is_over(rules.delay_s - ran_for_s)
@@ -103,7 +103,7 @@ def _is_proven(plan: ServicePlan, rules: UpdateRules) -> bool:
     """Return whether the last new task has run for so long that its end would be no failure of the update."""
     monitor_s = rules.monitor_s if rules.delay_s < rules.monitor_s else rules.delay_s + 1
     tasks = [task for slot in plan.slots if (task := first_of_update(plan, slot)) is not None]
-    ran_for_s = [plan.draft.moment.ran_for(task.id) for task in tasks]
+    ran_for_s = [plan.draft.context.ran_for(task.id) for task in tasks]
     newest_s = min((seconds for seconds in ran_for_s if seconds is not None), default=float("inf"))
     return plan.is_over(rules.delay_s + monitor_s - newest_s)
 

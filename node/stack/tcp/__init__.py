@@ -4,7 +4,7 @@ Tcp            whom a segment is for; ports, listeners, timers
   Connection   the states from SYN to TIME_WAIT
     SendSide     what was written: windows, retransmission
       Congestion   how much the path takes
-      RoundTrip    how long an answer takes
+      RtoEstimator    how long an answer takes
     ReceiveSide  what came in: order, and the window that is offered
 
 There are no selective acknowledgments (RFC 2018) and no timestamps (RFC 7323), as they would gain little.

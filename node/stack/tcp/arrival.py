@@ -16,12 +16,12 @@ from .state import State
 def receive(connection: Connection, segment: Segment, now: float) -> None:
     """Process a segment for this connection."""
     if connection.state is State.SYN_SENT:
-        _receive_answer(connection, segment, now)
+        _receive_syn_sent(connection, segment, now)
     elif connection.state is not State.CLOSED:
-        _receive_known(connection, segment, now)
+        _receive_synchronized(connection, segment, now)
 
 
-def _receive_answer(connection: Connection, segment: Segment, now: float) -> None:
+def _receive_syn_sent(connection: Connection, segment: Segment, now: float) -> None:
     """Process a segment in state SYN_SENT (section 3.10.7.3)."""
     block, flags = connection.block, segment.flags
     acknowledged = from_wire(segment.acknowledgment, block.first)
@@ -35,16 +35,16 @@ def _receive_answer(connection: Connection, segment: Segment, now: float) -> Non
         return
     if not flags & SYN:
         return
-    block.learn_syn(segment)
+    block.receive_syn(segment)
     if flags & ACK:
         _establish(connection)
-        block.confirm()
+        block.send_ack()
     else:
         connection.state = State.SYN_RECEIVED  # both ends connected at the same time
         connection.send_syn(now)
 
 
-def _receive_known(connection: Connection, segment: Segment, now: float) -> None:
+def _receive_synchronized(connection: Connection, segment: Segment, now: float) -> None:
     """Process a segment in the states after SYN_SENT (section 3.10.7.4)."""
     block, flags, payload = connection.block, segment.flags, segment.payload
     sequence = from_wire(segment.sequence, block.receiving.next)
@@ -55,14 +55,14 @@ def _receive_known(connection: Connection, segment: Segment, now: float) -> None
         if connection.state is State.SYN_RECEIVED and flags & (SYN | ACK) == SYN:
             block.send_syn(is_answer=True)  # our SYN was lost
             return
-        block.confirm()
+        block.send_ack()
         if connection.state is State.TIME_WAIT and is_last:
             connection.state_deadline = now + TIME_WAIT_S
         return
     if flags & RST:
         _receive_reset(connection, sequence)
     elif flags & SYN:
-        block.confirm()  # RFC 5961 section 4: if the SYN is real, the answer is an RST
+        block.send_ack()  # RFC 5961 section 4: if the SYN is real, the answer is an RST
     elif flags & ACK and _receive_ack(connection, segment, sequence, now):
         if (payload or is_last) and not block.receiving.finished:
             _receive_payload(connection, sequence, payload, is_last, now)
@@ -73,7 +73,7 @@ def _receive_known(connection: Connection, segment: Segment, now: float) -> None
 def _receive_reset(connection: Connection, sequence: int) -> None:
     """Accept an RST with the exact number; ask about one that is near (RFC 5961 section 3)."""
     if sequence != connection.block.receiving.next:
-        connection.block.confirm()
+        connection.block.send_ack()
     elif connection.state in (State.CLOSING, State.LAST_ACK, State.TIME_WAIT):
         connection.end(0)
     else:
@@ -91,7 +91,7 @@ def _receive_ack(connection: Connection, segment: Segment, sequence: int, now: f
             return False
         _establish(connection)
     if number > sending.highest:
-        block.confirm()
+        block.send_ack()
         return False
     if number < sending.unacknowledged:
         return True
@@ -100,23 +100,23 @@ def _receive_ack(connection: Connection, segment: Segment, sequence: int, now: f
     had_room = sending.room > 0
     if sequence >= block.window_sequence:
         block.window_sequence = sequence
-        sending.offer(window)
+        sending.update_window(window)
     sending.acknowledge(number, now, may_be_duplicate=is_bare)
     if sending.room and not had_room:
         connection.notify()
     if sending.is_finished:
-        _finish_confirmed(connection, now)
+        _fin_acknowledged(connection, now)
     return connection.state is not State.CLOSED
 
 
-def _finish_confirmed(connection: Connection, now: float) -> None:
+def _fin_acknowledged(connection: Connection, now: float) -> None:
     """Change the state after our FIN was acknowledged."""
     if connection.state is State.FIN_WAIT_1:
         connection.state = State.FIN_WAIT_2
         if connection.is_closed_by_program:
             connection.state_deadline = now + ORPHAN_S
     elif connection.state is State.CLOSING:
-        connection.wait_out(now)
+        connection.enter_time_wait(now)
     elif connection.state is State.LAST_ACK:
         connection.end(0)
 
@@ -130,23 +130,23 @@ def _receive_payload(
         return
     in_order = block.receiving.take(sequence, payload, is_last=is_last)
     if block.receiving.finished:
-        block.confirm()
-        _receive_finish(connection, now)
+        block.send_ack()
+        _receive_fin(connection, now)
     elif in_order:
-        block.confirm_later(now)
+        block.delay_ack(now)
     else:
-        block.confirm()  # duplicate acknowledgments report the gap (RFC 5681 section 4.2)
+        block.send_ack()  # duplicate acknowledgments report the gap (RFC 5681 section 4.2)
     connection.notify()
 
 
-def _receive_finish(connection: Connection, now: float) -> None:
+def _receive_fin(connection: Connection, now: float) -> None:
     """Change the state after the other end's FIN."""
     if connection.state is State.ESTABLISHED:
         connection.state = State.CLOSE_WAIT
     elif connection.state is State.FIN_WAIT_1:
         connection.state = State.CLOSING
     elif connection.state is State.FIN_WAIT_2:
-        connection.wait_out(now)
+        connection.enter_time_wait(now)
 
 
 def _establish(connection: Connection) -> None:

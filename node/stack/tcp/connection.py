@@ -23,7 +23,7 @@ from collections.abc import Callable
 
 from ...wire.tcp import ACK, RST, Segment
 from ..errors import os_error
-from .controlblock import MSS_MIN, ControlBlock, Ends
+from .controlblock import MSS_MIN, ControlBlock, FourTuple
 from .sending import RETRIES_MAX
 from .state import HANDSHAKING, OPEN_TO_WRITE, State
 
@@ -38,7 +38,7 @@ ORPHAN_S = 60.0
 class Connection:
     """Holds the state of one connection. ``first`` is the number of its SYN, ``mss`` the path's, in bytes."""
 
-    def __init__(self, ends: Ends, first: int, mss: int, notify: Callable[[], None]) -> None:
+    def __init__(self, ends: FourTuple, first: int, mss: int, notify: Callable[[], None]) -> None:
         self.block = ControlBlock(ends, first, mss)
         self.state = State.CLOSED
         self.error = 0
@@ -63,7 +63,7 @@ class Connection:
     def accept(self, syn: Segment, now: float) -> None:
         """Answer a SYN."""
         self.state = State.SYN_RECEIVED
-        self.block.learn_syn(syn)
+        self.block.receive_syn(syn)
         self.send_syn(now)
 
     def write(self, data: bytes, now: float) -> int:
@@ -85,7 +85,7 @@ class Connection:
             data = receiving.read(bytes_max)
             is_over = receiving.finished or self.state is State.CLOSED
             if not is_over and receiving.would_grow_by() >= 2 * self.block.sending.mss:
-                self.block.confirm()  # the other end may be waiting for a larger window
+                self.block.send_ack()  # the other end may be waiting for a larger window
             return data
         if self.error:
             raise os_error(self.error)
@@ -136,7 +136,7 @@ class Connection:
         """Run what is due; calls that are too early or too late do no harm."""
         block = self.block
         if block.ack_deadline is not None and now >= block.ack_deadline:
-            block.confirm()
+            block.send_ack()
         if self.state_deadline is not None and now >= self.state_deadline:
             self.state_deadline = None
             if self.state not in HANDSHAKING:
@@ -145,7 +145,7 @@ class Connection:
                 self.end(errno.ETIMEDOUT)
             else:
                 block.sending.retries += 1
-                block.round_trip.back_off()
+                block.rto.back_off()
                 self.send_syn(now)
         sending = block.sending
         if sending.deadline is not None and now >= sending.deadline:
@@ -175,9 +175,9 @@ class Connection:
     def send_syn(self, now: float) -> None:
         """Send our SYN, perhaps again, and start its timer."""
         self.block.send_syn(is_answer=self.state is State.SYN_RECEIVED)
-        self.state_deadline = now + self.block.round_trip.wait_s
+        self.state_deadline = now + self.block.rto.timeout_s
 
-    def wait_out(self, now: float) -> None:
+    def enter_time_wait(self, now: float) -> None:
         """Enter TIME_WAIT: only old segments can still arrive."""
         self.state = State.TIME_WAIT
         self.state_deadline = now + TIME_WAIT_S

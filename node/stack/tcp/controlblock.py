@@ -6,13 +6,13 @@ from collections import deque
 from dataclasses import dataclass
 
 from ...wire.tcp import ACK, FIN, PSH, SYN, Segment
-from .congestion import RoundTrip
+from .congestion import RtoEstimator
 from .receiving import WINDOW_SCALE, ReceiveSide
 from .sending import Piece, SendSide
 
 DELAYED_ACK_S = 0.04
 """Linux's shortest; RFC 9293 section 3.8.6.3 allows half a second."""
-UNCONFIRMED_MAX = 2
+UNACKED_SEGMENTS_MAX = 2
 """After so many segments with data, an acknowledgment is due (RFC 9293 section 3.8.6.3)."""
 MSS_DEFAULT = 536
 """For a peer that sends no MSS (RFC 9293 section 3.7.1)."""
@@ -37,7 +37,7 @@ def from_wire(number: int, reference: int) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class Ends:
+class FourTuple:
     """The two ends of a connection."""
 
     local: Address
@@ -47,12 +47,12 @@ class Ends:
 class ControlBlock:
     """Joins both halves and makes segments. ``first``: our SYN's number, ``mss``: the path's, in bytes."""
 
-    def __init__(self, ends: Ends, first: int, mss: int) -> None:
+    def __init__(self, ends: FourTuple, first: int, mss: int) -> None:
         self.ends = ends
         self.first = first
         self.path_mss = mss
-        self.round_trip = RoundTrip()
-        self.sending = SendSide(first + 1, mss, self.round_trip)
+        self.rto = RtoEstimator()
+        self.sending = SendSide(first + 1, mss, self.rto)
         self.receiving = ReceiveSide(0)
         self.send_scale = 0
         self.window_sequence = 0
@@ -62,17 +62,17 @@ class ControlBlock:
         self.outbox: deque[Segment] = deque()
         """Segments for the owner to send."""
         self._receive_scale = 0
-        self._unconfirmed = 0
+        self._unacked_segments = 0
 
-    def learn_syn(self, syn: Segment) -> None:
+    def receive_syn(self, syn: Segment) -> None:
         """Learn number, window and options from the other end's SYN."""
         self.receiving = ReceiveSide(from_wire(syn.sequence, syn.sequence) + 1)
         mss = min(self.path_mss, max(syn.mss or MSS_DEFAULT, MSS_MIN))
-        self.sending = SendSide(self.first + 1, mss, self.round_trip)
+        self.sending = SendSide(self.first + 1, mss, self.rto)
         if syn.window_scale is not None:
             self.send_scale, self._receive_scale = syn.window_scale, WINDOW_SCALE
         self.window_sequence = self.receiving.next
-        self.sending.offer(syn.window)  # a SYN's window is never scaled
+        self.sending.update_window(syn.window)  # a SYN's window is never scaled
 
     def send_syn(self, *, is_answer: bool) -> None:
         """Send our SYN; ``is_answer`` acknowledges theirs."""
@@ -103,22 +103,22 @@ class ControlBlock:
             flags |= PSH
         self.send(flags, sequence, payload)
 
-    def confirm(self) -> None:
+    def send_ack(self) -> None:
         """Send an acknowledgment without data."""
         self.send(ACK, self.sending.next)
 
-    def confirm_later(self, now: float) -> None:
+    def delay_ack(self, now: float) -> None:
         """Acknowledge every second segment at once, and others after a short delay."""
-        self._unconfirmed += 1
-        if self._unconfirmed >= UNCONFIRMED_MAX:
-            self.confirm()
+        self._unacked_segments += 1
+        if self._unacked_segments >= UNACKED_SEGMENTS_MAX:
+            self.send_ack()
         elif self.ack_deadline is None:
             self.ack_deadline = now + DELAYED_ACK_S
 
     def send(self, flags: int, sequence: int, payload: bytes = b"") -> None:
         """Send any segment after the SYN, with the current acknowledgment and window."""
         self.ack_deadline = None
-        self._unconfirmed = 0
+        self._unacked_segments = 0
         self.outbox.append(
             Segment(
                 self.ends.local[1],

@@ -27,7 +27,7 @@ from ..output import IpOutput
 from ..udptable import ANY
 from . import arrival
 from .connection import Connection
-from .controlblock import Address, Ends, from_wire
+from .controlblock import Address, FourTuple, from_wire
 from .state import State
 from .table import Listener, TcpTable
 
@@ -126,9 +126,9 @@ class Tcp:
         if self._own.is_group(packet.destination):
             self._counters.drop(Drop.MARTIAN)
             return
-        ends = Ends((packet.destination, segment.destination_port), (packet.source, segment.source_port))
+        ends = FourTuple((packet.destination, segment.destination_port), (packet.source, segment.source_port))
         connection = self.table.find(ends.local, ends.remote)
-        if connection is not None and _begins_anew(connection, segment):
+        if connection is not None and _is_new_incarnation(connection, segment):
             connection.end(0)
             self.table.remove(connection)
             connection = None
@@ -185,16 +185,18 @@ class Tcp:
     def answer(self, request: Packet, now: float) -> Connection:
         """Accept such a request without a listener, as a transparent proxy does. Raises OSError."""
         segment = tcp.parse(request.payload, request.source, request.destination)
-        ends = Ends((request.destination, segment.destination_port), (request.source, segment.source_port))
+        ends = FourTuple(
+            (request.destination, segment.destination_port), (request.source, segment.source_port)
+        )
         if (old := self.table.find(ends.local, ends.remote)) is not None:
             old.end(0)
             self.table.remove(old)
-        connection = self._make(ends, _nobody, now)
+        connection = self._make(ends, _noop, now)
         connection.accept(segment, now)
         self.flush(connection, now)
         return connection
 
-    def _receive_first(self, ends: Ends, segment: Segment, now: float) -> None:
+    def _receive_first(self, ends: FourTuple, segment: Segment, now: float) -> None:
         """Process a segment that belongs to no connection."""
         listener = self.table.find_listener(ends.local)
         if listener is None or segment.flags & (SYN | ACK | RST) != SYN:
@@ -206,7 +208,7 @@ class Tcp:
             self._counters.drop(Drop.BACKLOG_FULL)  # the client will try again
             return
         try:
-            connection = self._make(ends, _nobody, now)
+            connection = self._make(ends, _noop, now)
         except OSError:
             self._counters.drop(Drop.BACKLOG_FULL)
             return
@@ -225,7 +227,7 @@ class Tcp:
             listener.queue.append(connection)
             listener.notify()
 
-    def _make(self, ends: Ends, notify: Callable[[], None], now: float) -> Connection:
+    def _make(self, ends: FourTuple, notify: Callable[[], None], now: float) -> Connection:
         path = self._output.path_to(ends.remote[0], ends.local[0])
         mtu = self._output.path_mtu.of(ends.remote[0], path.interface.mtu, now)
         first = self._rng.getrandbits(32)
@@ -241,7 +243,7 @@ class Tcp:
         except MessageTooLong as error:
             connection.path_shrank(error.mtu - HEADERS_BYTES, now)
 
-    def _send_from(self, ends: Ends, segment: Segment, now: float) -> None:
+    def _send_from(self, ends: FourTuple, segment: Segment, now: float) -> None:
         """Send a segment. Raises MessageTooLong."""
         source, destination = ends.local[0], ends.remote[0]
         output = self._output
@@ -261,11 +263,11 @@ class Tcp:
         output.send(packet, path, now)
 
 
-def _nobody() -> None:
+def _noop() -> None:
     """Do nothing: nobody waits for a connection that was not accepted yet."""
 
 
-def _begins_anew(connection: Connection, segment: Segment) -> bool:
+def _is_new_incarnation(connection: Connection, segment: Segment) -> bool:
     """Whether a SYN is surely new, so that it may end TIME_WAIT early (RFC 1122 section 4.2.2.13)."""
     if connection.state is not State.TIME_WAIT or segment.flags & (SYN | ACK | RST) != SYN:
         return False

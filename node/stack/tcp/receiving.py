@@ -12,7 +12,7 @@ from bisect import insort
 BUFFER_BYTES = 131_072
 """Linux's default in net.ipv4.tcp_rmem."""
 WINDOW_SCALE = 7
-EARLY_PIECES_MAX = 512
+OUT_OF_ORDER_MAX = 512
 
 
 class ReceiveSide:
@@ -24,9 +24,9 @@ class ReceiveSide:
         self.finished = False
         """Everything has arrived, including the FIN."""
         self._ready = bytearray()
-        self._early: list[tuple[int, bytes]] = []
-        self._finish_at: int | None = None
-        self._edge = first + BUFFER_BYTES
+        self._out_of_order: list[tuple[int, bytes]] = []
+        self._fin_sequence: int | None = None
+        self._right_edge = first + BUFFER_BYTES
 
     @property
     def readable_bytes(self) -> int:
@@ -36,42 +36,44 @@ class ReceiveSide:
     def window(self) -> int:
         """The window to offer in bytes: a multiple of the scale, and never less than offered before."""
         free = BUFFER_BYTES - len(self._ready)
-        self._edge = max(self._edge, self.next + (free >> WINDOW_SCALE << WINDOW_SCALE))
-        return self._edge - self.next
+        self._right_edge = max(self._right_edge, self.next + (free >> WINDOW_SCALE << WINDOW_SCALE))
+        return self._right_edge - self.next
 
     def would_grow_by(self) -> int:
         """By how much the window can grow now."""
-        return self.next + BUFFER_BYTES - len(self._ready) - self._edge
+        return self.next + BUFFER_BYTES - len(self._ready) - self._right_edge
 
     def is_acceptable(self, sequence: int, length: int) -> bool:
         """Whether a segment overlaps the window (RFC 9293 section 3.10.7.4)."""
         end = sequence + length
-        if self._edge == self.next:
+        if self._right_edge == self.next:
             return length == 0 and sequence == self.next
-        return self.next <= sequence < self._edge or (length > 0 and self.next < end <= self._edge)
+        return self.next <= sequence < self._right_edge or (
+            length > 0 and self.next < end <= self._right_edge
+        )
 
     def take(self, sequence: int, payload: bytes, *, is_last: bool) -> bool:
         """Add an acceptable piece; return whether it came in order and no gap is left."""
         end = sequence + len(payload)
-        if is_last and end <= self._edge:
-            self._finish_at = end
-        in_order = sequence <= self.next and not self._early
+        if is_last and end <= self._right_edge:
+            self._fin_sequence = end
+        in_order = sequence <= self.next and not self._out_of_order
         if sequence < self.next:
             payload = payload[self.next - sequence :]
             sequence = self.next
-        if end > self._edge:
-            payload = payload[: self._edge - sequence]
+        if end > self._right_edge:
+            payload = payload[: self._right_edge - sequence]
         if sequence == self.next:
             self._ready += payload
             self.next += len(payload)
-            if self._early:
+            if self._out_of_order:
                 self._fill()
-        elif payload and len(self._early) < EARLY_PIECES_MAX:
-            insort(self._early, (sequence, payload))
-        if self._finish_at == self.next and not self.finished:
+        elif payload and len(self._out_of_order) < OUT_OF_ORDER_MAX:
+            insort(self._out_of_order, (sequence, payload))
+        if self._fin_sequence == self.next and not self.finished:
             self.finished = True
             self.next += 1
-            self._early.clear()
+            self._out_of_order.clear()
         return in_order
 
     def read(self, bytes_max: int) -> bytes:
@@ -83,11 +85,11 @@ class ReceiveSide:
     def _fill(self) -> None:
         """Move early pieces that are in order now to the readable data."""
         used = 0
-        for sequence, payload in self._early:
+        for sequence, payload in self._out_of_order:
             if sequence > self.next:
                 break
             used += 1
             fresh = payload[self.next - sequence :]
             self._ready += fresh
             self.next += len(fresh)
-        del self._early[:used]
+        del self._out_of_order[:used]

@@ -13,12 +13,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from .congestion import Congestion, RoundTrip
+from .congestion import NewReno, RtoEstimator
 
 BUFFER_BYTES = 262_144
 RETRIES_MAX = 15
 """Linux's net.ipv4.tcp_retries2: about a quarter of an hour."""
-DUPLICATES = 3
+DUPLICATE_ACK_THRESHOLD = 3
 
 Piece = tuple[int, bytes, bool]
 """Sequence number, payload, and whether FIN goes with it."""
@@ -27,7 +27,7 @@ Piece = tuple[int, bytes, bool]
 class SendSide:
     """Holds data to send. Its sequence numbers do not wrap (controlblock.py)."""
 
-    def __init__(self, first: int, mss: int, round_trip: RoundTrip) -> None:
+    def __init__(self, first: int, mss: int, rto: RtoEstimator) -> None:
         self.unacknowledged = first
         """SND.UNA"""
         self.next = first
@@ -40,10 +40,10 @@ class SendSide:
         """When to call wake()."""
         self.retries = 0
         self.mss = mss
-        self.round_trip = round_trip
-        self._congestion = Congestion(mss)
+        self.rto = rto
+        self._congestion = NewReno(mss)
         self._buffer = bytearray()
-        self._finish_at: int | None = None
+        self._fin_sequence: int | None = None
         self._largest_window = 0
         self._duplicates = 0
         self._resend = False
@@ -59,7 +59,7 @@ class SendSide:
     @property
     def is_finished(self) -> bool:
         """Everything was acknowledged, including the FIN."""
-        return self._finish_at is not None and self.unacknowledged > self._finish_at
+        return self._fin_sequence is not None and self.unacknowledged > self._fin_sequence
 
     @property
     def end(self) -> int:
@@ -68,17 +68,17 @@ class SendSide:
 
     def write(self, data: bytes) -> int:
         """Add data to send; return how many bytes fit."""
-        assert self._finish_at is None, "nothing is written after the end"
+        assert self._fin_sequence is None, "nothing is written after the end"
         taken = data[: self.room]
         self._buffer += taken
         return len(taken)
 
     def finish(self) -> None:
         """Send a FIN after the written data."""
-        if self._finish_at is None:
-            self._finish_at = self.end
+        if self._fin_sequence is None:
+            self._fin_sequence = self.end
 
-    def offer(self, window: int) -> None:
+    def update_window(self, window: int) -> None:
         """Set the window that the other end offers."""
         if window > 0 and self.window == 0:
             self.deadline = None  # no more probing
@@ -96,7 +96,7 @@ class SendSide:
             self._duplicates += 1
             if self._congestion.recover is not None:
                 self._congestion.duplicate()
-            elif self._duplicates == DUPLICATES and self.unacknowledged >= self._recovered_to:
+            elif self._duplicates == DUPLICATE_ACK_THRESHOLD and self.unacknowledged >= self._recovered_to:
                 self._congestion.lost(in_flight, self.highest)
                 self._resend = True
         return False
@@ -105,10 +105,10 @@ class SendSide:
         count = number - self.unacknowledged
         in_flight = self.highest - self.unacknowledged
         if self._timed is not None and number >= self._timed[0]:
-            self.round_trip.sample(now - self._timed[1])
+            self.rto.sample(now - self._timed[1])
             self._timed = None
         elif self.retries:
-            self.round_trip.forgive()
+            self.rto.reset_backoff()
         del self._buffer[:count]  # a FIN counts as one, and has no byte
         self.unacknowledged = number
         self.next = max(self.next, number)
@@ -138,14 +138,14 @@ class SendSide:
             self.next = end
             self.highest = max(self.highest, end)
             yield piece
-        if self.deadline is None and (self.highest > self.unacknowledged or self._is_shut_out()):
-            self.deadline = now + self.round_trip.wait_s
+        if self.deadline is None and (self.highest > self.unacknowledged or self._needs_window_probe()):
+            self.deadline = now + self.rto.timeout_s
 
     def _sendable(self) -> int:
         """The size of the next segment in bytes; 0 for a FIN alone, -1 for nothing."""
         waiting = self.end - self.next
         if waiting <= 0:
-            return 0 if self.next == self._finish_at else -1
+            return 0 if self.next == self._fin_sequence else -1
         room = min(self.window, self._congestion.window) - (self.next - self.unacknowledged)
         size = min(waiting, self.mss, room)
         # Send a small piece only if it is the last one, or at least half of the largest window so far.
@@ -157,16 +157,16 @@ class SendSide:
     def _piece(self, sequence: int, size: int) -> Piece:
         offset = sequence - self.unacknowledged
         payload = bytes(self._buffer[offset : offset + size])
-        return sequence, payload, sequence + len(payload) == self._finish_at
+        return sequence, payload, sequence + len(payload) == self._fin_sequence
 
-    def _is_shut_out(self) -> bool:
+    def _needs_window_probe(self) -> bool:
         """Data waits and nothing is on its way, so no acknowledgment will ever open the window."""
         return self.next < self.end
 
     def wake(self, now: float) -> Piece | None:
         """Handle an expired timer: send again, or probe the window. Return a piece to send in any case."""
-        self.deadline = now + self.round_trip.wait_s * 2
-        self.round_trip.back_off()
+        self.deadline = now + self.rto.timeout_s * 2
+        self.rto.back_off()
         self.retries += 1
         self._timed = None
         self._duplicates = 0

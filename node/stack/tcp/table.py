@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from ..errors import os_error
 from ..udptable import ANY, EPHEMERAL_PORTS
 from .connection import Connection
-from .controlblock import Address, Ends
+from .controlblock import Address, FourTuple
 
 CONNECTIONS_MAX = 16_384
 INCREMENT_MAX = 32
@@ -130,12 +130,12 @@ class TcpTable:
                 del self._listeners[listener.local[1]]
             self.changed()
 
-    def ends_to(self, source: bytes, remote: Address, source_port: int = 0) -> Ends:
+    def ends_to(self, source: bytes, remote: Address, source_port: int = 0) -> FourTuple:
         """Choose a free own port for a new connection, if it has none. Raises OSError EADDRNOTAVAIL."""
         number = source_port or self._free(
             lambda port: port not in self._listeners and ((source, port), remote) not in self._connections
         )
-        return Ends((source, number), remote)
+        return FourTuple((source, number), remote)
 
     def _is_taken(self, address: bytes, number: int) -> bool:
         holders = [holder.local[0] for holder in self._listeners.get(number, ()) if not holder.is_hidden]

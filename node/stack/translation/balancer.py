@@ -46,12 +46,12 @@ class NoBackEnd(Exception):
 
 
 @dataclass(slots=True, eq=False)
-class Conversation:
+class TrackedConnection:
     """What a client and a task say to each other through the balancer."""
 
-    there: Flow
+    original: Flow
     """From the client to the service, as the client knows it."""
-    back: Flow
+    reply: Flow
     """From the task to the balancer."""
     back_ends: BackEnds
     lifetime: Lifetime
@@ -62,9 +62,9 @@ class Conversation:
 class Row:
     """How the packets of one direction are translated."""
 
-    conversation: Conversation
+    conversation: TrackedConnection
     is_from_client: bool
-    becomes: Flow
+    translated: Flow
     """The new source and destination."""
     ends: bytes
     """The same, as they stand in a packet."""
@@ -114,16 +114,16 @@ class Balancer:
         row = None if quoted is None else self._rows.get(_key(quoted.reversed))
         if row is None:
             return None
-        source, destination = row.becomes.source, row.becomes.destination
-        told = rewrite.error_about(packet, source=destination, destination=source)
-        return replace(told, source=source[0], destination=destination[0], ttl=packet.ttl - 1)
+        source, destination = row.translated.source, row.translated.destination
+        icmp_error = rewrite.error_about(packet, source=destination, destination=source)
+        return replace(icmp_error, source=source[0], destination=destination[0], ttl=packet.ttl - 1)
 
     def came_as(self, leaving: Flow) -> Flow:
         """Return what a flow that leaves the balancer was before its translation."""
         row = self._rows.get(_key(leaving.reversed))
-        return leaving if row is None else row.becomes.reversed
+        return leaving if row is None else row.translated.reversed
 
-    def conversations(self, now: float) -> list[Conversation]:
+    def conversations(self, now: float) -> list[TrackedConnection]:
         """All that are active, the oldest first."""
         return [
             row.conversation
@@ -134,7 +134,7 @@ class Balancer:
     def forget(self, back_ends: BackEnds, task: bytes) -> None:
         """End the conversations with a task that is gone. A client's next packet finds nobody."""
         for one in [row.conversation for row in self._rows.values() if row.is_from_client]:
-            if one.back_ends is back_ends and one.back.source[0] == task:
+            if one.back_ends is back_ends and one.reply.source[0] == task:
                 self._end(one)
 
     # -- the table --------------------------------------------------------------------------------
@@ -156,14 +156,14 @@ class Balancer:
             raise NoBackEnd
         self._make_room(now)
         task = address, port
-        there = Flow(protocol, client, called)
-        if (old := self._rows.get(_key(there))) is not None:
+        original = Flow(protocol, client, called)
+        if (old := self._rows.get(_key(original))) is not None:
             self._end(old.conversation)
-        back = Flow(protocol, task, (self.own, self._free_port(protocol, client[1], task)))
+        reply = Flow(protocol, task, (self.own, self._free_port(protocol, client[1], task)))
         lifetime = UDP if protocol == ipv4.PROTOCOL_UDP else OPENING
-        conversation = Conversation(there, back, back_ends, lifetime)
-        row = self._rows[_key(there)] = _row(conversation, there, back.reversed)
-        self._rows[_key(back)] = _row(conversation, back, there.reversed)
+        conversation = TrackedConnection(original, reply, back_ends, lifetime)
+        row = self._rows[_key(original)] = _row(conversation, original, reply.reversed)
+        self._rows[_key(reply)] = _row(conversation, reply, original.reversed)
         return row
 
     def _make_room(self, now: float) -> None:
@@ -186,14 +186,14 @@ class Balancer:
         if is_free(wanted):
             return wanted
         for step in range(len(MASQUERADE_PORTS)):
-            place = (self._next_port + step) % len(MASQUERADE_PORTS)
-            if is_free(MASQUERADE_PORTS[place]):
-                self._next_port = place + 1
-                return MASQUERADE_PORTS[place]
+            offset = (self._next_port + step) % len(MASQUERADE_PORTS)
+            if is_free(MASQUERADE_PORTS[offset]):
+                self._next_port = offset + 1
+                return MASQUERADE_PORTS[offset]
         raise TranslationTableFull
 
-    def _end(self, conversation: Conversation) -> None:
-        for flow in (conversation.there, conversation.back):
+    def _end(self, conversation: TrackedConnection) -> None:
+        for flow in (conversation.original, conversation.reply):
             self._rows.pop(_key(flow), None)
 
 
@@ -215,12 +215,12 @@ def _ends(source: End, destination: End) -> bytes:
     return source[0] + destination[0] + ports
 
 
-def _row(conversation: Conversation, stands: Flow, becomes: Flow) -> Row:
-    old, new = _ends(stands.source, stands.destination), _ends(becomes.source, becomes.destination)
+def _row(conversation: TrackedConnection, flow: Flow, translated: Flow) -> Row:
+    old, new = _ends(flow.source, flow.destination), _ends(translated.source, translated.destination)
     return Row(
         conversation,
-        is_from_client=stands is conversation.there,
-        becomes=becomes,
+        is_from_client=flow is conversation.original,
+        translated=translated,
         ends=new,
         header_change=int.from_bytes(new[:8], "big") - int.from_bytes(old[:8], "big") - 0x0100,
         payload_change=int.from_bytes(new, "big") - int.from_bytes(old, "big"),

@@ -32,14 +32,14 @@ def _payload(protocol: int, payload: bytes, address: bytes, end: End, *, port_at
     new_port = end[1].to_bytes(2, "big")
     if protocol == ipv4.PROTOCOL_ICMP:
         # Only the identifier; addresses are not in ICMP's checksum.
-        place, checksum_at, old, new = 4, 2, payload[4:6], new_port
+        offset, checksum_at, old, new = 4, 2, payload[4:6], new_port
     elif protocol in _CHECKSUM_AT and len(payload) >= _LENGTH_MIN[protocol]:
-        place, checksum_at = port_at, _CHECKSUM_AT[protocol]
-        old, new = address + payload[place : place + 2], end[0] + new_port
+        offset, checksum_at = port_at, _CHECKSUM_AT[protocol]
+        old, new = address + payload[offset : offset + 2], end[0] + new_port
     else:
         return payload
     changed = bytearray(payload)
-    changed[place : place + 2] = new_port
+    changed[offset : offset + 2] = new_port
     stood = payload[checksum_at : checksum_at + 2]
     if protocol != ipv4.PROTOCOL_UDP or stood != b"\0\0":  # a UDP checksum of 0 is none
         made = adjusted(stood, old, new)
@@ -74,5 +74,5 @@ def error_about(packet: Packet, *, source: End | None = None, destination: End |
 def _replace_end(inner: bytearray, header_bytes: int, end: End, *, address_at: int, port_at: int) -> None:
     """Replace one end; checksums above IPv4 stay, because they cannot be verified for a part of a packet."""
     inner[address_at : address_at + 4] = end[0]
-    place = header_bytes + (4 if inner[9] == ipv4.PROTOCOL_ICMP else port_at)
-    inner[place : place + 2] = end[1].to_bytes(2, "big")
+    offset = header_bytes + (4 if inner[9] == ipv4.PROTOCOL_ICMP else port_at)
+    inner[offset : offset + 2] = end[1].to_bytes(2, "big")

@@ -51,7 +51,7 @@ class FlowEntry:
     other: FlowEntry | None = None
     is_answer: bool = False
     """The other direction began the conversation."""
-    is_heard: bool = False
+    has_packets: bool = False
     """A packet has come in this direction."""
 
 
@@ -104,21 +104,29 @@ class Translator:
         self._extend(row, packet, now)
         return ArrivedPacket(rewrite.with_destination(packet, served), row)
 
-    def leave(self, arrived: ArrivedPacket, packet: Packet, hide_as: bytes | None, now: float) -> Packet:
-        """Translate the source of an outgoing packet, to ``hide_as`` if given.
+    def leave(self, arrived: ArrivedPacket, packet: Packet, snat_address: bytes | None, now: float) -> Packet:
+        """Translate the source of an outgoing packet, to ``snat_address`` if given.
 
         Raises TranslationTableFull.
         """
         row, about = arrived.row, quoted_flow(packet)
         if row is None and about is None:
-            row = self._follow(packet, now) if hide_as is None else self._hide(packet, hide_as, now)
+            row = (
+                self._follow(packet, now)
+                if snat_address is None
+                else self._masquerade(packet, snat_address, now)
+            )
         if row is None or row.source is None:
             return packet
         if about is None:
             return rewrite.with_source(packet, row.source)
         # The receiver must recognize the quoted packet. The error's own source may be hidden as well.
-        told = rewrite.error_about(packet, destination=row.source)
-        return replace(told, source=row.source[0]) if told.source == row.flow.source[0] else told
+        icmp_error = rewrite.error_about(packet, destination=row.source)
+        return (
+            replace(icmp_error, source=row.source[0])
+            if icmp_error.source == row.flow.source[0]
+            else icmp_error
+        )
 
     def sender_of(self, packet: Packet) -> bytes:
         """The source that a packet had before it left."""
@@ -166,7 +174,7 @@ class Translator:
         self._extend(row, packet, now)
         return row
 
-    def _hide(self, packet: Packet, host: bytes, now: float) -> FlowEntry | None:
+    def _masquerade(self, packet: Packet, host: bytes, now: float) -> FlowEntry | None:
         """Begin a masqueraded conversation, with the same port if that is free."""
         flow = flow_of(packet)
         if flow is None:
@@ -186,10 +194,10 @@ class Translator:
             return flow.source[1]
         begin = self._next_port.get((flow.protocol, host), 0)
         for step in range(len(MASQUERADE_PORTS)):
-            place = (begin + step) % len(MASQUERADE_PORTS)
-            if is_free(MASQUERADE_PORTS[place]):
-                self._next_port[flow.protocol, host] = place + 1
-                return MASQUERADE_PORTS[place]
+            offset = (begin + step) % len(MASQUERADE_PORTS)
+            if is_free(MASQUERADE_PORTS[offset]):
+                self._next_port[flow.protocol, host] = offset + 1
+                return MASQUERADE_PORTS[offset]
         raise TranslationTableFull
 
     # -- the table --------------------------------------------------------------------------------
@@ -217,7 +225,7 @@ class Translator:
     @staticmethod
     def _extend(row: FlowEntry, packet: Packet, now: float) -> None:
         """Set the expiry of both directions again, after a packet."""
-        row.is_heard = True
+        row.has_packets = True
         lifetime = UDP_S
         if packet.protocol == ipv4.PROTOCOL_ICMP:
             lifetime = ICMP_S

@@ -203,14 +203,14 @@ EarlierCall = (
 AnyCall = EarlierCall | Wait | Exit
 
 
-class Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
+class CallBatch(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
     """What a program sends before it stands still."""
 
     earlier: list[EarlierCall]
     call: AnyCall
 
 
-decode = msgspec.json.Decoder(Message).decode
+decode = msgspec.json.Decoder(CallBatch).decode
 """Raises msgspec.DecodeError."""
 decode_output = msgspec.json.Decoder(Output).decode
 """Raises msgspec.DecodeError."""

@@ -9,14 +9,14 @@ from typing import TypeVar
 
 from shoal.node.stack.errors import os_error
 from shoal.simulator.kernel.calls import ANSWER_DATA_BYTES_MAX
-from shoal.simulator.kernel.channels import Answered, Channel, Data
+from shoal.simulator.kernel.channels import Data, GuestChannel, LookupChannel
 
 CHANNELS_MAX = 4_096
 LOOKUPS_MAX = 1_024
 """Beyond those: a lookup cannot be told EMFILE. Each needs a thread, and a jail permits fewer."""
 
-AnyChannel = TypeVar("AnyChannel", bound=Channel)
-News = tuple[int, int, int, Data]
+AnyChannel = TypeVar("AnyChannel", bound=GuestChannel)
+ChannelEvent = tuple[int, int, int, Data]
 """Number, what it is ready for, its room in bytes, and data that have come."""
 
 
@@ -25,12 +25,12 @@ class ChannelTable:
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self._wake = wake
-        self._channels: dict[int, Channel] = {}
+        self._channels: dict[int, GuestChannel] = {}
         self._changed: dict[int, None] = {}
 
     def add(self, number: int, channel: AnyChannel) -> AnyChannel:
         """Add a channel. Raises OSError EMFILE."""
-        most = CHANNELS_MAX + (LOOKUPS_MAX if isinstance(channel, Answered) else 0)
+        most = CHANNELS_MAX + (LOOKUPS_MAX if isinstance(channel, LookupChannel) else 0)
         if len(self._channels) >= most or number in self._channels:
             channel.close()
             raise os_error(errno.EMFILE)
@@ -38,11 +38,11 @@ class ChannelTable:
         self.changes(number)()
         return channel
 
-    def get(self, number: int) -> Channel | None:
+    def get(self, number: int) -> GuestChannel | None:
         """Return a channel, or None."""
         return self._channels.get(number)
 
-    def remove(self, number: int) -> Channel | None:
+    def remove(self, number: int) -> GuestChannel | None:
         """Forget a channel, and return it."""
         return self._channels.pop(number, None)
 
@@ -51,27 +51,27 @@ class ChannelTable:
 
         def changed() -> None:
             self._changed[number] = None
-            if self._is_news(number):
+            if self._has_event(number):
                 self._wake()
 
         return changed
 
-    def look_at(self, number: int) -> None:
+    def mark_changed(self, number: int) -> None:
         """The program has used a channel: tell it afterwards how it stands."""
         self._changed[number] = None
 
-    def _is_news(self, number: int) -> bool:
+    def _has_event(self, number: int) -> bool:
         channel = self._channels.get(number)
-        return channel is not None and channel.ready != channel.told
+        return channel is not None and channel.ready != channel.reported
 
     @property
-    def has_news(self) -> bool:
+    def has_events(self) -> bool:
         """Whether the program does not know how a channel stands."""
-        return any(self._is_news(number) for number in self._changed)
+        return any(self._has_event(number) for number in self._changed)
 
-    def news(self) -> list[News]:
+    def events(self) -> list[ChannelEvent]:
         """Return what has changed, and give the program the data that have come."""
-        news: dict[int, News] = {}
+        events: dict[int, ChannelEvent] = {}
         size = 0
         postponed: dict[int, None] = {}
         while self._changed:  # taking data can send packets, which may be news for another channel
@@ -87,12 +87,12 @@ class ChannelTable:
                 if channel.is_read and size < ANSWER_DATA_BYTES_MAX and (data := channel.take()):
                     channel.is_read = False
                     size += len(data) if isinstance(data, bytes) else len(marshal.dumps(data))
-                if not data and number in news:
-                    data = news[number][3]
-                channel.told = channel.ready
-                news[number] = number, channel.told, channel.room, data
+                if not data and number in events:
+                    data = events[number][3]
+                channel.reported = channel.ready
+                events[number] = number, channel.reported, channel.room, data
         self._changed = postponed
-        return list(news.values())
+        return list(events.values())
 
     def close(self) -> None:
         """The program has ended."""

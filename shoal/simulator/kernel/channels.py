@@ -20,7 +20,7 @@ Data = bytes | list[tuple[bytes, str, int]] | list[str] | str | int | None
 """Bytes; datagrams with their senders; addresses; a name; the number of an error."""
 
 
-class Channel:
+class GuestChannel:
     """The common part. ``changed`` is called when there may be news."""
 
     room = 0
@@ -30,7 +30,7 @@ class Channel:
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self.changed = changed
-        self.told = -1
+        self.reported = -1
         """What the program believes that it is ready for."""
         self.is_read = True
         """Whether the program has read all that it got."""
@@ -51,7 +51,7 @@ class Channel:
         """The program has closed it, or has ended."""
 
 
-class Answered(Channel):
+class LookupChannel(GuestChannel):
     """Data that came at once and are all there is: the addresses of a name."""
 
     has_receive_call = False
@@ -67,15 +67,15 @@ class Answered(Channel):
 
     @property
     def ready(self) -> int:
-        """See Channel."""
+        """See GuestChannel."""
         return READABLE if self._data is not None else 0
 
     def take(self) -> Data:
-        """See Channel."""
+        """See GuestChannel."""
         return self._data
 
 
-class Input(Channel):
+class StdinChannel(GuestChannel):
     """The program's standard input."""
 
     has_receive_call = False
@@ -103,17 +103,17 @@ class Input(Channel):
         self.changed()
 
     def end_was_read(self) -> None:
-        """See Channel."""
+        """See GuestChannel."""
         self._has_ended = False
         self.has_room.set()
 
     @property
     def ready(self) -> int:
-        """See Channel."""
+        """See GuestChannel."""
         return READABLE if self._received else READABLE | FINISHED if self._has_ended else 0
 
     def take(self) -> Data:
-        """See Channel."""
+        """See GuestChannel."""
         data = bytes(self._received[:DATA_BYTES_MAX])
         del self._received[: len(data)]
         if not self._has_ended:
@@ -121,22 +121,22 @@ class Input(Channel):
         return data
 
 
-class Datagrams(Channel):
+class UdpChannel(GuestChannel):
     """A UDP socket."""
 
     def __init__(self, changed: Callable[[], None], sandbox: Sandbox) -> None:
         """Raises OSError EMFILE."""
         super().__init__(changed)
         self.socket: UdpSocket = sandbox.udp_socket()
-        self.socket.news = changed
+        self.socket.on_event = changed
 
     @property
     def ready(self) -> int:
-        """See Channel."""
+        """See GuestChannel."""
         return WRITABLE | READABLE if self.socket.is_readable else WRITABLE
 
     def take(self) -> Data:
-        """See Channel. An error waits for the program's next call."""
+        """See GuestChannel. An error waits for the program's next call."""
         taken: list[tuple[bytes, str, int]] = []
         size = 0
         while (
@@ -170,11 +170,11 @@ class Datagrams(Channel):
         return self.socket.local
 
     def close(self, *, aborts: bool = False) -> None:
-        """See Channel."""
+        """See GuestChannel."""
         self.socket.close()
 
 
-class Stream(Channel):
+class TcpChannel(GuestChannel):
     """A TCP socket: new, bound to a port, listening, or connected."""
 
     def __init__(
@@ -186,11 +186,11 @@ class Stream(Channel):
         self.listener: TcpListener | None = None
         self.stream = accepted
         if accepted is not None:
-            accepted.news = changed
+            accepted.on_event = changed
 
     @property
     def ready(self) -> int:
-        """See Channel."""
+        """See GuestChannel."""
         if self.listener is not None:
             return READABLE if self.listener.is_readable else 0
         stream = self.stream
@@ -203,7 +203,7 @@ class Stream(Channel):
 
     @property
     def room(self) -> int:  # type: ignore[override]
-        """See Channel."""
+        """See GuestChannel."""
         return 0 if self.stream is None else self.stream.room
 
     @property
@@ -233,7 +233,7 @@ class Stream(Channel):
         return self.stream
 
     def take(self) -> Data:
-        """See Channel."""
+        """See GuestChannel."""
         return self.stream.take(DATA_BYTES_MAX) if self.stream is not None and self.stream.has_data else None
 
     def bind(self, host: str, port: int) -> TextAddress:
@@ -256,7 +256,7 @@ class Stream(Channel):
             raise os_error(errno.EINVAL)
         if self.listener is None:
             self.listener = self._sandbox.listen_tcp(*self._unbind(), backlog)
-            self.listener.news = self.changed
+            self.listener.on_event = self.changed
         return self.listener.local
 
     def connect(self, host: str, port: int) -> TextAddress:
@@ -270,11 +270,11 @@ class Stream(Channel):
             raise os_error(errno.EISCONN)
         remote = ("127.0.0.1" if host == UNBOUND[0] else host, port)
         self.stream = self._sandbox.begin_tcp(remote, self._unbind())
-        self.stream.news = self.changed
+        self.stream.on_event = self.changed
         return self.stream.local
 
     def close(self, *, aborts: bool = False) -> None:
-        """See Channel."""
+        """See GuestChannel."""
         self._unbind()
         if self.listener is not None:
             self.listener.close()

@@ -26,7 +26,7 @@ from shoal.node.model.mount import MountPoint
 from shoal.node.programs.files import Files, Special
 from shoal.simulator.kernel.durable_folder import DurableFolder
 from shoal.simulator.kernel.folders import give_to_programs
-from shoal.simulator.kernel.opened_inside import OpenedInside
+from shoal.simulator.kernel.opened_inside import FdInRoot
 
 FOLDER_BYTES_MAX = 64 << 20
 """The most that simulated programs write into a container whose real ones have written, too."""
@@ -82,17 +82,17 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
         """From now on, all that is written to a file is on the disk, and to those with a longer name."""
         self._syncing.add(path)
 
-    def power_failed(self, chance: random.Random) -> None:
+    def power_failed(self, rng: random.Random) -> None:
         """Take away what was not synced."""
         if self.record is None:
             return
         for path in sorted(self._syncing):
-            above, name = os.path.split(path)
-            with suppress(OSError), self._opened(above, os.O_RDONLY | os.O_DIRECTORY) as directory:
+            parent, name = os.path.split(path)
+            with suppress(OSError), self._opened(parent, os.O_RDONLY | os.O_DIRECTORY) as directory:
                 for found in sorted(os.listdir(directory)):
                     if found.startswith(name):
-                        self.record.synced(f"{above}/{found}")
-        self.record.power_failed(chance)
+                        self.record.synced(f"{parent}/{found}")
+        self.record.power_failed(rng)
 
     def __getitem__(self, path: str) -> bytes | Special:
         """What is at a path now. Raises KeyError if it is as in the image."""
@@ -124,28 +124,28 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
         if not self.folder.is_dir():
             yield "/"
             return
-        for above, directories, files, _ in os.fwalk(self.folder):
+        for parent, directories, files, _ in os.fwalk(self.folder):
             for name in (*directories, *files):
-                yield f"/{os.path.relpath(os.path.join(above, name), self.folder)}"
+                yield f"/{os.path.relpath(os.path.join(parent, name), self.folder)}"
 
     def _read(self, path: str) -> bytes | Special:
         try:
-            with self._opened(path, os.O_RDONLY | os.O_NONBLOCK) as opened:
-                mode = os.fstat(opened).st_mode
+            with self._opened(path, os.O_RDONLY | os.O_NONBLOCK) as fd:
+                mode = os.fstat(fd).st_mode
                 if stat.S_ISDIR(mode):
                     return Special.DIRECTORY
                 if not stat.S_ISREG(mode):
                     return b""
-                with open(opened, "rb", closefd=False) as file:
+                with open(fd, "rb", closefd=False) as file:
                     return file.read()
         except OSError as error:
             return b"" if error.errno in (errno.EACCES, errno.ENXIO) else Special.NOTHING
 
     def _put(self, path: str, content: bytes | Special) -> None:
-        above, name = os.path.split(path)
+        parent, name = os.path.split(path)
         if not name:
             return  # the folder itself
-        with self._opened(above, syscalls.O_PATH | os.O_DIRECTORY) as directory:
+        with self._opened(parent, syscalls.O_PATH | os.O_DIRECTORY) as directory:
             if content is Special.NOTHING:
                 _remove(name, directory)
                 self._stamp(".", directory)
@@ -158,25 +158,25 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
                 return
         assert isinstance(content, bytes)
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NONBLOCK
-        with self._opened(path, flags) as opened, open(opened, "wb", closefd=False) as file:
+        with self._opened(path, flags) as fd, open(fd, "wb", closefd=False) as file:
             file.write(content)
             if os.geteuid() == 0:
-                os.fchown(opened, *self._owner)
+                os.fchown(fd, *self._owner)
             if self.wall is not None:
                 file.flush()
-                os.utime(opened, (self.wall(), self.wall()))
+                os.utime(fd, (self.wall(), self.wall()))
 
     def _stamp(self, name: str, directory: int) -> None:
         if self.wall is not None:
             os.utime(name, (self.wall(), self.wall()), dir_fd=directory, follow_symlinks=False)
 
-    def _make_directory(self, name: str, above: int) -> None:
-        os.mkdir(name, 0o755, dir_fd=above)
+    def _make_directory(self, name: str, parent: int) -> None:
+        os.mkdir(name, 0o755, dir_fd=parent)
         if os.geteuid() == 0:
-            os.chown(name, *self._owner, dir_fd=above, follow_symlinks=False)
+            os.chown(name, *self._owner, dir_fd=parent, follow_symlinks=False)
 
-    def _opened(self, path: str, flags: int) -> OpenedInside:
-        return OpenedInside(self.folder, path, flags)
+    def _opened(self, path: str, flags: int) -> FdInRoot:
+        return FdInRoot(self.folder, path, flags)
 
 
 def _remove(name: str, directory: int) -> None:
@@ -190,7 +190,7 @@ def _remove(name: str, directory: int) -> None:
 
 
 @dataclass(frozen=True, slots=True)
-class Shown:
+class BindMount:
     """A folder or file that a program sees at a path of its container."""
 
     source: str
@@ -218,22 +218,22 @@ class HostFolders:
         mounts: Sequence[MountPoint],
         files: Files,
         wall: Callable[[], float] | None = None,
-    ) -> tuple[Path, list[Shown]]:
+    ) -> tuple[Path, list[BindMount]]:
         """Keep a container's files in folders from now on; return its root folder, and what else it mounts.
 
         Call it before each start of a program, too: it writes the engine's files, such as /etc/hosts, anew.
         ``wall`` gives them their times.
         """
         self._wall = wall
-        shown = []
+        bind_mounts = []
         for number, (mount, mounted) in enumerate(zip(mounts, files.mounted, strict=True)):
             if mount.type == "bind":
                 source = mount.source
             else:
                 name = f"volumes/{quote(mount.name, '')}" if mount.name else f"tmpfs/{identity}.{number}"
                 source = str(self._keep(name, mounted.files, is_new=mount.type == "tmpfs").folder)
-            shown.append(Shown(source, mount.destination, mounted.is_read_only))
-        return self._keep(f"containers/{identity}", files).folder, shown
+            bind_mounts.append(BindMount(source, mount.destination, mounted.is_read_only))
+        return self._keep(f"containers/{identity}", files).folder, bind_mounts
 
     def _keep(self, name: str, files: Files, *, is_new: bool = False) -> FolderChanges:
         """Keep files in the folder of this name. What that has already is newer than what is in memory."""
@@ -261,13 +261,13 @@ class HostFolders:
         if (changes := self._known.pop(name, None)) is not None:
             shutil.rmtree(changes.folder)
 
-    def power_failed(self, chance: random.Random) -> None:
+    def power_failed(self, rng: random.Random) -> None:
         """The host has died: take away what was not synced, and what was in memory."""
         for name, changes in sorted(self._known.items()):
             if name.startswith("tmpfs/"):
                 self.remove(name)
             else:
-                changes.power_failed(chance)
+                changes.power_failed(rng)
 
 
 def of_machine(source: Path) -> Files:
@@ -279,16 +279,16 @@ def of_machine(source: Path) -> Files:
 
 def _folder_of(files: Files, path: str) -> tuple[FolderChanges | None, str]:
     """Return the folder that a path of a container lies in, and its path there; None if it is in memory."""
-    there, place, _ = files.locate(path)
-    return (there.storage if isinstance(there.storage, FolderChanges) else None), place
+    there, location, _ = files.locate(path)
+    return (there.storage if isinstance(there.storage, FolderChanges) else None), location
 
 
 def synced(files: Files, path: str) -> None:
     """A program has called fsync for a file, or sync for all (without a path)."""
     if path:
-        changes, place = _folder_of(files, path)
+        changes, location = _folder_of(files, path)
         if changes is not None and changes.record is not None:
-            changes.record.synced(place)
+            changes.record.synced(location)
         return
     for each in (files, *(mounted.files for mounted in files.mounted)):
         if isinstance(each.storage, FolderChanges) and each.storage.record is not None:
@@ -297,20 +297,20 @@ def synced(files: Files, path: str) -> None:
 
 def emptied(files: Files, path: str) -> None:
     """A program has truncated a file to nothing."""
-    changes, place = _folder_of(files, path)
+    changes, location = _folder_of(files, path)
     if changes is not None and changes.record is not None:
-        changes.record.emptied(place)
+        changes.record.emptied(location)
 
 
 def unlinked(files: Files, path: str) -> None:
     """A program has removed a file, and that is on the disk."""
-    changes, place = _folder_of(files, path)
+    changes, location = _folder_of(files, path)
     if changes is not None and changes.record is not None:
-        changes.record.unlinked(place)
+        changes.record.unlinked(location)
 
 
 def syncs_itself(files: Files, path: str) -> None:
     """A program syncs a file after each write, as SQLite does."""
-    changes, place = _folder_of(files, path)
+    changes, location = _folder_of(files, path)
     if changes is not None:
-        changes.syncs_itself(place)
+        changes.syncs_itself(location)

@@ -11,7 +11,7 @@ from pathlib import Path
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.container import ContainerRecord
 from shoal.node.programs.files import Files
-from shoal.simulator.kernel.container_files import HostFolders, Shown
+from shoal.simulator.kernel.container_files import BindMount, HostFolders
 from shoal.simulator.kernel.folders import remove
 from shoal.simulator.kernel.fork_server import ForkServer
 from shoal.simulator.kernel.inodes import Inodes
@@ -62,7 +62,7 @@ class Disk:
 
     def lay_out(
         self, container: ContainerRecord, files: Files, server: ForkServer, wall: Callable[[], float]
-    ) -> tuple[str, Sequence[Shown]]:
+    ) -> tuple[str, Sequence[BindMount]]:
         """Keep a container's files on this disk; return its root folder, and what else it mounts.
 
         The paths are those that the program's process finds. ``wall`` gives files their times.
@@ -70,8 +70,8 @@ class Disk:
         if self._folders is None:
             self._folders = HostFolders(self._own_folder(server), server.hidden)
         root, mounted = self._folders.lay_out(container.id, container.mounts, files, wall)
-        shown = [each for one in mounted for each in self._private.mounts(one)]
-        return server.inside(root), [replace(one, source=server.inside(one.source)) for one in shown]
+        bind_mounts = [each for one in mounted for each in self._private.mounts(one)]
+        return server.inside(root), [replace(one, source=server.inside(one.source)) for one in bind_mounts]
 
     def share(self, source: str, server: ForkServer) -> None:
         """Let programs read all of their folder on this machine. Raises InvalidParameter."""
@@ -95,10 +95,10 @@ class Disk:
         """Whether a real program has run in a container."""
         return self._folders is not None and self._folders.has(container.id)
 
-    def power_failed(self, chance: random.Random) -> None:
+    def power_failed(self, rng: random.Random) -> None:
         """The host has died: what was not synced is lost, or cut in the middle."""
         if self._folders is not None:
-            self._folders.power_failed(chance)
+            self._folders.power_failed(rng)
 
     def close(self) -> None:
         """Remove everything: the world has ended."""

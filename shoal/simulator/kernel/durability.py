@@ -46,22 +46,22 @@ class FileTree:
 
 
 def after_power_failure(
-    durable: FileTree, now: FileTree, emptied: Collection[int], chance: random.Random
+    durable: FileTree, now: FileTree, emptied: Collection[int], rng: random.Random
 ) -> list[tuple[str, int, Content]]:
     """Return the path, number and content of all that is left.
 
     ``emptied`` files were truncated to nothing since their last sync.
     """
-    names = names_with(durable.names, now.names, lambda change: chance.random() < 0.5)
+    names = names_with(durable.names, now.names, lambda change: rng.random() < 0.5)
     contents: dict[int, Content] = {}
-    for number in sorted({*names.values()}):
-        if number not in now.contents:  # removed, and now back
-            contents[number] = durable.contents[number]
-        elif number not in durable.contents:
-            contents[number] = _new_content(now.contents[number], chance)
+    for inode in sorted({*names.values()}):
+        if inode not in now.contents:  # removed, and now back
+            contents[inode] = durable.contents[inode]
+        elif inode not in durable.contents:
+            contents[inode] = _new_content(now.contents[inode], rng)
         else:
-            before, after = durable.contents[number], now.contents[number]
-            contents[number] = _changed_content(before, after, chance, is_emptied=number in emptied)
+            before, after = durable.contents[inode], now.contents[inode]
+            contents[inode] = _changed_content(before, after, rng, is_emptied=inode in emptied)
     return list(_paths(names, contents))
 
 
@@ -70,24 +70,24 @@ def names_with(
 ) -> dict[Entry, int]:
     """Return the names before, with the changes that are kept and those that had to come first."""
     changes = _changes(before, now)
-    place = {entry: number for number, change in enumerate(changes) for entry in change}
-    named = {now[entry]: entry for entry in place if entry in now}
-    removed = {before[entry] for entry in place if entry in before} - {*now.values()}
+    index_of = {entry: index for index, change in enumerate(changes) for entry in change}
+    named = {now[entry]: entry for entry in index_of if entry in now}
+    removed = {before[entry] for entry in index_of if entry in before} - {*now.values()}
     names = dict(before)
     kept: set[int] = set()
-    found = [number for number, change in enumerate(changes) if is_kept(change)]
+    found = [index for index, change in enumerate(changes) if is_kept(change)]
     while found:
-        if (number := found.pop()) in kept:
+        if (index := found.pop()) in kept:
             continue
-        kept.add(number)
-        for entry in changes[number]:
+        kept.add(index)
+        for entry in changes[index]:
             names.pop(entry, None)
             if entry in now:
                 names[entry] = now[entry]
                 if entry[0] in named:  # its directory is new or has moved
-                    found.append(place[named[entry[0]]])
+                    found.append(index_of[named[entry[0]]])
             if before.get(entry) in removed:  # it was empty then
-                found += [other for inside, other in place.items() if inside[0] == before[entry]]
+                found += [other for inside, other in index_of.items() if inside[0] == before[entry]]
     return names
 
 
@@ -104,29 +104,29 @@ def _changes(before: Mapping[Entry, int], now: Mapping[Entry, int]) -> list[Chan
     return list({id(change): change for change in changes.values()}.values())
 
 
-def _new_content(content: Content, chance: random.Random) -> Content:
+def _new_content(content: Content, rng: random.Random) -> Content:
     if not isinstance(content, bytes):
         return content
-    return chance.choice((b"", _cut(content, 0, chance), content))
+    return rng.choice((b"", _cut(content, 0, rng), content))
 
 
-def _changed_content(before: Content, now: Content, chance: random.Random, *, is_emptied: bool) -> Content:
+def _changed_content(before: Content, now: Content, rng: random.Random, *, is_emptied: bool) -> Content:
     if before == now or not isinstance(before, bytes) or not isinstance(now, bytes):
         return now
     if is_emptied:
-        return chance.choice((before, _new_content(now, chance)))
+        return rng.choice((before, _new_content(now, rng)))
     if now.startswith(before):
-        return _cut(now, len(before), chance)
-    size = chance.choice((len(before), len(now)))
+        return _cut(now, len(before), rng)
+    size = rng.choice((len(before), len(now)))
     return b"".join(
-        _block(start, min(start + BLOCK_BYTES, size), *chance.sample((before, now), 2))
+        _block(start, min(start + BLOCK_BYTES, size), *rng.sample((before, now), 2))
         for start in range(0, size, BLOCK_BYTES)
     )
 
 
-def _cut(content: bytes, kept: int, chance: random.Random) -> bytes:
+def _cut(content: bytes, kept: int, rng: random.Random) -> bytes:
     """Cut a content anywhere behind the bytes that are kept."""
-    return content[: chance.randint(kept, len(content))]
+    return content[: rng.randint(kept, len(content))]
 
 
 def _block(start: int, end: int, first: bytes, second: bytes) -> bytes:
@@ -138,13 +138,13 @@ def _block(start: int, end: int, first: bytes, second: bytes) -> bytes:
 def _paths(names: Mapping[Entry, int], contents: Mapping[int, Content]) -> Iterator[tuple[str, int, Content]]:
     """Yield all that can be reached from the root, directories before what they contain."""
     inside: dict[int, list[tuple[str, int]]] = {}
-    for (directory, name), number in sorted(names.items()):
-        inside.setdefault(directory, []).append((name, number))
+    for (directory, name), inode in sorted(names.items()):
+        inside.setdefault(directory, []).append((name, inode))
     found = [("", ROOT)]
     while found:
-        above, directory = found.pop()
-        for name, number in inside.pop(directory, ()):
-            path, content = f"{above}/{name}", contents[number]
-            yield path, number, content
+        parent, directory = found.pop()
+        for name, inode in inside.pop(directory, ()):
+            path, content = f"{parent}/{name}", contents[inode]
+            yield path, inode, content
             if content is None:
-                found.append((path, number))
+                found.append((path, inode))

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from shoal.linux import syscalls
 from shoal.simulator.kernel.durability import ROOT, Content, Entry, FileTree, after_power_failure, names_with
-from shoal.simulator.kernel.opened_inside import OpenedInside
+from shoal.simulator.kernel.opened_inside import FdInRoot
 
 
 class DurableFolder:
@@ -39,15 +39,15 @@ class DurableFolder:
     def emptied(self, path: str) -> None:
         """A program truncates a file to nothing, as open(path, "w") does. Paths begin at the folder."""
         with suppress(OSError):
-            self._emptied.add(self._number(path))
+            self._emptied.add(self._inode(path))
 
     def unlinked(self, path: str) -> None:
         """A program has removed a file, and that is on the disk. Other changes of the directory are not."""
-        above, _, name = path.rpartition("/")
+        parent, _, name = path.rpartition("/")
         with suppress(OSError):
-            number = self._names.pop((self._number(above), name), None)
-            if number is not None and number not in self._names.values():
-                del self._contents[number], self._statuses[number]
+            inode = self._names.pop((self._inode(parent), name), None)
+            if inode is not None and inode not in self._names.values():
+                del self._contents[inode], self._statuses[inode]
 
     def synced(self, path: str) -> None:
         """A program has called fsync for a file or directory, or has written with O_SYNC.
@@ -55,40 +55,40 @@ class DurableFolder:
         A new file's name comes to the disk with the file, the new name of an old one with its directory.
         """
         try:
-            with OpenedInside(self._folder, path, os.O_RDONLY | os.O_NONBLOCK) as opened:
-                number, content, status = self._number(path), _content_of(opened), os.fstat(opened)
+            with FdInRoot(self._folder, path, os.O_RDONLY | os.O_NONBLOCK) as fd:
+                inode, content, status = self._inode(path), _content_of(fd), os.fstat(fd)
         except OSError:
             return  # it was removed while it was open, or is no file
-        if (content is None or number not in self._contents) and not self._adds_name(path, status):
-            self._names_synced(path, number, with_all=content is None)
-        self._contents[number], self._statuses[number] = content, status
-        self._emptied.discard(number)
+        if (content is None or inode not in self._contents) and not self._adds_name(path, status):
+            self._names_synced(path, inode, with_all=content is None)
+        self._contents[inode], self._statuses[inode] = content, status
+        self._emptied.discard(inode)
 
     def _adds_name(self, path: str, status: os.stat_result) -> bool:
         """Put the name of a new file on the disk, if no other change hangs on it. That needs no walk."""
         if not stat.S_ISREG(status.st_mode) or status.st_nlink > 1:
             return False
-        *above, name = path.strip("/").split("/")
+        *parent, name = path.strip("/").split("/")
         directory = ROOT
-        for depth, part in enumerate(above, 1):
-            number = self._number("/".join(above[:depth]))
-            if self._names.get((directory, part)) != number:
+        for depth, part in enumerate(parent, 1):
+            inode = self._inode("/".join(parent[:depth]))
+            if self._names.get((directory, part)) != inode:
                 return False
-            directory = number
-        if (directory, name) in self._names or self._place(path).is_symlink():
+            directory = inode
+        if (directory, name) in self._names or self._real_path(path).is_symlink():
             return False
         self._names[directory, name] = status.st_ino
         return True
 
-    def _names_synced(self, path: str, number: int, *, with_all: bool) -> None:
+    def _names_synced(self, path: str, inode: int, *, with_all: bool) -> None:
         """The name of a new file or directory is on the disk, and with it all that it depends on."""
         found = list(self._walk())
         names = {entry: inside.inode() for entry, inside in found}
-        wanted = {entry for entry in {*names, *self._names} if with_all and entry[0] == number}
-        while path.strip("/") and number not in self._contents:
+        wanted = {entry for entry in {*names, *self._names} if with_all and entry[0] == inode}
+        while path.strip("/") and inode not in self._contents:
             path, _, name = path.rstrip("/").rpartition("/")
-            number = self._number(path)
-            wanted.add((number, name))
+            inode = self._inode(path)
+            wanted.add((inode, name))
         self._names = names_with(self._names, names, lambda change: not wanted.isdisjoint(change))
         kinds = {inside.inode(): inside for _, inside in found}
         for inside in {*self._names.values()} - {*self._contents}:
@@ -98,68 +98,66 @@ class DurableFolder:
         self._contents = {inside: content for inside, content in self._contents.items() if inside in named}
         self._statuses = {inside: status for inside, status in self._statuses.items() if inside in named}
 
-    def power_failed(self, chance: random.Random) -> None:
+    def power_failed(self, rng: random.Random) -> None:
         """Change the folder into what is left, and begin anew with that."""
         durable = FileTree(self._names, self._contents)
         now, statuses = self._read()
-        left = after_power_failure(durable, now, self._emptied, chance)
-        kept = {self._place(path): content for path, _, content in left}
-        for place in reversed([Path(inside.path) for _, inside in self._walk()]):
-            if place not in kept or (kept[place] is None) != _is_directory(place):
-                _remove(place)
-        for place, content in kept.items():
-            if not os.path.lexists(place) or _content(place) != content:
-                _write(place, content)
-        for path, number, content in [("", ROOT, None), *left]:
-            is_old = number not in statuses or now.contents.get(number) != content == self._contents.get(
-                number
-            )
-            _restore(self._place(path), (self._statuses if is_old else statuses)[number])
+        left = after_power_failure(durable, now, self._emptied, rng)
+        kept = {self._real_path(path): content for path, _, content in left}
+        for location in reversed([Path(inside.path) for _, inside in self._walk()]):
+            if location not in kept or (kept[location] is None) != _is_directory(location):
+                _remove(location)
+        for location, content in kept.items():
+            if not os.path.lexists(location) or _content(location) != content:
+                _write(location, content)
+        for path, inode, content in [("", ROOT, None), *left]:
+            is_old = inode not in statuses or now.contents.get(inode) != content == self._contents.get(inode)
+            _restore(self._real_path(path), (self._statuses if is_old else statuses)[inode])
         self.all_synced()
 
-    def _place(self, path: str) -> Path:
+    def _real_path(self, path: str) -> Path:
         return self._folder / path.strip("/")
 
-    def _number(self, path: str) -> int:
+    def _inode(self, path: str) -> int:
         """The number of a file or directory. Raises OSError."""
         if not path.strip("/"):
             return ROOT
-        with OpenedInside(self._folder, path, syscalls.O_PATH) as opened:
-            return os.fstat(opened).st_ino
+        with FdInRoot(self._folder, path, syscalls.O_PATH) as fd:
+            return os.fstat(fd).st_ino
 
     def _walk(self) -> Iterator[tuple[Entry, os.DirEntry[str]]]:
         """Yield all that is there, directories before what they contain."""
         found = [(str(self._folder), ROOT)]
         while found:
-            place, number = found.pop()
-            with os.scandir(place) as entries:
+            path, inode = found.pop()
+            with os.scandir(path) as entries:
                 for entry in sorted(entries, key=lambda entry: entry.name):
-                    yield (number, entry.name), entry
+                    yield (inode, entry.name), entry
                     if entry.is_dir(follow_symlinks=False):
                         found.append((entry.path, entry.inode()))
 
     def _read(self) -> tuple[FileTree, dict[int, os.stat_result]]:
         names, contents, statuses = {}, {}, {ROOT: self._folder.stat()}
-        for above, directories, files, opened in os.fwalk(self._folder):
-            directory = ROOT if above == str(self._folder) else os.fstat(opened).st_ino
+        for parent, directories, files, fd in os.fwalk(self._folder):
+            directory = ROOT if parent == str(self._folder) else os.fstat(fd).st_ino
             for name in (*directories, *files):
-                status = os.stat(name, dir_fd=opened, follow_symlinks=False)
-                names[directory, name] = number = status.st_ino
-                contents[number], statuses[number] = _content(name, opened), status
+                status = os.stat(name, dir_fd=fd, follow_symlinks=False)
+                names[directory, name] = inode = status.st_ino
+                contents[inode], statuses[inode] = _content(name, fd), status
         return FileTree(names, contents), statuses
 
 
-def _restore(place: Path, status: os.stat_result) -> None:
+def _restore(path: Path, status: os.stat_result) -> None:
     """Give a file the mode and times that it had. To write it anew has changed them."""
-    found = place.lstat()
+    found = path.lstat()
     if found.st_mode != status.st_mode and stat.S_ISREG(found.st_mode):
-        place.chmod(status.st_mode & 0o777)
+        path.chmod(status.st_mode & 0o777)
     if found.st_mtime_ns != status.st_mtime_ns:
-        os.utime(place, ns=(status.st_atime_ns, status.st_mtime_ns), follow_symlinks=False)
+        os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns), follow_symlinks=False)
 
 
-def _is_directory(place: Path) -> bool:
-    return stat.S_ISDIR(place.lstat().st_mode)
+def _is_directory(path: Path) -> bool:
+    return stat.S_ISDIR(path.lstat().st_mode)
 
 
 def _content(name: str | Path, directory: int | None = None) -> Content:
@@ -171,42 +169,42 @@ def _content(name: str | Path, directory: int | None = None) -> Content:
         return None
     if not stat.S_ISREG(mode):
         return b""  # a pipe or socket: nothing in it outlives its programs
-    opened = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=directory)
+    fd = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=directory)
     try:
-        return _content_of(opened)
+        return _content_of(fd)
     finally:
-        os.close(opened)
+        os.close(fd)
 
 
-def _content_of(opened: int) -> Content:
+def _content_of(fd: int) -> Content:
     """Read an open file; None for a directory."""
-    if stat.S_ISDIR(os.fstat(opened).st_mode):
+    if stat.S_ISDIR(os.fstat(fd).st_mode):
         return None
-    with open(opened, "rb", closefd=False) as file:
+    with open(fd, "rb", closefd=False) as file:
         return file.read() or b""
 
 
-def _remove(place: Path) -> None:
-    if _is_directory(place):
-        shutil.rmtree(place)
+def _remove(path: Path) -> None:
+    if _is_directory(path):
+        shutil.rmtree(path)
     else:
-        place.unlink()
+        path.unlink()
 
 
-def _write(place: Path, content: Content) -> None:
+def _write(path: Path, content: Content) -> None:
     """Write a file in its place, with its owner; a new one belongs to the owner of its directory."""
-    is_new = not os.path.lexists(place)
+    is_new = not os.path.lexists(path)
     if content is None:
-        place.mkdir()
+        path.mkdir()
     elif isinstance(content, str):
-        place.unlink(missing_ok=True)
-        place.symlink_to(content)
+        path.unlink(missing_ok=True)
+        path.symlink_to(content)
     else:
-        if place.is_symlink():
-            place.unlink()
+        if path.is_symlink():
+            path.unlink()
         elif not is_new:
-            place.chmod(0o600)  # it may be read-only
-        place.write_bytes(content)
+            path.chmod(0o600)  # it may be read-only
+        path.write_bytes(content)
     if is_new and os.geteuid() == 0:
-        above = place.parent.stat()
-        os.chown(place, above.st_uid, above.st_gid, follow_symlinks=False)
+        parent = path.parent.stat()
+        os.chown(path, parent.st_uid, parent.st_gid, follow_symlinks=False)

@@ -20,17 +20,17 @@ _NAME = re.compile(rf"{PREFIX}(\d+)-.+")
 
 def new_folder() -> Path:
     """Make an empty folder that only this process names. Its user is the only one who can change it."""
-    place = MEMORY if os.access(MEMORY, os.W_OK) else Path(tempfile.gettempdir())
-    for folder in place.glob(f"{PREFIX}*"):
-        if _is_left(folder):
+    path = MEMORY if os.access(MEMORY, os.W_OK) else Path(tempfile.gettempdir())
+    for folder in path.glob(f"{PREFIX}*"):
+        if _is_stale(folder):
             shutil.rmtree(folder, ignore_errors=True)
     # The length of the name decides which addresses the objects of programs get.
-    folder = Path(tempfile.mkdtemp(prefix=f"{PREFIX}{os.getpid():07}-", dir=place))
+    folder = Path(tempfile.mkdtemp(prefix=f"{PREFIX}{os.getpid():07}-", dir=path))
     folder.chmod(0o711)  # programs run as another user, who must reach his own folder
     return folder
 
 
-def _is_left(folder: Path) -> bool:
+def _is_stale(folder: Path) -> bool:
     """Whether the process that made a folder has ended. Others may be removing it."""
     made = _NAME.fullmatch(folder.name)
     if made is None or Path(f"/proc/{int(made[1])}").exists():

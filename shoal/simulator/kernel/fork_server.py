@@ -118,10 +118,10 @@ class ProgramProcess:
         os.close(self._unsent)
 
 
-def _wait(opened: int, timeout_s: float) -> None:
+def _wait(fd: int, timeout_s: float) -> None:
     """Wait until an open file can be read; a process, until it has ended."""
     ready = select.poll()
-    ready.register(opened, select.POLLIN)
+    ready.register(fd, select.POLLIN)
     ready.poll(timeout_s * 1000)
 
 
@@ -174,9 +174,9 @@ class ForkServer:
                 end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
             # Not by settimeout, which would make each receive a poll and a read.
             microseconds = 0 if self._debugs else round(timeout_s * 1_000_000)  # 0: for ever
-            patience = struct.pack("ll", *divmod(microseconds, 1_000_000))
-            ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, patience)
-            ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, patience)
+            timeval = struct.pack("ll", *divmod(microseconds, 1_000_000))
+            ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, timeval)
+            ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, timeval)
             socket.send_fds(
                 self._link, [msgspec.json.encode(description)], [theirs.fileno(), its_errors, *files]
             )

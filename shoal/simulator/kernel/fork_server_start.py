@@ -26,7 +26,7 @@ from shoal.node.errors import Failed
 START = Path(__file__).parents[1] / "shim" / "start.py"
 TIMEOUT_S = 60
 """How long the imports may take."""
-GREETING_BYTES_MAX = 65_536
+HANDSHAKE_BYTES_MAX = 65_536
 _CREDENTIALS = struct.Struct("iII")
 """struct ucred of unix(7): pid, uid, gid."""
 
@@ -44,7 +44,7 @@ class Started:
     hidden: Sequence[str]
 
 
-class _Greeting(msgspec.Struct, frozen=True):
+class _Handshake(msgspec.Struct, frozen=True):
     """The first message of a fork server (shoal/simulator/shim/fork_server.py)."""
 
     refusal: str = ""
@@ -53,7 +53,7 @@ class _Greeting(msgspec.Struct, frozen=True):
     hidden: list[str] = []
 
 
-class _Refused(Exception):
+class _JailsUnavailable(Exception):
     """This attempt gives no jails. The text says why."""
 
 
@@ -67,7 +67,7 @@ def start(python: str, folder: Path, preloaded: Sequence[str], *, debugs: bool) 
     for way in ways:
         try:
             return _attempt(way, python, folder, preloaded, debugs=debugs)
-        except _Refused as refusal:
+        except _JailsUnavailable as refusal:
             errors.append(str(refusal))
     plain = _attempt("plain", python, folder, preloaded, debugs=debugs)
     return replace(plain, missing=dict.fromkeys(plain.missing, namespaces.why_forbidden(*errors)))
@@ -81,7 +81,7 @@ def _attempt(
     *,
     debugs: bool,
 ) -> Started:
-    """Start a fork server in one way. Raises _Refused, Failed."""
+    """Start a fork server in one way. Raises _JailsUnavailable, Failed."""
     link, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     link.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)  # the kernel then adds the sender's PID
     # Arguments have the same length in each run: it decides which addresses objects get.
@@ -96,14 +96,14 @@ def _attempt(
                 command = crun.as_user(folder / "bundle", command, environment, theirs.fileno())
             process = _spawn(command, environment, theirs.fileno(), errors if way == "crun" else None, debugs)
         link.settimeout(TIMEOUT_S)
-        message, control, _, _ = link.recvmsg(GREETING_BYTES_MAX, socket.CMSG_SPACE(_CREDENTIALS.size))
+        message, control, _, _ = link.recvmsg(HANDSHAKE_BYTES_MAX, socket.CMSG_SPACE(_CREDENTIALS.size))
         if message:
-            greeting = msgspec.json.decode(message, type=_Greeting)
-            if greeting.refusal:
-                raise _Refused(greeting.refusal)
+            handshake = msgspec.json.decode(message, type=_Handshake)
+            if handshake.refusal:
+                raise _JailsUnavailable(handshake.refusal)
             link.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 0)
             pid = _CREDENTIALS.unpack(control[0][2])[0]
-            return Started(link, process, pid, greeting.missing, greeting.hidden)
+            return Started(link, process, pid, handshake.missing, handshake.hidden)
         if way == "crun":
             process.wait(TIMEOUT_S)
             reason = crun.error_message(log.read_bytes())
@@ -113,7 +113,7 @@ def _attempt(
         _end(link, process)
         raise
     _end(link, process)
-    raise _Refused(reason) if way == "crun" else Failed(f"{python} does not begin: {reason}")
+    raise _JailsUnavailable(reason) if way == "crun" else Failed(f"{python} does not begin: {reason}")
 
 
 def _spawn(

@@ -22,19 +22,19 @@ from shoal.node.programs.resolve import NoAddress, addresses_of, name_of
 from shoal.simulator.kernel import calls, container_files, hang
 from shoal.simulator.kernel.calls import MESSAGE_BYTES_MAX, AnyCall
 from shoal.simulator.kernel.channel_table import ChannelTable
-from shoal.simulator.kernel.channels import Answered, Data, Input
+from shoal.simulator.kernel.channels import Data, LookupChannel, StdinChannel
 from shoal.simulator.kernel.disk import HEALTHY, DiskFault
 from shoal.simulator.kernel.fork_server import ProgramProcess
 from shoal.simulator.kernel.guest_output import GuestOutput
 from shoal.simulator.kernel.inodes import Inodes
-from shoal.simulator.kernel.socket_calls import CarryOut, SocketCalls
+from shoal.simulator.kernel.socket_calls import CallHandler, SocketCalls
 
 STILL_MESSAGES_MAX = 100_000
 """Messages without virtual time passing. A program with more waits for nothing."""
 STILL_OUTPUT_BYTES_MAX = 64 << 20
 """Output without virtual time passing."""
 KILLED_CODE = 137
-NO_NAME, NO_ANSWER = -2, -3
+EAI_NONAME, EAI_AGAIN = -2, -3
 """EAI_NONAME and EAI_AGAIN of getaddrinfo(3)."""
 
 
@@ -58,9 +58,9 @@ class Guest:
         self._signals: list[int] = []
         self._waiting: asyncio.Future[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
-        self._still_since, self._still_messages, self._still_bytes = -1.0, 0, 0
+        self._busy_since, self._busy_messages, self._busy_bytes = -1.0, 0, 0
         self._streams = GuestOutput(process, running)
-        self._carry_out: dict[type[Any], CarryOut] = {
+        self._handlers: dict[type[Any], CallHandler] = {
             calls.Nothing: lambda call: None,
             calls.Output: self._output,
             calls.Handles: self._handles,
@@ -78,10 +78,10 @@ class Guest:
 
     async def run(self) -> int:
         """Run it to its end; return its exit code."""
-        received = self._channels.add(0, Input(self._channels.changes(0)))
+        received = self._channels.add(0, StdinChannel(self._channels.changes(0)))
         self._start(lambda: self._read_input(received))
         try:
-            return await self._converse()
+            return await self._serve()
         finally:
             for task in self._tasks:
                 task.cancel()
@@ -93,7 +93,7 @@ class Guest:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _converse(self) -> int:
+    async def _serve(self) -> int:
         """Take messages and answer them until the program ends."""
         connection = self._running.connection
         buffer = bytearray(MESSAGE_BYTES_MAX + 1)
@@ -102,12 +102,12 @@ class Guest:
             try:
                 size = connection.recv_into(buffer)
             except BlockingIOError:
-                self._streams.rescue()
+                self._streams.recover_unsent()
                 return self._fail(hang.describe(self._running))
             except ConnectionResetError:
                 size = 0
             if not size:
-                self._streams.rescue()
+                self._streams.recover_unsent()
                 self.aborted = "its process has died, by a crash in C code or at its limit of memory"
                 return KILLED_CODE
             try:
@@ -118,11 +118,11 @@ class Guest:
                 self._answer(earlier)  # nobody waits for the outcome
             call, number, result = message.call, 0, None
             if type(call) is calls.Exit:
-                self._streams.take_from_c()
+                self._streams.forward_c_output()
                 self.aborted = self._streams.refusal() if call.code else ""
                 return call.code & 255
             if type(call) is calls.Wait:
-                self._streams.take_from_c()
+                self._streams.forward_c_output()
                 await self._process.stdout.drain()
                 await self._wait(call.until)
             elif type(call) is calls.Synced and self._disk_fault().is_full:
@@ -134,7 +134,7 @@ class Guest:
                     await self._process.clock.sleep(delay_s)
                 number, result = self._answer(call)
             now = self._process.clock.now()
-            if reason := self._never_waits(now):
+            if reason := self._livelock_reason(now):
                 return self._fail(reason)
             signals, self._signals = self._signals, []
             wall = self._process.clock.wall()
@@ -143,7 +143,7 @@ class Guest:
                 result,
                 now,
                 wall,
-                self._channels.news(),
+                self._channels.events(),
                 signals,
                 self._disk_fault().is_full,
             )
@@ -157,32 +157,32 @@ class Guest:
     def _answer(self, call: AnyCall) -> tuple[int, object]:
         """Carry out a call; return the number of its error, or 0 and its result."""
         try:
-            return 0, self._carry_out[type(call)](call)
+            return 0, self._handlers[type(call)](call)
         except OSError as error:
             return error.errno or errno.EIO, None
 
-    def _never_waits(self, now: float) -> str:
+    def _livelock_reason(self, now: float) -> str:
         """Why the program must end that has let no time pass for so long; "" if it need not."""
-        if now != self._still_since:
-            self._still_since, self._still_messages, self._still_bytes = now, 0, 0
-        self._still_messages += 1
-        if self._still_messages > STILL_MESSAGES_MAX:
+        if now != self._busy_since:
+            self._busy_since, self._busy_messages, self._busy_bytes = now, 0, 0
+        self._busy_messages += 1
+        if self._busy_messages > STILL_MESSAGES_MAX:
             return "the program calls and calls without waiting for anything"
-        if self._still_bytes > STILL_OUTPUT_BYTES_MAX:
-            return f"the program has written {self._still_bytes >> 20} MiB without waiting for anything"
+        if self._busy_bytes > STILL_OUTPUT_BYTES_MAX:
+            return f"the program has written {self._busy_bytes >> 20} MiB without waiting for anything"
         return ""
 
     def _fail(self, reason: str) -> int:
         """End the program, and tell why and when."""
         self.aborted = reason
-        self._streams.say(f"{reason}, at {self._process.clock.now():.6f} s")
+        self._streams.log(f"{reason}, at {self._process.clock.now():.6f} s")
         return KILLED_CODE
 
     # -- waiting ----------------------------------------------------------------------------------
 
     async def _wait(self, until: float | None) -> None:
         """Wait until there is news, or until this time on the host's clock."""
-        if self._signals or self._channels.has_news:
+        if self._signals or self._channels.has_events:
             return
         self._waiting = asyncio.get_running_loop().create_future()
         timer = None if until is None else self._process.clock.call_at(until, self._wake)
@@ -199,11 +199,11 @@ class Guest:
 
     # -- calls ------------------------------------------------------------------------------------
 
-    def _on_file(self, act: Callable[[Files, str], None]) -> CarryOut:
+    def _on_file(self, act: Callable[[Files, str], None]) -> CallHandler:
         return lambda call: act(self._process.userland.files, os.fsdecode(call.path.encode("latin-1")))
 
     def _output(self, call: calls.Output) -> None:
-        self._still_bytes += len(call.data)
+        self._busy_bytes += len(call.data)
         self._streams.write(call)
 
     def _handles(self, call: calls.Handles) -> None:
@@ -221,25 +221,25 @@ class Guest:
             if channel.is_read:
                 channel.end_was_read()
             channel.is_read = True
-            self._channels.look_at(call.channel)
+            self._channels.mark_changed(call.channel)
 
     def _look_up(
-        self, call: calls.ChannelCall, look: Callable[[Process, str], Coroutine[Any, Any, Data]], about: str
+        self, call: calls.ChannelCall, lookup: Callable[[Process, str], Coroutine[Any, Any, Data]], about: str
     ) -> None:
         """Ask for a name or an address. The answer is news of a channel."""
-        channel = self._channels.add(call.channel, Answered(self._channels.changes(call.channel)))
+        channel = self._channels.add(call.channel, LookupChannel(self._channels.changes(call.channel)))
 
         async def ask() -> None:
             try:
-                channel.put(await look(self._process, about))
+                channel.put(await lookup(self._process, about))
             except NoAddress as error:
-                channel.put(NO_ANSWER if error.is_temporary else NO_NAME)
+                channel.put(EAI_AGAIN if error.is_temporary else EAI_NONAME)
             except OSError:  # the container has no socket left
-                channel.put(NO_ANSWER)
+                channel.put(EAI_AGAIN)
 
         self._start(ask)
 
-    async def _read_input(self, channel: Input) -> None:
+    async def _read_input(self, channel: StdinChannel) -> None:
         """Pass standard input on, as far as the program reads it."""
         while True:
             if data := await self._process.stdin.read(calls.DATA_BYTES_MAX):

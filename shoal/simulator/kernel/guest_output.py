@@ -29,26 +29,26 @@ class GuestOutput:
             self._last_errors = (self._last_errors + call.data[-LINE_BYTES_MAX:])[-LINE_BYTES_MAX:]
         (self._process.stdout if call.stream == 1 else self._process.stderr).write(call.data)
 
-    def take_from_c(self) -> None:
+    def forward_c_output(self) -> None:
         """Pass on what C code has written to the file descriptors 1 and 2. Both are one pipe."""
         if written := self._running.errors():
             self._process.stderr.write(written)
 
-    def rescue(self) -> None:
+    def recover_unsent(self) -> None:
         """Pass on what the program has printed since its last message: it sends no other."""
         for call in self._running.unsent_output():
             try:
                 self.write(calls.decode_output(call))
             except msgspec.DecodeError:
-                self.say("the program has overwritten its last output")
+                self.log("the program has overwritten its last output")
                 break
-        self.take_from_c()
+        self.forward_c_output()
 
-    def say(self, sentence: str) -> None:
+    def log(self, message: str) -> None:
         """Write a line of Shoal's own to standard error."""
         is_in_line = self._last_errors[-1:] not in (b"", b"\n")
         self._last_errors = b""
-        self._process.stderr.write("\n" * is_in_line + f"shoal: {sentence}\n")
+        self._process.stderr.write("\n" * is_in_line + f"shoal: {message}\n")
 
     def refusal(self) -> str:
         """Return what the shim has refused, if the output ends with that exception; else ""."""

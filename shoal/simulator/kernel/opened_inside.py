@@ -13,42 +13,44 @@ LINKS_MAX = 40
 """As in the kernel (path_resolution(7))."""
 
 
-class OpenedInside:
+class FdInRoot:
     """An open file, as its number. Others may change links meanwhile, but not where this leads."""
 
     def __init__(self, folder: Path, path: str, flags: int) -> None:
         """Raises OSError."""
-        above = [os.open(folder, (syscalls.O_PATH if path.strip("/") else flags) | os.O_CLOEXEC)]
+        parents = [os.open(folder, (syscalls.O_PATH if path.strip("/") else flags) | os.O_CLOEXEC)]
         todo, links = path.split("/")[::-1], 0
         with ExitStack() as stack:
-            stack.callback(_close_all, above)
+            stack.callback(_close_all, parents)
             while todo:
                 if (name := todo.pop()) in ("", ".", ".."):
-                    if name == ".." and len(above) > 1:
-                        os.close(above.pop())
+                    if name == ".." and len(parents) > 1:
+                        os.close(parents.pop())
                     continue
-                target = _link(name, above[-1])
+                target = _link(name, parents[-1])
                 if target:
                     if (links := links + 1) > LINKS_MAX:
                         raise OSError(errno.ELOOP, os.strerror(errno.ELOOP), path)
-                    while target.startswith("/") and len(above) > 1:
-                        os.close(above.pop())
+                    while target.startswith("/") and len(parents) > 1:
+                        os.close(parents.pop())
                     todo += target.split("/")[::-1]
                     continue
                 wanted = flags if not any(todo) else syscalls.O_PATH
-                above.append(os.open(name, wanted | os.O_NOFOLLOW | os.O_CLOEXEC, 0o644, dir_fd=above[-1]))
-            self._number = above.pop()
+                parents.append(
+                    os.open(name, wanted | os.O_NOFOLLOW | os.O_CLOEXEC, 0o644, dir_fd=parents[-1])
+                )
+            self._fd = parents.pop()
 
     def __enter__(self) -> int:
-        return self._number
+        return self._fd
 
     def __exit__(self, *_: object) -> None:
-        os.close(self._number)
+        os.close(self._fd)
 
 
-def _close_all(opened: list[int]) -> None:
-    for number in opened:
-        os.close(number)
+def _close_all(fds: list[int]) -> None:
+    for fd in fds:
+        os.close(fd)
 
 
 def _link(name: str, directory: int) -> str:

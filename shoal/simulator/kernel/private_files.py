@@ -13,7 +13,7 @@ from itertools import islice
 from pathlib import Path
 
 from shoal.node.errors import InvalidParameter
-from shoal.simulator.kernel.container_files import Shown
+from shoal.simulator.kernel.container_files import BindMount
 from shoal.simulator.kernel.folders import give_to_programs
 
 PROGRAM_FOLDER = "/app"
@@ -26,22 +26,22 @@ def _private_paths(folder: Path) -> Iterator[Path]:
     """Yield the outermost files and folders that only root could read. It follows no link."""
     if os.geteuid() != 0:
         return
-    places = [folder]
-    for place in places:
+    paths = [folder]
+    for path in paths:
         try:
-            mode = (place.stat() if place is folder else place.lstat()).st_mode
+            mode = (path.stat() if path is folder else path.lstat()).st_mode
         except FileNotFoundError:
             continue  # somebody works in the folder
         if stat.S_ISREG(mode) and not mode & stat.S_IROTH:
-            yield place
-        elif stat.S_ISDIR(mode) and (place is folder or not _is_of_tools(place)):
+            yield path
+        elif stat.S_ISDIR(mode) and (path is folder or not _is_tool_directory(path)):
             if mode & 5 == 5:
-                places += sorted(place.iterdir())
+                paths += sorted(path.iterdir())
             else:
-                yield place
+                yield path
 
 
-def _is_of_tools(folder: Path) -> bool:
+def _is_tool_directory(folder: Path) -> bool:
     """Whether a folder is no part of the program: .git, .ssh, a virtual environment."""
     name = folder.name
     return name.startswith(".") or name in ("node_modules", "__pycache__") or (folder / "pyvenv.cfg").exists()
@@ -49,21 +49,23 @@ def _is_of_tools(folder: Path) -> bool:
 
 def _contents_within(private: Path, room: int) -> tuple[list[tuple[Path, os.stat_result]], int]:
     """Return a file, or a folder and all that is in it, and the size; nothing if it needs more ``room``."""
-    places, size = [(private, private.stat())], 0
-    for place, status in places:
+    paths, size = [(private, private.stat())], 0
+    for location, status in paths:
         if (size := size + status.st_size + FILE_BYTES) > room:
             return [], 0
         if stat.S_ISDIR(status.st_mode):
-            inside = [(path, path.lstat()) for path in sorted(place.iterdir())]
-            places += [one for one in inside if not (stat.S_ISDIR(one[1].st_mode) and _is_of_tools(one[0]))]
-    return places, size
+            inside = [(path, path.lstat()) for path in sorted(location.iterdir())]
+            paths += [
+                one for one in inside if not (stat.S_ISDIR(one[1].st_mode) and _is_tool_directory(one[0]))
+            ]
+    return paths, size
 
 
 class PrivateFiles:
     """The copies of one host."""
 
     def __init__(self) -> None:
-        self._mounts: dict[str, list[Shown]] = {}
+        self._mounts: dict[str, list[BindMount]] = {}
         self._versions: dict[str, list[tuple[Path, int, int]]] = {}
 
     def copy(self, source: str, new_folder: Callable[[], Path]) -> None:
@@ -82,27 +84,29 @@ class PrivateFiles:
                     f"you are root, but programs in a simulation are not, and cannot read {source}. "
                     f"It is too large to give them a copy: chmod o+rX {source}"
                 )
-        version = [(place, one.st_ctime_ns, one.st_size) for each in found.values() for place, one in each]
+        version = [(path, one.st_ctime_ns, one.st_size) for each in found.values() for path, one in each]
         if version == self._versions.get(source, []):
             return
         copies, mounts = new_folder(), []
         for number, (private, contents) in enumerate(found.items()):
-            for place, status in contents:
-                _copy(place, status.st_mode, copies / str(number) / place.relative_to(private))
+            for path, status in contents:
+                _copy(path, status.st_mode, copies / str(number) / path.relative_to(private))
             target = str(PROGRAM_FOLDER / private.relative_to(folder))
-            mounts.append(Shown(str(copies / str(number)), target, is_read_only=True))
+            mounts.append(BindMount(str(copies / str(number)), target, is_read_only=True))
         self._mounts[source], self._versions[source] = mounts, version
 
     def has(self, source: str) -> bool:
         """Whether there are copies of a folder's files."""
         return bool(self._mounts.get(source))
 
-    def mounts(self, shown: Shown) -> list[Shown]:
+    def mounts(self, bind_mounts: BindMount) -> list[BindMount]:
         """Return a mount, and the copies that lie over it."""
         copies = (
-            self._mounts.get(shown.source, []) if is_program_folder(shown.target, shown.is_read_only) else []
+            self._mounts.get(bind_mounts.source, [])
+            if is_program_folder(bind_mounts.target, bind_mounts.is_read_only)
+            else []
         )
-        return copies if copies and copies[0].target == shown.target else [shown, *copies]
+        return copies if copies and copies[0].target == bind_mounts.target else [bind_mounts, *copies]
 
 
 def is_program_folder(target: str, is_read_only: bool) -> bool:
@@ -110,14 +114,14 @@ def is_program_folder(target: str, is_read_only: bool) -> bool:
     return is_read_only and target == PROGRAM_FOLDER
 
 
-def _copy(place: Path, mode: int, target: Path) -> None:
+def _copy(path: Path, mode: int, target: Path) -> None:
     if stat.S_ISLNK(mode):
-        target.symlink_to(place.readlink())
+        target.symlink_to(path.readlink())
         return
     if stat.S_ISDIR(mode):
         target.mkdir()
     elif stat.S_ISREG(mode):
-        shutil.copyfile(place, target)
+        shutil.copyfile(path, target)
     else:
         return  # a socket or device would lead out of the jail
     target.chmod(mode & 0o777)

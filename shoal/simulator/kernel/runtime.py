@@ -89,8 +89,8 @@ class VirtualTimeRuntime(SimulatedRuntime):
         It stays the same if other containers, or faults before it, are left out: so what fails can be made
         smaller.
         """
-        moment = round(process.clock.now(), 1)
-        name = f"{self._containers[process.userland.files].name}/{' '.join(process.arguments)}/{moment:g}"
+        now = round(process.clock.now(), 1)
+        name = f"{self._containers[process.userland.files].name}/{' '.join(process.arguments)}/{now:g}"
         self._starts[name] += 1
         return f"{self._seed}/{name}/{self._starts[name]}"
 
@@ -104,7 +104,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         except InvalidParameter as refusal:
             process.stderr.write(f"shoal: {refusal}\n")
             return NOT_STARTED_CODE
-        root, shown = self._disk.lay_out(self._containers[files], files, server, self._clock.wall)
+        root, bind_mounts = self._disk.lay_out(self._containers[files], files, server, self._clock.wall)
         disk_fault = partial(self._disk.fault_of, self._containers[files].name)
         description = Description(
             arguments=process.arguments[1:],
@@ -114,7 +114,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
             seed=self._seed_of(process),
             now=process.clock.now(),
             wall=process.clock.wall(),
-            jail={"root": root, "hostname": process.userland.hostname, "mounts": shown},
+            jail={"root": root, "hostname": process.userland.hostname, "mounts": bind_mounts},
             is_terminal=process.tty,
             is_disk_full=disk_fault().is_full,
         )

@@ -11,9 +11,9 @@ from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import TextAddress
 from shoal.simulator.kernel import calls
 from shoal.simulator.kernel.channel_table import ChannelTable
-from shoal.simulator.kernel.channels import Datagrams, Stream
+from shoal.simulator.kernel.channels import TcpChannel, UdpChannel
 
-CarryOut = Callable[[Any], object]
+CallHandler = Callable[[Any], object]
 
 
 class SocketCalls:
@@ -23,7 +23,7 @@ class SocketCalls:
         self._channels = channels
         self._sandbox = sandbox
 
-    def table(self) -> dict[type[Any], CarryOut]:
+    def table(self) -> dict[type[Any], CallHandler]:
         """Return what carries out each kind of call."""
         return {
             calls.OpenSocket: self._open,
@@ -41,42 +41,42 @@ class SocketCalls:
             calls.Close: self._close,
         }
 
-    def _socket(self, call: calls.ChannelCall) -> Stream | Datagrams:
+    def _socket(self, call: calls.ChannelCall) -> TcpChannel | UdpChannel:
         channel = self._channels.get(call.channel)
-        if not isinstance(channel, Stream | Datagrams):
+        if not isinstance(channel, TcpChannel | UdpChannel):
             raise os_error(errno.EBADF)
-        self._channels.look_at(call.channel)
+        self._channels.mark_changed(call.channel)
         return channel
 
-    def _stream(self, call: calls.ChannelCall) -> Stream:
+    def _stream(self, call: calls.ChannelCall) -> TcpChannel:
         channel = self._socket(call)
-        if not isinstance(channel, Stream):
+        if not isinstance(channel, TcpChannel):
             raise os_error(errno.EOPNOTSUPP)
         return channel
 
-    def _datagrams(self, call: calls.ChannelCall) -> Datagrams:
+    def _datagrams(self, call: calls.ChannelCall) -> UdpChannel:
         channel = self._socket(call)
-        if not isinstance(channel, Datagrams):
+        if not isinstance(channel, UdpChannel):
             raise os_error(errno.EISCONN)
         return channel
 
     def _open(self, call: calls.OpenSocket) -> None:
         changes = self._channels.changes(call.channel)
-        kind = Stream if call.kind == calls.STREAM else Datagrams
+        kind = TcpChannel if call.kind == calls.STREAM else UdpChannel
         self._channels.add(call.channel, kind(changes, self._sandbox))
 
     def _accept(self, call: calls.Accept) -> tuple[TextAddress, TextAddress]:
         accepted = self._stream(call).accept()
         changes = self._channels.changes(call.connection)
-        self._channels.add(call.connection, Stream(changes, self._sandbox, accepted))
+        self._channels.add(call.connection, TcpChannel(changes, self._sandbox, accepted))
         return accepted.remote, accepted.local
 
     def _send(self, call: calls.Send) -> int:
         channel = self._socket(call)
-        if isinstance(channel, Datagrams):
+        if isinstance(channel, UdpChannel):
             channel.socket.send(call.data)
             return len(call.data)
-        taken = channel.connected().give(call.data)
+        taken = channel.connected().try_write(call.data)
         if not taken and call.data:
             raise os_error(errno.EAGAIN)
         return taken

@@ -11,31 +11,31 @@ import time
 from typing import Any
 
 from .clock import in_nanoseconds, monotonic
-from .threads import MOMENT_S, Threads, look
+from .threads import TICK_S, Threads, count_poll
 
 
-def processor_time() -> float:
+def cpu_time() -> float:
     """See time.process_time: the moments that have passed while the program was busy waiting."""
-    look()
-    return Threads.moments * MOMENT_S
+    count_poll()
+    return Threads.ticks * TICK_S
 
 
 def _times() -> os.times_result:
     """See os.times."""
-    return os.times_result((processor_time(), 0.0, 0.0, 0.0, monotonic()))
+    return os.times_result((cpu_time(), 0.0, 0.0, 0.0, monotonic()))
 
 
 def install() -> None:
     """Replace the functions of time, os and resource."""
     for name in ("process_time", "thread_time"):
-        setattr(time, name, processor_time)
-        setattr(time, f"{name}_ns", lambda: in_nanoseconds(processor_time()))
+        setattr(time, name, cpu_time)
+        setattr(time, f"{name}_ns", lambda: in_nanoseconds(cpu_time()))
     real_gettime = time.clock_gettime
 
     def gettime(clock: int) -> float:
         """See time.clock_gettime."""
         if clock in (time.CLOCK_PROCESS_CPUTIME_ID, time.CLOCK_THREAD_CPUTIME_ID):
-            return processor_time()
+            return cpu_time()
         return real_gettime(clock)
 
     time.clock_gettime = gettime
@@ -54,7 +54,7 @@ def install() -> None:
         """See resource.getrusage."""
         if who not in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN, getattr(resource, "RUSAGE_THREAD", 1)):
             raise ValueError("invalid who parameter")
-        mine = processor_time() if who != resource.RUSAGE_CHILDREN else 0.0
+        mine = cpu_time() if who != resource.RUSAGE_CHILDREN else 0.0
         return resource.struct_rusage((mine, 0.0, *[0] * 14))
 
     resource.getrusage = getrusage

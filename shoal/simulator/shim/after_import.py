@@ -8,7 +8,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
-_changes: dict[str, Callable[[Any], None]] = {}
+_patches: dict[str, Callable[[Any], None]] = {}
 
 
 class _Loader:
@@ -24,7 +24,7 @@ class _Loader:
     def exec_module(self, module: ModuleType) -> None:
         self._spec.loader = module.__loader__ = self._real
         self._real.exec_module(module)
-        _changes[self._spec.name](module)
+        _patches[self._spec.name](module)
 
 
 class _Finder:
@@ -32,7 +32,7 @@ class _Finder:
 
     @staticmethod
     def find_spec(fullname: str, path: Sequence[str] | None, target: Any = None) -> ModuleSpec | None:
-        if fullname in _changes:
+        if fullname in _patches:
             for finder in sys.meta_path:
                 if finder is not _Finder and (spec := finder.find_spec(fullname, path, target)) is not None:
                     spec.loader = _Loader(spec)  # type: ignore[assignment]
@@ -40,10 +40,10 @@ class _Finder:
         return None
 
 
-def after_import(name: str, change: Callable[[Any], None]) -> None:
-    """Call ``change`` with a module, as soon as it is imported."""
-    if not _changes:
+def after_import(name: str, patch: Callable[[Any], None]) -> None:
+    """Call ``patch`` with a module, as soon as it is imported."""
+    if not _patches:
         sys.meta_path.insert(0, _Finder)
-    _changes[name] = change
+    _patches[name] = patch
     if name in sys.modules:
-        change(sys.modules[name])
+        patch(sys.modules[name])

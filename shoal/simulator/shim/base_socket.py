@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 
 from . import simulation
 from .arguments import c_int
-from .descriptors import add, close, error, open_files, refuse
+from .descriptors import add, close, error, fd_table, refuse
 from .network_sockets import DATAGRAM, STREAM, NetworkSocket
 from .simulation import ENDED, WRITABLE
 from .unix_sockets import UNIX, UnixDatagrams, UnixStream
@@ -23,32 +23,32 @@ _ABORTS = b"\x01\x00\x00\x00\x00\x00\x00\x00"
 class BaseSocket:
     """What sockets have without a connection: a descriptor, a timeout and options."""
 
-    __slots__ = ("_family", "_file", "_number", "_options", "_proto", "_timeout", "_type")
+    __slots__ = ("_family", "_fd", "_file", "_options", "_proto", "_timeout", "_type")
     default_timeout: ClassVar[float | None] = None
 
     def __init__(self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
-        self._number = -1
+        self._fd = -1
         self._options: dict[tuple[int, int], Any] = {}
         self._timeout = 0.0 if type > 0 and type & real.SOCK_NONBLOCK else BaseSocket.default_timeout
         if fileno is not None:
             self._file = self._opened(fileno)
-            self._number = fileno
+            self._fd = fileno
         else:
             kind = STREAM if type == -1 else int(type)
             self._file = self._open(INET if family == -1 else int(family), kind, max(int(proto), 0))
-            self._number = min(self._file.numbers)
+            self._fd = min(self._file.fds)
         self._file.is_blocking = self._timeout is None
         self._family: int = self._file.family
         self._type: int = self._file.kind
         self._proto = max(int(proto), 0)
 
     @staticmethod
-    def _opened(number: Any) -> Any:
-        if c_int(number) < 0:
+    def _opened(fd: Any) -> Any:
+        if c_int(fd) < 0:
             raise ValueError("negative file descriptor")
-        file = open_files.get(number)
+        file = fd_table.get(fd)
         if file is None:
-            os.fstat(number)  # EBADF, if it is no file of the machine either
+            os.fstat(fd)  # EBADF, if it is no file of the machine either
         if file is None or not file.is_socket:
             raise error(errno.ENOTSOCK)
         return file
@@ -76,27 +76,27 @@ class BaseSocket:
 
     def fileno(self) -> int:
         """See socket.socket."""
-        return self._number
+        return self._fd
 
     def detach(self) -> int:
         """See socket.socket."""
-        number, self._number = self._number, -1
-        return number
+        fd, self._fd = self._fd, -1
+        return fd
 
     def close(self) -> None:
         """See socket.socket."""
-        number = self.detach()
-        if number >= 0:
-            close(number)
+        fd = self.detach()
+        if fd >= 0:
+            close(fd)
 
     def __del__(self) -> None:
-        if getattr(self, "_number", -1) in open_files:
+        if getattr(self, "_fd", -1) in fd_table:
             warnings.warn(f"unclosed {self!r}", ResourceWarning, stacklevel=1, source=self)
             self.close()
 
     def __repr__(self) -> str:
         kind = f"family={self._family}, type={self._type}, proto={self._proto}"
-        return f"<socket object, fd={self._number}, {kind}>"
+        return f"<socket object, fd={self._fd}, {kind}>"
 
     @property
     def family(self) -> int:
@@ -126,7 +126,7 @@ class BaseSocket:
         """See socket.socket."""
         if timeout is not None and timeout < 0:
             raise ValueError("Timeout value out of range")
-        if self._number < 0:
+        if self._fd < 0:
             raise error(errno.EBADF)
         self._timeout = None if timeout is None else float(timeout)
         self._file.is_blocking = timeout is None
@@ -141,7 +141,7 @@ class BaseSocket:
 
     def _ready(self, bits: int, flags: int = 0) -> Any:
         """Wait until the socket is ready, and return its file. Raises OSError EBADF, EAGAIN, TimeoutError."""
-        if self._number < 0:
+        if self._fd < 0:
             raise error(errno.EBADF)
         file = self._file
         if not file.ready & bits:
@@ -152,7 +152,7 @@ class BaseSocket:
 
     def _ask(self, call: str, *arguments: object) -> Any:
         """Ask the simulation about this socket."""
-        if self._number < 0:
+        if self._fd < 0:
             raise error(errno.EBADF)
         if self._family == UNIX:
             raise error(errno.EOPNOTSUPP)
@@ -180,7 +180,7 @@ class BaseSocket:
 
     def setsockopt(self, level: int, option: int, value: Any, optlen: int | None = None) -> None:
         """See socket.socket."""
-        if self._number < 0:
+        if self._fd < 0:
             raise error(errno.EBADF)
         if level == real.IPPROTO_IP and option in (
             real.IP_ADD_MEMBERSHIP,

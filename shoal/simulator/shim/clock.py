@@ -10,7 +10,7 @@ from typing import Any
 
 from .c_types import replace_methods
 from .simulation import Clock
-from .threads import look, wait_for
+from .threads import count_poll, wait_for
 
 NANOSECONDS = 1_000_000_000
 WALL_CLOCKS = (0, 5, 8, 11)
@@ -19,13 +19,13 @@ WALL_CLOCKS = (0, 5, 8, 11)
 
 def monotonic() -> float:
     """See time.monotonic."""
-    look()
+    count_poll()
     return Clock.now
 
 
 def wall() -> float:
     """See time.time."""
-    look()
+    count_poll()
     return Clock.wall
 
 
@@ -75,8 +75,8 @@ def install() -> None:
     time.clock_gettime_ns = lambda clock: in_nanoseconds(_gettime(clock))
     for name in ("localtime", "gmtime", "ctime"):
         setattr(time, name, _of_now(getattr(time, name)))
-    time.strftime = lambda form, moment=None: strftime(form, moment or time.localtime())
-    time.asctime = lambda moment=None: asctime(moment or time.localtime())
+    time.strftime = lambda form, time_tuple=None: strftime(form, time_tuple or time.localtime())
+    time.asctime = lambda time_tuple=None: asctime(time_tuple or time.localtime())
 
 
 def install_datetime() -> None:

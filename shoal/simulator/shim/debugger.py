@@ -42,8 +42,8 @@ def stop(*_arguments: object, **_options: object) -> None:
         pdb.Pdb().set_trace(frame)
         return
     if not _isatty(TERMINAL):
-        place = f"{frame.f_code.co_filename} line {frame.f_lineno}"
-        print(f"shoal: {place} has a breakpoint: the option --debug stops there", file=sys.stderr)
+        location = f"{frame.f_code.co_filename} line {frame.f_lineno}"
+        print(f"shoal: {location} has a breakpoint: the option --debug stops there", file=sys.stderr)
         return
     debugger = pdb.Pdb(
         stdin=io.TextIOWrapper(io.BufferedReader(_Terminal())),

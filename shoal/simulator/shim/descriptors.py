@@ -1,6 +1,6 @@
 """The program's open files that are no files of the machine: sockets, pipes and its standard input.
 
-    number (1024, ...) --> OpenFile: ready, read, write, close
+    fd (1024, ...) ------> FileDescription: ready, read, write, close
                              |-- Pipe end: os.pipe() and Unix sockets, which nobody else has to know of
                              '-- Socket, standard streams: kept by the simulation
 
@@ -20,9 +20,9 @@ from typing import Any
 
 from . import simulation
 from .simulation import ENDED, READABLE, WRITABLE, Clock
-from .threads import look, wait_for
+from .threads import count_poll, wait_for
 
-FIRST_NUMBER = 1024
+FIRST_FD = 1024
 """Real files have smaller numbers: a program may open no more of them."""
 PIPE_BYTES_MAX = 65_536
 """As on Linux (pipe(7))."""
@@ -30,29 +30,29 @@ CLOSED = READABLE | WRITABLE | ENDED
 """Who waits for a file that is closed meanwhile goes on, and gets EBADF."""
 
 
-class Refused(OSError):
+class UnsupportedCall(OSError):
     """The program wants something that it cannot have here. The text says what."""
 
 
 def refuse(what: str) -> None:
-    """Raise Refused."""
-    raise Refused(errno.EOPNOTSUPP, f"shoal: {what}")
+    """Raise UnsupportedCall."""
+    raise UnsupportedCall(errno.EOPNOTSUPP, f"shoal: {what}")
 
 
-def error(number: int) -> OSError:
+def error(code: int) -> OSError:
     """Make the exception that Python raises for an errno."""
-    return OSError(number, os.strerror(number))
+    return OSError(code, os.strerror(code))
 
 
-class OpenFile:
+class FileDescription:
     """The common part. ``ready`` has the bits of simulation.py."""
 
     is_socket = False
     is_terminal = False
-    kind_of_file = stat.S_IFIFO
+    file_type = stat.S_IFIFO
 
     def __init__(self) -> None:
-        self.numbers: set[int] = set()
+        self.fds: set[int] = set()
         """Its descriptors: more than one after dup()."""
         self.is_blocking = True
 
@@ -78,56 +78,56 @@ class OpenFile:
 
     def status(self) -> os.stat_result:
         """See fstat(2): asyncio wants to know whether it is a pipe or a socket."""
-        kind = stat.S_IFSOCK if self.is_socket else stat.S_IFCHR if self.is_terminal else self.kind_of_file
-        return os.stat_result((kind | 0o600, min(self.numbers, default=0), 0, 1, 0, 0, 0, 0, 0, 0))
+        kind = stat.S_IFSOCK if self.is_socket else stat.S_IFCHR if self.is_terminal else self.file_type
+        return os.stat_result((kind | 0o600, min(self.fds, default=0), 0, 1, 0, 0, 0, 0, 0, 0))
 
     def wait(self, bits: int, timeout: float | None) -> None:
         """Wait until it is ready. Raises BlockingIOError for a timeout of 0, and TimeoutError."""
         if self.ready & bits:
             return
         if timeout == 0.0:
-            look()  # the program may try again in a loop
+            count_poll()  # the program may try again in a loop
             raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
         until = None if timeout is None else Clock.now + timeout
         if not wait_for(until, lambda: self.ready & bits):
             raise TimeoutError("timed out")
 
 
-open_files: dict[int, OpenFile] = {}
-_next_number = FIRST_NUMBER
+fd_table: dict[int, FileDescription] = {}
+_next_fd = FIRST_FD
 
 
-def add(file: OpenFile) -> int:
+def add(file: FileDescription) -> int:
     """Give a file a descriptor."""
-    global _next_number
-    number = _next_number
-    _next_number += 1
-    open_files[number] = file
-    file.numbers.add(number)
-    return number
+    global _next_fd
+    fd = _next_fd
+    _next_fd += 1
+    fd_table[fd] = file
+    file.fds.add(fd)
+    return fd
 
 
-def close(number: int) -> None:
+def close(fd: int) -> None:
     """Close a descriptor, and the file with the last one. Raises OSError EBADF."""
-    file = open_files.pop(number, None)
+    file = fd_table.pop(fd, None)
     if file is None:
         raise error(errno.EBADF)
-    file.numbers.discard(number)
-    if not file.numbers:
+    file.fds.discard(fd)
+    if not file.fds:
         file.end()
 
 
-def number_of(thing: Any) -> int:
+def fd_of(fileobj: Any) -> int:
     """The descriptor of a number, or of an object with fileno(). Raises ValueError, TypeError."""
-    number = thing if isinstance(thing, int) else getattr(thing, "fileno", str)()
-    if not isinstance(number, int):
+    fd = fileobj if isinstance(fileobj, int) else getattr(fileobj, "fileno", str)()
+    if not isinstance(fd, int):
         raise TypeError("argument must be an int, or have a fileno() method.")
-    if number < 0:
-        raise ValueError(f"file descriptor cannot be a negative integer ({number})")
-    return number
+    if fd < 0:
+        raise ValueError(f"file descriptor cannot be a negative integer ({fd})")
+    return fd
 
 
-class PipeEnd(OpenFile):
+class PipeEnd(FileDescription):
     """One end of a pipe, or of a connection inside this program. What is written here is read at its peer."""
 
     def __init__(self) -> None:
@@ -140,14 +140,14 @@ class PipeEnd(OpenFile):
 
     @property
     def ready(self) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         if self.is_closed:
             return CLOSED
         room = self.peer.is_closed or len(self.peer.received) < PIPE_BYTES_MAX
         return (READABLE if self.received or self.has_ended else 0) | (WRITABLE if room else 0)
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See OpenFile."""
+        """See FileDescription."""
         if not self.received and not self.has_ended:
             raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
         data = bytes(self.received[:count])
@@ -156,7 +156,7 @@ class PipeEnd(OpenFile):
         return data
 
     def write(self, data: bytes) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         if self.peer.is_closed or self.peer.has_ended:
             raise BrokenPipeError(errno.EPIPE, os.strerror(errno.EPIPE))
         room = PIPE_BYTES_MAX - len(self.peer.received)
@@ -170,7 +170,7 @@ class PipeEnd(OpenFile):
         self.peer.has_ended = True
 
     def end(self) -> None:
-        """See OpenFile."""
+        """See FileDescription."""
         self.finish()
         self.is_closed = True
 
@@ -182,24 +182,24 @@ def pipe_ends() -> tuple[PipeEnd, PipeEnd]:
     return one, other
 
 
-def _for_open_files(name: str, act: Callable[..., Any]) -> None:
+def _patch_os(name: str, act: Callable[..., Any]) -> None:
     """Replace a function of os: for the numbers of open files by ``act``, which gets the file first."""
     real = getattr(os, name)
 
-    def function(number: int, *arguments: Any) -> Any:
-        file = open_files.get(number)
-        return real(number, *arguments) if file is None else act(file, *arguments)
+    def function(fd: int, *arguments: Any) -> Any:
+        file = fd_table.get(fd)
+        return real(fd, *arguments) if file is None else act(file, *arguments)
 
     function.__name__ = function.__qualname__ = name
     setattr(os, name, function)
 
 
-def _read(file: OpenFile, count: int) -> bytes:
+def _read(file: FileDescription, count: int) -> bytes:
     file.wait(READABLE, None if file.is_blocking else 0.0)
     return file.read(count)
 
 
-def _write(file: OpenFile, data: Any) -> int:
+def _write(file: FileDescription, data: Any) -> int:
     """See write(2). A blocking one returns when all is written."""
     whole = bytes(data)
     file.wait(WRITABLE, None if file.is_blocking else 0.0)
@@ -210,7 +210,7 @@ def _write(file: OpenFile, data: Any) -> int:
     return count
 
 
-def _read_into(file: OpenFile, buffers: Any) -> int:
+def _read_into(file: FileDescription, buffers: Any) -> int:
     views = [memoryview(buffer).cast("B") for buffer in buffers]
     rest = data = _read(file, sum(map(len, views)))
     for view in views:
@@ -219,7 +219,7 @@ def _read_into(file: OpenFile, buffers: Any) -> int:
     return len(data)
 
 
-def _set_blocking(file: OpenFile, blocking: bool) -> None:
+def _set_blocking(file: FileDescription, blocking: bool) -> None:
     file.is_blocking = blocking
 
 
@@ -229,7 +229,7 @@ def _pipe(flags: int = 0) -> tuple[int, int]:
     return add(reading), add(writing)
 
 
-def _control(file: OpenFile, command: int, argument: int = 0) -> int:
+def _control(file: FileDescription, command: int, argument: int = 0) -> int:
     """See fcntl(2): O_NONBLOCK is the flag that matters here."""
     if command == fcntl.F_SETFL:
         file.is_blocking = not argument & os.O_NONBLOCK
@@ -237,7 +237,7 @@ def _control(file: OpenFile, command: int, argument: int = 0) -> int:
     return 0 if command != fcntl.F_GETFL or file.is_blocking else os.O_NONBLOCK
 
 
-def _terminal_name(file: OpenFile) -> str:
+def _ttyname(file: FileDescription) -> str:
     """See ttyname(3)."""
     if not file.is_terminal:
         raise error(errno.ENOTTY)
@@ -247,19 +247,19 @@ def _terminal_name(file: OpenFile) -> str:
 class RawFile(io.RawIOBase):
     """An open file as io.FileIO shows a real one."""
 
-    def __init__(self, number: int, mode: str, *, closes: bool) -> None:
-        self._number = number
+    def __init__(self, fd: int, mode: str, *, closes: bool) -> None:
+        self._fd = fd
         self._closes = closes
         self.mode = mode
-        self.name = number
+        self.name = fd
 
     def fileno(self) -> int:
         """See io.FileIO."""
-        return self._number
+        return self._fd
 
     def isatty(self) -> bool:
         """See io.FileIO."""
-        return os.isatty(self._number)
+        return os.isatty(self._fd)
 
     def readable(self) -> bool:
         """See io.FileIO."""
@@ -273,7 +273,7 @@ class RawFile(io.RawIOBase):
         """See io.FileIO."""
         view = memoryview(buffer).cast("B")
         try:
-            data = os.read(self._number, len(view))
+            data = os.read(self._fd, len(view))
         except BlockingIOError:
             return None
         view[: len(data)] = data
@@ -282,7 +282,7 @@ class RawFile(io.RawIOBase):
     def write(self, data: Any) -> int | None:
         """See io.FileIO."""
         try:
-            return os.write(self._number, data)
+            return os.write(self._fd, data)
         except BlockingIOError:
             return None
 
@@ -291,11 +291,11 @@ class RawFile(io.RawIOBase):
         if not self.closed:
             super().close()
             if self._closes:
-                os.close(self._number)
+                os.close(self._fd)
 
 
 def stream(
-    number: int,
+    fd: int,
     mode: str = "r",
     buffering: int = -1,
     encoding: str | None = None,
@@ -305,7 +305,7 @@ def stream(
     opener: object = None,
 ) -> Any:
     """Open a file by its number, as io.open does."""
-    raw = RawFile(number, mode, closes=closefd)
+    raw = RawFile(fd, mode, closes=closefd)
     if buffering == 0:
         return raw
     size = buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE
@@ -323,60 +323,60 @@ def install() -> None:
     """Let the functions of os and fcntl know the open files."""
     real_close, real_control = os.close, fcntl.fcntl
 
-    def close_number(number: int) -> None:
-        if number == simulation.connection:  # the program does not know of it
+    def close_fd(fileno: int) -> None:
+        if fileno == simulation.connection:  # the program does not know of it
             raise error(errno.EBADF)
-        close(number) if number in open_files else real_close(number)
+        close(fileno) if fileno in fd_table else real_close(fileno)
 
-    def control(thing: Any, command: int, argument: Any = 0) -> Any:
-        file = open_files.get(number_of(thing))
-        return real_control(thing, command, argument) if file is None else _control(file, command, argument)
+    def control(fileobj: Any, command: int, argument: Any = 0) -> Any:
+        file = fd_table.get(fd_of(fileobj))
+        return real_control(fileobj, command, argument) if file is None else _control(file, command, argument)
 
-    _for_open_files("read", _read)
-    _for_open_files("write", _write)
-    _for_open_files("set_blocking", _set_blocking)
-    _for_open_files("get_blocking", lambda file: file.is_blocking)
-    _for_open_files("dup", add)
-    _for_open_files("set_inheritable", lambda file, inheritable: None)
-    _for_open_files("get_inheritable", lambda file: False)
-    _for_open_files("pread", lambda file, count, offset: file.read_at(count))
-    _for_open_files("readv", _read_into)
-    _for_open_files("writev", lambda file, buffers: _write(file, b"".join(buffers)))
+    _patch_os("read", _read)
+    _patch_os("write", _write)
+    _patch_os("set_blocking", _set_blocking)
+    _patch_os("get_blocking", lambda file: file.is_blocking)
+    _patch_os("dup", add)
+    _patch_os("set_inheritable", lambda file, inheritable: None)
+    _patch_os("get_inheritable", lambda file: False)
+    _patch_os("pread", lambda file, count, offset: file.read_at(count))
+    _patch_os("readv", _read_into)
+    _patch_os("writev", lambda file, buffers: _write(file, b"".join(buffers)))
     if hasattr(os, "readinto"):
-        _for_open_files("readinto", lambda file, buffer: _read_into(file, [buffer]))
-    _for_open_files("isatty", lambda file: file.is_terminal)
-    _for_open_files("ttyname", _terminal_name)
+        _patch_os("readinto", lambda file, buffer: _read_into(file, [buffer]))
+    _patch_os("isatty", lambda file: file.is_terminal)
+    _patch_os("ttyname", _ttyname)
     real_close_range, real_duplicate = os.closerange, os.dup2
 
     def close_range(fd_low: int, fd_high: int) -> None:
         """See os.closerange."""
-        for number in sorted(open_files):
-            if fd_low <= number < fd_high:
-                close(number)
+        for fileno in sorted(fd_table):
+            if fd_low <= fileno < fd_high:
+                close(fileno)
         for low, high in ((fd_low, simulation.connection), (simulation.connection + 1, fd_high)):
             if max(fd_low, low) < min(fd_high, high):
                 real_close_range(max(fd_low, low), min(fd_high, high))
 
     def duplicate(fd: int, fd2: int, inheritable: bool = True) -> int:
         """See os.dup2. Either number can be a real file's."""
-        file = open_files.get(fd)
+        file = fd_table.get(fd)
         if file is None or fd2 != fd:
-            if fd2 in open_files:
+            if fd2 in fd_table:
                 close(fd2)
             if file is None:
                 return real_duplicate(fd, fd2, inheritable)
-            open_files[fd2] = file
-            file.numbers.add(fd2)
+            fd_table[fd2] = file
+            file.fds.add(fd2)
         return fd2
 
     os.dup2, os.closerange = duplicate, close_range
-    os.close, os.pipe, fcntl.fcntl = close_number, _pipe, control  # type: ignore[assignment]
+    os.close, os.pipe, fcntl.fcntl = close_fd, _pipe, control  # type: ignore[assignment]
     os.pipe2 = _pipe
     real_open = io.open
 
     def open_any(file: Any, mode: str = "r", buffering: int = -1, *arguments: Any, **named: Any) -> Any:
         """See io.open. A number can be an open file's."""
-        if type(file) is not int or file not in open_files:
+        if type(file) is not int or file not in fd_table:
             return real_open(file, mode, buffering, *arguments, **named)
         return stream(file, mode, buffering, *arguments, **named)
 

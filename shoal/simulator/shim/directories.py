@@ -9,7 +9,7 @@ from typing import Any
 
 from .file_status import inode_number
 from .file_times import Watched
-from .threads import look
+from .threads import count_poll
 
 
 class Entry:
@@ -79,12 +79,12 @@ def install() -> None:
 
     def listed(path: Any = None) -> list[Any]:
         """See os.listdir."""
-        look()  # the program may wait for a file in a loop
+        count_poll()  # the program may wait for a file in a loop
         return sorted(real_list(path))
 
     def scanned(path: Any = None) -> Entries:
         """See os.scandir."""
-        look()
+        count_poll()
         directory = path if isinstance(path, int) else None
         with real_scan(path) as entries:
             return Entries(

@@ -17,10 +17,10 @@ from typing import Any
 
 from ...linux import syscalls
 from . import file_locks, file_times, simulation
-from .descriptors import error, number_of, open_files
+from .descriptors import error, fd_of, fd_table
 from .file_times import Watched, absolute
-from .simulation import later
-from .threads import look
+from .simulation import queue_call
+from .threads import count_poll
 
 SYNCED_WRITES = os.O_SYNC | os.O_DSYNC
 SYNCED_WRITE = 2 | 4
@@ -49,7 +49,7 @@ def _remember(table: dict[int, None], inode: int) -> None:
 def sync_path(path: str) -> None:
     """Sync the file or directory at an absolute path; with "", all. Raises OSError."""
     if simulation.connection >= 0:
-        look()  # so time passes for a program that only syncs
+        count_poll()  # so time passes for a program that only syncs
         settle()
         simulation.ask("synced", encoded(path))
 
@@ -58,7 +58,7 @@ def sync_file(path: str, found: os.stat_result) -> None:
     """Sync a file that was last seen at ``path``. Raises OSError."""
     if simulation.connection < 0 or found.st_dev != Watched.disk:
         return  # no power failure touches it
-    look()
+    count_poll()
     settle()
     if not _is_at(path, found):
         path = _search(found) if found.st_nlink else ""
@@ -77,14 +77,14 @@ def _is_at(path: str, found: os.stat_result) -> bool:
 
 def _search(found: os.stat_result) -> str:
     """Return a path of a file that has lost the name by which it was opened; "" if it has none."""
-    places = ["/"]
-    for place in places:
+    locations = ["/"]
+    for location in locations:
         try:
-            there = posix.lstat(place)
+            there = posix.lstat(location)
             if os.path.samestat(there, found):
-                return place
+                return location
             if stat.S_ISDIR(there.st_mode) and there.st_dev == found.st_dev:
-                places += [os.path.join(place, name) for name in sorted(posix.listdir(place))]
+                locations += [os.path.join(location, name) for name in sorted(posix.listdir(location))]
         except PermissionError:
             continue
     return ""
@@ -92,10 +92,10 @@ def _search(found: os.stat_result) -> str:
 
 def fsync(fd: Any) -> None:
     """See os.fsync."""
-    number = number_of(fd)
-    if number not in open_files:
-        sync_file(file_times.path_of(number), posix.fstat(number))
-    elif number > 2:  # programs sync their output, too, which may be a file on a real host
+    fileno = fd_of(fd)
+    if fileno not in fd_table:
+        sync_file(file_times.path_of(fileno), posix.fstat(fileno))
+    elif fileno > 2:  # programs sync their output, too, which may be a file on a real host
         raise error(errno.EINVAL)
 
 
@@ -106,7 +106,7 @@ def sync() -> None:
 
 def syncs_itself(path: str) -> None:
     """All that is written to a file counts as synced from now on, and to those with a longer name."""
-    later(json.dumps(["syncs_itself", encoded(path)]))
+    queue_call(json.dumps(["syncs_itself", encoded(path)]))
 
 
 def settle() -> bool:
@@ -115,16 +115,16 @@ def settle() -> bool:
     if not _written:
         return False
     while _written:  # as earlier calls, they take no time: the program may have told others already
-        later(json.dumps(["synced", encoded(_written.popitem()[0])]))
+        queue_call(json.dumps(["synced", encoded(_written.popitem()[0])]))
     simulation.ask("nothing")
     return True
 
 
 def _on_write(path: str, found: os.stat_result) -> None:
     if path and found.st_ino in _synchronous:
-        number = posix.open(path, os.O_RDONLY | syscalls.O_PATH)
-        _written[file_times.path_of(number) or os.path.normpath(path)] = None  # without links
-        posix.close(number)
+        fd = posix.open(path, os.O_RDONLY | syscalls.O_PATH)
+        _written[file_times.path_of(fd) or os.path.normpath(path)] = None  # without links
+        posix.close(fd)
 
 
 def _emptied(file: Any, dir_fd: int | None = None) -> None:
@@ -132,21 +132,21 @@ def _emptied(file: Any, dir_fd: int | None = None) -> None:
     if simulation.connection >= 0 and not isinstance(file, int):
         path = absolute(file, dir_fd)
         if os.access(path, os.F_OK):
-            later(json.dumps(["emptied", encoded(os.path.realpath(path))]))
+            queue_call(json.dumps(["emptied", encoded(os.path.realpath(path))]))
 
 
 def _os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """See os.open."""
     if flags & os.O_TRUNC:
         _emptied(path, dir_fd)
-    number = posix.open(path, flags, mode, dir_fd=dir_fd)
+    fd = posix.open(path, flags, mode, dir_fd=dir_fd)
     if simulation.connection >= 0:
-        file_locks.opened(number)
+        file_locks.opened(fd)
         if flags & (file_times.WRITING | os.O_CREAT):
             file_times.writes(absolute(path, dir_fd))
         if flags & SYNCED_WRITES:
-            _remember(_synchronous, posix.fstat(number).st_ino)
-    return number
+            _remember(_synchronous, posix.fstat(fd).st_ino)
+    return fd
 
 
 def _link(src: Any, dst: Any, **named: Any) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 from typing import Any
 
-from .descriptors import OpenFile, add, close, error, number_of, open_files, refuse
+from .descriptors import FileDescription, add, close, error, fd_of, fd_table, refuse
 from .polling import POLLERR, POLLHUP, POLLIN, POLLOUT, POLLPRI, is_open, poll_once
 
 EPOLLET, EPOLLONESHOT = 1 << 31, 1 << 30
@@ -26,23 +26,23 @@ class Epoll:
         if flags not in (0, CONSTANTS["EPOLL_CLOEXEC"]):
             raise OSError(22, "Invalid argument")
         self._wanted: dict[int, int] = {}
-        self._number = add(OpenFile())
+        self._fd = add(FileDescription())
 
     def fileno(self) -> int:
         """See select.epoll."""
         self._check()
-        return self._number
+        return self._fd
 
     @property
     def closed(self) -> bool:
         """Whether it is closed."""
-        return self._number < 0
+        return self._fd < 0
 
     def close(self) -> None:
         """See select.epoll."""
-        if self._number >= 0:
-            close(self._number)
-            self._number = -1
+        if self._fd >= 0:
+            close(self._fd)
+            self._fd = -1
 
     def __enter__(self) -> Epoll:
         self._check()
@@ -52,36 +52,36 @@ class Epoll:
         self.close()
 
     def _check(self) -> None:
-        if self._number < 0:
+        if self._fd < 0:
             raise ValueError("I/O operation on closed epoll object")
 
     def register(self, fd: Any, eventmask: int = POLLIN | POLLPRI | POLLOUT) -> None:
         """See select.epoll. Raises FileExistsError."""
         self._check()
-        number = number_of(fd)
-        if number in self._wanted:
+        fileno = fd_of(fd)
+        if fileno in self._wanted:
             raise FileExistsError(17, "File exists")
-        if number not in open_files:
-            raise error(errno.EPERM if is_open(number) else errno.EBADF)
-        self._want(number, eventmask)
+        if fileno not in fd_table:
+            raise error(errno.EPERM if is_open(fileno) else errno.EBADF)
+        self._want(fileno, eventmask)
 
     def modify(self, fd: Any, eventmask: int) -> None:
         """See select.epoll. Raises FileNotFoundError."""
         self._check()
-        number = number_of(fd)
-        if number not in self._wanted:
+        fileno = fd_of(fd)
+        if fileno not in self._wanted:
             raise FileNotFoundError(2, "No such file or directory")
-        self._want(number, eventmask)
+        self._want(fileno, eventmask)
 
-    def _want(self, number: int, eventmask: int) -> None:
+    def _want(self, fd: int, eventmask: int) -> None:
         if eventmask & EPOLLET:
             refuse("an epoll object here tells what is ready, not what has changed (EPOLLET)")
-        self._wanted[number] = eventmask
+        self._wanted[fd] = eventmask
 
     def unregister(self, fd: Any) -> None:
         """See select.epoll. Raises FileNotFoundError."""
         self._check()
-        if self._wanted.pop(number_of(fd), None) is None:
+        if self._wanted.pop(fd_of(fd), None) is None:
             raise FileNotFoundError(2, "No such file or directory")
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
@@ -89,12 +89,12 @@ class Epoll:
         self._check()
         if maxevents != -1 and maxevents <= 0:
             raise ValueError(f"maxevents must be greater than 0, got {maxevents}")
-        for number in [number for number in self._wanted if not is_open(number)]:
-            del self._wanted[number]  # who closes a file need not unregister it (epoll(7))
+        for fd in [fd for fd in self._wanted if not is_open(fd)]:
+            del self._wanted[fd]  # who closes a file need not unregister it (epoll(7))
         found = poll_once(self._wanted, None if timeout is None or timeout < 0 else timeout)
         if maxevents > 0:
             found = found[:maxevents]
-        for number, _ in found:
-            if self._wanted[number] & EPOLLONESHOT:
-                self._wanted[number] = EPOLLONESHOT
+        for fd, _ in found:
+            if self._wanted[fd] & EPOLLONESHOT:
+                self._wanted[fd] = EPOLLONESHOT
         return found

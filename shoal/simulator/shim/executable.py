@@ -23,7 +23,7 @@ def run(execution: dict[str, Any], status: int, files: list[int]) -> NoReturn:
     child = posix.fork()
     if child == 0:
         posix.close(status)
-        _become(execution, files)
+        _exec(execution, files)
     for file in files:
         posix.close(file)
     while True:  # process 1 also buries those whose parents have ended
@@ -33,14 +33,14 @@ def run(execution: dict[str, Any], status: int, files: list[int]) -> NoReturn:
             posix._exit(0)
 
 
-def _become(execution: dict[str, Any], files: list[int]) -> NoReturn:
-    numbers, command = execution["numbers"], execution["command"]
-    free = max(*files, *numbers) + 1  # a file can have the number that another one is to get
-    for place, file in enumerate(files, free):
-        posix.dup2(file, place, False)
+def _exec(execution: dict[str, Any], files: list[int]) -> NoReturn:
+    target_fds, command = execution["numbers"], execution["command"]
+    free = max(*files, *target_fds) + 1  # a file can have the number that another one is to get
+    for spare_fd, file in enumerate(files, free):
+        posix.dup2(file, spare_fd, False)
         posix.close(file)
-    for place, number in enumerate(numbers, free):
-        posix.dup2(place, number)
+    for spare_fd, fd in enumerate(target_fds, free):
+        posix.dup2(spare_fd, fd)
     _signal.signal(_signal.SIGPIPE, _signal.SIG_DFL)  # Python ignores it
     _signal.signal(_signal.SIGXFSZ, _signal.SIG_IGN)  # after a handler, it would end the new program
     try:

@@ -13,9 +13,9 @@ import posix
 from collections.abc import Callable
 from typing import Any
 
-from .descriptors import error, number_of
+from .descriptors import error, fd_of
 from .simulation import Clock
-from .threads import POLL_S, look, wait_for
+from .threads import POLL_S, count_poll, wait_for
 
 WITHOUT_WAITING = {fcntl.F_SETLKW: fcntl.F_SETLK, 38: 37}
 """Commands of fcntl; the numbers are F_OFD_SETLKW and F_OFD_SETLK."""
@@ -28,7 +28,7 @@ _held: dict[int, tuple[tuple[int, int], int]] | None = None
 def _take(attempt: Callable[[], Any], *, waits: bool) -> Any:
     """Take a lock, and return the result of the attempt that succeeds. Raises OSError."""
     if not waits:
-        look()
+        count_poll()
         return attempt()
 
     def outcome() -> tuple[Any] | OSError | None:
@@ -45,43 +45,43 @@ def _take(attempt: Callable[[], Any], *, waits: bool) -> Any:
     return found[0]
 
 
-def _file_of(number: int) -> tuple[int, int] | None:
+def _file_of(fd: int) -> tuple[int, int] | None:
     try:
-        found = posix.fstat(number)
+        found = posix.fstat(fd)
     except OSError:
         return None
     return found.st_dev, found.st_ino
 
 
-def _attempt_flock(number: int, kind: int) -> None:
-    _flock(number, kind | fcntl.LOCK_NB)
-    if _held is None or (file := _file_of(number)) is None:
+def _attempt_flock(fd: int, kind: int) -> None:
+    _flock(fd, kind | fcntl.LOCK_NB)
+    if _held is None or (file := _file_of(fd)) is None:
         return
-    _held.pop(number, None)
+    _held.pop(fd, None)
     if kind == fcntl.LOCK_UN:
         return
     for other, (its_file, its_kind) in _held.items():
         if its_file == file == _file_of(other) and fcntl.LOCK_EX in (kind, its_kind):
             raise error(errno.EAGAIN)
-    _held[number] = file, kind
+    _held[fd] = file, kind
 
 
 def flock(fd: Any, operation: int, /) -> None:
     """See fcntl.flock."""
-    number, kind = number_of(fd), operation & ~fcntl.LOCK_NB
-    _take(lambda: _attempt_flock(number, kind), waits=kind == operation)
+    fileno, kind = fd_of(fd), operation & ~fcntl.LOCK_NB
+    _take(lambda: _attempt_flock(fileno, kind), waits=kind == operation)
 
 
 def lockf(fd: Any, cmd: int, /, *region: int) -> None:
     """See fcntl.lockf."""
-    number, command = number_of(fd), cmd if cmd == fcntl.LOCK_UN else cmd | fcntl.LOCK_NB
-    _take(lambda: _lockf(number, command, *region), waits=not cmd & fcntl.LOCK_NB)
+    fileno, command = fd_of(fd), cmd if cmd == fcntl.LOCK_UN else cmd | fcntl.LOCK_NB
+    _take(lambda: _lockf(fileno, command, *region), waits=not cmd & fcntl.LOCK_NB)
 
 
-def opened(number: int) -> None:
+def opened(fd: int) -> None:
     """A file has got this descriptor: the one that had it is closed, and has lost its lock."""
     if _held:
-        _held.pop(number, None)
+        _held.pop(fd, None)
 
 
 def install() -> None:
@@ -91,8 +91,8 @@ def install() -> None:
     def control(fd: Any, cmd: int, arg: Any = 0, /) -> Any:
         """See fcntl.fcntl."""
         if cmd in WITHOUT_WAITING:
-            number = number_of(fd)
-            return _take(lambda: real_control(number, WITHOUT_WAITING[cmd], arg), waits=True)
+            fileno = fd_of(fd)
+            return _take(lambda: real_control(fileno, WITHOUT_WAITING[cmd], arg), waits=True)
         return real_control(fd, cmd, arg)
 
     def os_lockf(fd: int, command: int, length: int, /) -> None:

@@ -14,9 +14,9 @@ from typing import Any
 from . import file_times, simulation
 from .arguments import c_int
 from .clock import NANOSECONDS
-from .descriptors import open_files
+from .descriptors import fd_table
 from .file_times import Watched, is_real
-from .threads import look
+from .threads import count_poll
 
 MACHINE_NS = 1_735_689_600 * NANOSECONDS
 """The time of the files that belong to this machine: 2025-01-01, a year before a simulation begins."""
@@ -45,9 +45,11 @@ def inode_number(device: int, inode: int) -> int:
 def _is_read_only(path: Any, how: dict[str, Any]) -> bool:
     if isinstance(path, int):
         return bool(posix.statvfs(path).f_flag & os.ST_RDONLY)
-    place = file_times.absolute(path, how.get("dir_fd"))
+    location = file_times.absolute(path, how.get("dir_fd"))
     try:
-        mount = posix.statvfs(place if how.get("follow_symlinks", True) else os.path.dirname(place) or "/")
+        mount = posix.statvfs(
+            location if how.get("follow_symlinks", True) else os.path.dirname(location) or "/"
+        )
     except OSError:  # dir_fd has no path
         return True
     return bool(mount.f_flag & os.ST_RDONLY)
@@ -76,9 +78,9 @@ def status(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True
     how: dict[str, Any] = {"dir_fd": dir_fd, "follow_symlinks": follow_symlinks}
     if simulation.connection < 0:
         return posix.stat(path, **how)
-    look()  # the program may wait for a file in a loop
-    if isinstance(path, int) and path in open_files:
-        return open_files[path].status()
+    count_poll()  # the program may wait for a file in a loop
+    if isinstance(path, int) and path in fd_table:
+        return fd_table[path].status()
     found = posix.stat(path, **how)
     times = _times(path, found, how)
     fields: dict[str, float] = {name: getattr(found, name) for name in ("st_blksize", "st_blocks", "st_rdev")}
@@ -92,23 +94,23 @@ def status(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True
     return os.stat_result((found.st_mode, inode, device, *found[3:7], *seconds), fields)
 
 
-def _of_link(path: Any, *, dir_fd: int | None = None) -> os.stat_result:
+def _lstat(path: Any, *, dir_fd: int | None = None) -> os.stat_result:
     """See os.lstat."""
     return status(path, dir_fd=dir_fd, follow_symlinks=False)
 
 
-def _of_open_file(fd: int) -> os.stat_result:
+def _fstat(fd: int) -> os.stat_result:
     """See os.fstat."""
     return status(c_int(fd))
 
 
 def _access(path: Any, mode: int, **named: Any) -> bool:
     """See os.access."""
-    look()
+    count_poll()
     return posix.access(path, mode, **named)
 
 
 def install() -> None:
     """Replace the functions of os."""
-    os.stat, os.lstat, os.fstat = status, _of_link, _of_open_file
+    os.stat, os.lstat, os.fstat = status, _lstat, _fstat
     os.access = _access

@@ -23,7 +23,7 @@ from typing import Any
 from . import simulation
 from .clock import NANOSECONDS, in_nanoseconds
 from .simulation import Clock
-from .threads import look
+from .threads import count_poll
 
 WRITING = os.O_WRONLY | os.O_RDWR
 WATCHED_MAX = 4096
@@ -67,10 +67,10 @@ def change_time(found: os.stat_result) -> int:
     return changed if modified == found.st_mtime_ns else found.st_mtime_ns
 
 
-def path_of(number: int) -> str:
+def path_of(fd: int) -> str:
     """Return the path of an open file; "" if it has lost it, or if there is no /proc."""
     try:
-        path = posix.readlink(f"/proc/self/fd/{number}")
+        path = posix.readlink(f"/proc/self/fd/{fd}")
     except OSError:
         return ""
     return path if path.startswith("/") and not path.endswith(" (deleted)") else ""
@@ -144,17 +144,17 @@ def _settle_names() -> None:
 def _open_for_writing() -> dict[str, None]:
     """Return the present paths of the files that are open for writing."""
     try:
-        numbers = posix.listdir("/proc/self/fd")
+        fds = posix.listdir("/proc/self/fd")
     except OSError:  # there is no /proc, or no free descriptor
         return dict.fromkeys(list(Watched.written)[-WATCHED_MAX // 16 :])
     # The names of the shim's own pipe and socket differ from run to run, and would move objects in memory.
-    own = [number for number in map(int, numbers) if number > 2 and number != simulation.connection]
-    return {path_of(number) or f"/proc/self/fd/{number}": None for number in own if _is_writable(number)}
+    own = [fd for fd in map(int, fds) if fd > 2 and fd != simulation.connection]
+    return {path_of(fd) or f"/proc/self/fd/{fd}": None for fd in own if _is_writable(fd)}
 
 
-def _is_writable(number: int) -> bool:
+def _is_writable(fd: int) -> bool:
     try:
-        return bool(_control(number, F_GETFL) & WRITING)
+        return bool(_control(fd, F_GETFL) & WRITING)
     except OSError:  # it was the descriptor of the listing
         return False
 
@@ -214,7 +214,7 @@ _EVENTS: dict[str, Callable[..., None]] = {
 def _audit(event: str, arguments: tuple[Any, ...]) -> None:
     if event in _EVENTS:
         if event != "open":  # special_files.py has counted that
-            look()  # the program may try to make a lock file in a loop
+            count_poll()  # the program may try to make a lock file in a loop
         if len(Watched.written) + len(Watched.touched) + len(Watched.relabelled) > WATCHED_MAX:
             settle()
         _EVENTS[event](*arguments)

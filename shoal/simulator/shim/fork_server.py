@@ -39,7 +39,7 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
     """
     link = real.socket(real.AF_UNIX, real.SOCK_SEQPACKET, 0, control)
     if has_jails:
-        with _refusal_sent(link):
+        with _error_reported(link):
             jail.unshare()  # before the imports, which take long
     threads.Threads.main.ident = 1  # not earlier: half imported modules hold locks by the old number
     replacing.install()
@@ -59,13 +59,13 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
     os.umask(0o022)  # as in Docker's containers, whatever the user's is
     template = jail.Template(f"{folder}/template", missing=dict.fromkeys(jail.PARTS, "no namespaces"))
     if has_jails:
-        with _refusal_sent(link):
-            template = jail.prepare(template.place, jail.interpreter_paths())
+        with _error_reported(link):
+            template = jail.prepare(template.directory, jail.interpreter_paths())
             jail.make_disk(f"{folder}/disk", DISK_BYTES_MAX, DISK_FILES_MAX, os.geteuid())
             _skip_small_inodes(f"{folder}/disk")
-    _greet(link, missing=dict(template.missing), hidden=[*template.paths, *template.links])
+    _send_handshake(link, missing=dict(template.missing), hidden=[*template.paths, *template.links])
     # Each program begins with the same memory, whatever has run before: so this process only forks.
-    while _ends_well(helper := os.fork()):
+    while _wait_for_helper(helper := os.fork()):
         if helper == 0:
             os._exit(_start_program(link, template, become))
     if os.getpid() != 1:  # with process 1 all others end, also one that hangs
@@ -84,24 +84,24 @@ def _skip_small_inodes(disk: str) -> None:
 
 
 @contextmanager
-def _refusal_sent(link: real.socket) -> Iterator[None]:
+def _error_reported(link: real.socket) -> Iterator[None]:
     """End this process after an OSError of the block, and send that to the simulation."""
     try:
         yield
     except OSError as error:
         refusal = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
-        _greet(link, refusal=refusal)
+        _send_handshake(link, refusal=refusal)
         os._exit(0)
 
 
-def _greet(link: real.socket, **fields: object) -> None:
+def _send_handshake(link: real.socket, **fields: object) -> None:
     try:
         link.send(json.dumps(fields).encode())
     except BrokenPipeError:
         os._exit(0)  # the simulation has ended meanwhile
 
 
-def _ends_well(helper: int) -> bool:
+def _wait_for_helper(helper: int) -> bool:
     """Wait until a child has ended, and bury those of programs meanwhile. True in the child itself."""
     if helper == 0:
         return True

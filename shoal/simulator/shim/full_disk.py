@@ -44,7 +44,7 @@ def change(full: bool) -> None:
     resource.setrlimit(resource.RLIMIT_FSIZE, (0 if full else most, most))
 
 
-def _with_true_error(write: Callable[..., Any]) -> Callable[..., Any]:
+def _with_enospc(write: Callable[..., Any]) -> Callable[..., Any]:
     def checked(*arguments: Any) -> Any:
         try:
             return write(*arguments)
@@ -60,7 +60,7 @@ def _with_true_error(write: Callable[..., Any]) -> Callable[..., Any]:
 class Unbuffered(io.FileIO):
     """See io.FileIO."""
 
-    write = _with_true_error(io.FileIO.write)
+    write = _with_enospc(io.FileIO.write)
 
 
 def _writer(raw: io.FileIO) -> Callable[[Any], Any]:
@@ -93,4 +93,4 @@ def install() -> None:
 
     builtins.open = io.open = open_file
     for name in ("write", "writev", "pwrite", "pwritev", "ftruncate", "posix_fallocate"):
-        setattr(os, name, _with_true_error(getattr(os, name)))
+        setattr(os, name, _with_enospc(getattr(os, name)))

@@ -43,7 +43,7 @@ def become(description: dict[str, Any], connection: int) -> None:
     processes.begin()
     Clock.now, Clock.wall = description["now"], description["wall"]
     names.Host.name = description["hostname"]
-    Threads.chance.seed(randomness.begin(description["seed"]))
+    Threads.rng.seed(randomness.begin(description["seed"]))
     os.environ.clear()
     os.environ.update(description["environment"])
     time.tzset()  # the fork server has the machine's time zone

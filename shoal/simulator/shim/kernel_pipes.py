@@ -10,27 +10,27 @@ import sys
 from typing import Any
 
 from .clock import sleep
-from .descriptors import CLOSED, OpenFile, add, refuse
+from .descriptors import CLOSED, FileDescription, add, refuse
 from .simulation import READABLE, WRITABLE
-from .threads import POLL_S, Threads, look
+from .threads import POLL_S, Threads, count_poll
 
 _real_poll = select.poll
 
 
-class KernelPipe(OpenFile):
+class KernelPipe(FileDescription):
     """A descriptor of the kernel that does not block."""
 
-    def __init__(self, number: int, *, is_blocking: bool) -> None:
+    def __init__(self, fd: int, *, is_blocking: bool) -> None:
         super().__init__()
         self.is_blocking = is_blocking
-        self._number = number
+        self._fd = fd
         self._poll = _real_poll()
-        self._poll.register(number, select.POLLIN | select.POLLOUT)
+        self._poll.register(fd, select.POLLIN | select.POLLOUT)
 
     @property
     def ready(self) -> int:
-        """See OpenFile."""
-        if self._number < 0:
+        """See FileDescription."""
+        if self._fd < 0:
             return CLOSED
         events = sum(events for _, events in self._poll.poll(0))
         is_readable = events & (select.POLLIN | select.POLLHUP)
@@ -38,22 +38,22 @@ class KernelPipe(OpenFile):
         return (READABLE if is_readable else 0) | (WRITABLE if is_writable else 0)
 
     def wait(self, bits: int, timeout: float | None) -> None:
-        """See OpenFile. Without a timeout, the kernel decides: a pipe without a writer reads as empty."""
-        look() if timeout == 0.0 else super().wait(bits, timeout)
+        """See FileDescription. With timeout 0, the kernel decides: a pipe without a writer is at EOF."""
+        count_poll() if timeout == 0.0 else super().wait(bits, timeout)
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See OpenFile."""
-        return posix.read(self._number, count)
+        """See FileDescription."""
+        return posix.read(self._fd, count)
 
     def write(self, data: bytes) -> int:
-        """See OpenFile."""
-        return posix.write(self._number, data)
+        """See FileDescription."""
+        return posix.write(self._fd, data)
 
     def end(self) -> None:
-        """See OpenFile."""
+        """See FileDescription."""
         Threads.polled.discard(self)
-        posix.close(self._number)
-        self._number = -1
+        posix.close(self._fd)
+        self._fd = -1
 
 
 def open_named(path: Any, flags: int, dir_fd: int | None) -> int:
@@ -61,21 +61,21 @@ def open_named(path: Any, flags: int, dir_fd: int | None) -> int:
     is_blocking = not flags & os.O_NONBLOCK
     while True:
         try:
-            number = posix.open(path, flags | os.O_NONBLOCK, dir_fd=dir_fd)
+            fd = posix.open(path, flags | os.O_NONBLOCK, dir_fd=dir_fd)
             break
         except OSError as error:
             if error.errno != errno.ENXIO or not is_blocking:
                 raise
         sleep(POLL_S)
-    pipe = KernelPipe(number, is_blocking=is_blocking)
+    pipe = KernelPipe(fd, is_blocking=is_blocking)
     Threads.polled.add(pipe)
     return add(pipe)
 
 
 def _eventfd(initval: int, flags: int = os.O_CLOEXEC) -> int:
     """See os.eventfd."""
-    number = posix.eventfd(initval, flags | os.O_NONBLOCK)
-    return add(KernelPipe(number, is_blocking=not flags & os.O_NONBLOCK))
+    fd = posix.eventfd(initval, flags | os.O_NONBLOCK)
+    return add(KernelPipe(fd, is_blocking=not flags & os.O_NONBLOCK))
 
 
 def _eventfd_write(fd: int, value: int) -> None:

@@ -9,9 +9,9 @@ import _thread
 from typing import Any
 
 from .simulation import Clock
-from .threads import Thread, Threads, look_at_threads, wait_for
+from .threads import Thread, Threads, count_thread_poll, wait_for
 
-INTERRUPTIONS = 0.05
+PREEMPT_PROBABILITY = 0.05
 """How often a thread that takes a free lock lets others run first."""
 
 
@@ -40,13 +40,13 @@ class Lock:
                 raise ValueError("timeout value must be a non-negative number")
             if timeout > _thread.TIMEOUT_MAX:
                 raise OverflowError("timeout value is too large")
-        look_at_threads()
+        count_thread_poll()
         if self._is_held:
             if not blocking:
                 return False
             if not wait_for(None if timeout < 0 else Clock.now + timeout, self._is_free):
                 return False
-        elif Threads.waiting and blocking and Threads.chance.random() < INTERRUPTIONS:
+        elif Threads.waiting and blocking and Threads.rng.random() < PREEMPT_PROBABILITY:
             wait_for(None, self._is_free)
         self._is_held = True
         return True
@@ -59,7 +59,7 @@ class Lock:
 
     def locked(self) -> bool:
         """See threading.Lock."""
-        look_at_threads()
+        count_thread_poll()
         return self._is_held
 
     def __enter__(self) -> bool:
@@ -144,7 +144,7 @@ def _set_sentinel() -> Lock:
 
 def _polled(method: Any) -> Any:
     def ask(self: Any) -> Any:
-        look_at_threads()
+        count_thread_poll()
         return method(self)
 
     return ask

@@ -7,17 +7,17 @@ import json
 from typing import Any
 
 from . import simulation
-from .simulation import READABLE, Channel
+from .simulation import READABLE, ChannelState
 from .threads import wait_for
 
 INET = int(real.AF_INET)
 NAME_MAX = 255
 _KINDS = ((int(real.SOCK_STREAM), 6), (int(real.SOCK_DGRAM), 17))
-_SENTENCES = {
+_GAI_MESSAGES = {
     int(real.EAI_NONAME): "Name or service not known",
     int(real.EAI_AGAIN): "Temporary failure in name resolution",
 }
-_questions = 0
+_queries = 0
 
 
 def is_address(host: str) -> bool:
@@ -31,14 +31,14 @@ def is_address(host: str) -> bool:
 
 def _ask(what: str, about: str) -> Any:
     """Ask the container's name server, and wait for the answer: the number of an error if there is none."""
-    global _questions
-    _questions += 1
-    question = Channel(-_questions)
-    simulation.later(json.dumps([what, question.number, about]))
-    wait_for(None, lambda: question.ready & READABLE)
-    del simulation.channels[question.number]
-    simulation.later(f'["close",{question.number},false]')
-    return question.data
+    global _queries
+    _queries += 1
+    query = ChannelState(-_queries)
+    simulation.queue_call(json.dumps([what, query.number, about]))
+    wait_for(None, lambda: query.ready & READABLE)
+    del simulation.channels[query.number]
+    simulation.queue_call(f'["close",{query.number},false]')
+    return query.data
 
 
 def resolve(host: str) -> list[str]:
@@ -46,7 +46,7 @@ def resolve(host: str) -> list[str]:
     is_name = len(host) <= NAME_MAX and host.isprintable()
     found: list[str] | int = _ask("resolve", host) if is_name else int(real.EAI_NONAME)
     if isinstance(found, int):
-        raise real.gaierror(found, _SENTENCES.get(found, "Non-recoverable failure in name resolution"))
+        raise real.gaierror(found, _GAI_MESSAGES.get(found, "Non-recoverable failure in name resolution"))
     return found
 
 
@@ -104,12 +104,12 @@ def getaddrinfo(
         raise real.gaierror(real.EAI_ADDRFAMILY, "Address family for hostname not supported")
     if not host:
         if port is None:
-            raise real.gaierror(real.EAI_NONAME, _SENTENCES[int(real.EAI_NONAME)])
+            raise real.gaierror(real.EAI_NONAME, _GAI_MESSAGES[int(real.EAI_NONAME)])
         found = ["0.0.0.0" if flags & real.AI_PASSIVE else "127.0.0.1"]
     elif is_address(host):
         found = [host]
     elif flags & real.AI_NUMERICHOST:
-        raise real.gaierror(real.EAI_NONAME, _SENTENCES[int(real.EAI_NONAME)])
+        raise real.gaierror(real.EAI_NONAME, _GAI_MESSAGES[int(real.EAI_NONAME)])
     else:
         found = resolve(host)
     kinds = [(kind, protocol) for kind, protocol in _KINDS if type in (0, kind) and proto in (0, protocol)]
@@ -146,7 +146,7 @@ def getnameinfo(address: Any, flags: int) -> tuple[str, str]:
     """See socket.getnameinfo."""
     host, port = address[:2]
     if not is_address(host):
-        raise real.gaierror(real.EAI_NONAME, _SENTENCES[int(real.EAI_NONAME)])
+        raise real.gaierror(real.EAI_NONAME, _GAI_MESSAGES[int(real.EAI_NONAME)])
     service = str(port)
     if not flags & real.NI_NUMERICSERV:
         try:
@@ -159,5 +159,5 @@ def getnameinfo(address: Any, flags: int) -> tuple[str, str]:
         return gethostbyaddr(host)[0], service
     except real.herror:
         if flags & real.NI_NAMEREQD:
-            raise real.gaierror(real.EAI_NONAME, _SENTENCES[int(real.EAI_NONAME)]) from None
+            raise real.gaierror(real.EAI_NONAME, _GAI_MESSAGES[int(real.EAI_NONAME)]) from None
         return host, service

@@ -8,15 +8,15 @@ from __future__ import annotations
 import _socket as real
 
 from . import simulation
-from .descriptors import CLOSED, OpenFile, add
-from .simulation import DATA_BYTES_MAX, ENDED, FINISHED, READABLE, WRITABLE, Channel, encoded, later
+from .descriptors import CLOSED, FileDescription, add
+from .simulation import DATA_BYTES_MAX, ENDED, FINISHED, READABLE, WRITABLE, ChannelState, encoded, queue_call
 
 STREAM, DATAGRAM = int(real.SOCK_STREAM), int(real.SOCK_DGRAM)
 DATAGRAM_BYTES_MAX = 1200
 """Longer ones are sent with a question, because they can fail (EMSGSIZE)."""
 
 
-class NetworkSocket(OpenFile):
+class NetworkSocket(FileDescription):
     """A socket that the simulation keeps. Its channel has the number of its first descriptor."""
 
     family = int(real.AF_INET)
@@ -25,7 +25,7 @@ class NetworkSocket(OpenFile):
     def __init__(self, kind: int) -> None:
         super().__init__()
         self.kind = kind
-        self.channel = Channel(add(self), 0 if kind == STREAM else WRITABLE)
+        self.channel = ChannelState(add(self), 0 if kind == STREAM else WRITABLE)
         self.is_closed = False
         self.aborts = False
         self.known: set[tuple[str, int]] = set()
@@ -35,15 +35,15 @@ class NetworkSocket(OpenFile):
 
     def open(self) -> None:
         """Tell the simulation."""
-        later(f'["socket",{self.channel.number},{self.kind}]')
+        queue_call(f'["socket",{self.channel.number},{self.kind}]')
 
     @property
     def ready(self) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         return self.channel.ready
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See OpenFile. Raises also the OSError with which the connection has failed."""
+        """See FileDescription. Raises also the OSError with which the connection has failed."""
         if self.kind == DATAGRAM:
             return self.read_from(count, flags)[0]
         channel = self.channel
@@ -77,7 +77,7 @@ class NetworkSocket(OpenFile):
         return data[:count], (host, port)
 
     def write(self, data: bytes) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         channel = self.channel
         if self.kind == STREAM:
             data = data[:DATA_BYTES_MAX]
@@ -85,7 +85,7 @@ class NetworkSocket(OpenFile):
                 channel.room -= len(data)
                 if not channel.room:
                     channel.ready &= ~WRITABLE
-                later(f'["send",{channel.number},"{encoded(data)}"]', len(data))
+                queue_call(f'["send",{channel.number},"{encoded(data)}"]', len(data))
                 return len(data)
         taken: int = simulation.ask("send", channel.number, encoded(data))
         return taken
@@ -94,17 +94,17 @@ class NetworkSocket(OpenFile):
         """Send a datagram. An error is told at once for the first to each address."""
         number = self.channel.number
         if to in self.known and len(data) <= DATAGRAM_BYTES_MAX:
-            later(f'["send_to",{number},"{encoded(data)}","{to[0]}",{to[1]}]', len(data))
+            queue_call(f'["send_to",{number},"{encoded(data)}","{to[0]}",{to[1]}]', len(data))
         else:
             simulation.ask("send_to", number, encoded(data), *to)
             self.known.add(to)
         return len(data)
 
     def end(self) -> None:
-        """See OpenFile."""
+        """See FileDescription."""
         channel = self.channel
         del simulation.channels[channel.number]
         aborts = self.aborts or (self.kind == STREAM and channel.data is not None)
-        later(f'["close",{channel.number},{"true" if aborts else "false"}]')
+        queue_call(f'["close",{channel.number},{"true" if aborts else "false"}]')
         self.is_closed = True
         channel.ready = CLOSED

@@ -1,4 +1,4 @@
-"""Replaces select and poll. They wait for the open files of open_files.py."""
+"""Replaces select and poll. They wait for the file descriptors of descriptors.py."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from typing import Any, TypeVar
 
 from .arguments import c_int
 from .clock import sleep
-from .descriptors import CLOSED, error, number_of, open_files
+from .descriptors import CLOSED, error, fd_of, fd_table
 from .simulation import ENDED, READABLE, WRITABLE, Clock
-from .threads import LOOKS_MAX, Threads, look, wait_for
+from .threads import BUSY_POLLS_MAX, Threads, count_poll, wait_for
 
 Found = TypeVar("Found")
 POLLIN, POLLPRI, POLLOUT, POLLERR, POLLHUP, POLLNVAL = 1, 2, 4, 8, 16, 32
@@ -21,16 +21,16 @@ POLLIN, POLLPRI, POLLOUT, POLLERR, POLLHUP, POLLNVAL = 1, 2, 4, 8, 16, 32
 
 def ready(wanted: Iterable[tuple[int, int]], timeout: float | None) -> list[tuple[int, int]]:
     """Return those of (descriptor, bits) that are ready, after at most ``timeout`` seconds."""
-    files = [(number, bits, open_files.get(number)) for number, bits in wanted]
+    files = [(fd, bits, fd_table.get(fd)) for fd, bits in wanted]
 
     def find() -> list[tuple[int, int]]:
         found = []
-        for number, bits, file in files:
+        for fd, bits, file in files:
             state = CLOSED if file is None else file.ready  # a real file is always ready
             if state & ENDED:
                 state |= WRITABLE
             if state & bits:
-                found.append((number, state & bits))
+                found.append((fd, state & bits))
         return found
 
     return find_within(find, timeout)
@@ -39,17 +39,17 @@ def ready(wanted: Iterable[tuple[int, int]], timeout: float | None) -> list[tupl
 def find_within(find: Callable[[], list[Found]], timeout: float | None) -> list[Found]:
     """Return what ``find`` finds, after at most ``timeout`` seconds."""
     if timeout is not None and timeout <= 0:
-        look()
+        count_poll()
         if not Threads.waiting:
             return find()
         timeout = 0.0  # who does not wait lets the other threads run
     return wait_for(None if timeout is None else Clock.now + timeout, find) or []
 
 
-def is_open(number: int) -> bool:
+def is_open(fd: int) -> bool:
     """Whether a descriptor belongs to a file, of the simulation or of the machine."""
     try:
-        return number in open_files or posix.fstat(number) is not None
+        return fd in fd_table or posix.fstat(fd) is not None
     except OSError:
         return False
 
@@ -62,35 +62,35 @@ def select(
         raise TypeError("timeout must be a number or None")
     if timeout is not None and timeout < 0:
         raise ValueError("timeout must be non-negative")
-    reading, writing, _ = ([(number_of(each), each) for each in files] for files in (rlist, wlist, xlist))
-    wanted = [(number, READABLE) for number, _ in reading] + [(number, WRITABLE) for number, _ in writing]
-    if not all(is_open(number) for number, _ in wanted):
+    reading, writing, _ = ([(fd_of(each), each) for each in files] for files in (rlist, wlist, xlist))
+    wanted = [(fd, READABLE) for fd, _ in reading] + [(fd, WRITABLE) for fd, _ in writing]
+    if not all(is_open(fd) for fd, _ in wanted):
         raise error(errno.EBADF)
     if not wanted and timeout is not None:
         sleep(timeout)
         return [], [], []
     found = set(ready(wanted, timeout))
     if not found and timeout == 0:
-        look(LOOKS_MAX)  # some programs do nothing else, in a circle: each time takes a moment
+        count_poll(BUSY_POLLS_MAX)  # some programs do nothing else, in a circle: each time takes a moment
     return (
-        [each for number, each in reading if (number, READABLE) in found],
-        [each for number, each in writing if (number, WRITABLE) in found],
+        [each for fd, each in reading if (fd, READABLE) in found],
+        [each for fd, each in writing if (fd, WRITABLE) in found],
         [],
     )
 
 
 def poll_once(masks: Mapping[int, int], timeout: float | None) -> list[tuple[int, int]]:
     """Wait for descriptors by the masks of poll(2), up to ``timeout`` seconds."""
-    closed = [(number, POLLNVAL) for number in masks if not is_open(number)]
+    closed = [(fd, POLLNVAL) for fd in masks if not is_open(fd)]
     if closed:
         return closed
     wanted = [
-        (number, (READABLE if mask & (POLLIN | POLLPRI) else 0) | (WRITABLE if mask & POLLOUT else 0))
-        for number, mask in masks.items()
+        (fd, (READABLE if mask & (POLLIN | POLLPRI) else 0) | (WRITABLE if mask & POLLOUT else 0))
+        for fd, mask in masks.items()
     ]
     return [
-        (number, (POLLIN if bits & READABLE else 0) | (POLLOUT if bits & WRITABLE else 0))
-        for number, bits in ready(wanted, timeout)
+        (fd, (POLLIN if bits & READABLE else 0) | (POLLOUT if bits & WRITABLE else 0))
+        for fd, bits in ready(wanted, timeout)
     ]
 
 
@@ -103,18 +103,18 @@ class Poll:
 
     def register(self, fd: Any, eventmask: int = POLLIN | POLLPRI | POLLOUT) -> None:
         """See select.poll."""
-        self._wanted[number_of(fd)] = _mask(eventmask)
+        self._wanted[fd_of(fd)] = _mask(eventmask)
 
     def modify(self, fd: Any, eventmask: int) -> None:
         """See select.poll."""
-        number = number_of(fd)
-        if number not in self._wanted:
+        fileno = fd_of(fd)
+        if fileno not in self._wanted:
             raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
-        self._wanted[number] = _mask(eventmask)
+        self._wanted[fileno] = _mask(eventmask)
 
     def unregister(self, fd: Any) -> None:
         """See select.poll."""
-        del self._wanted[number_of(fd)]
+        del self._wanted[fd_of(fd)]
 
     def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
         """See select.poll. The timeout is in milliseconds."""
@@ -131,9 +131,9 @@ class Poll:
 
 def _mask(events: Any) -> int:
     """Return an unsigned short of C. Raises ValueError, OverflowError."""
-    number = c_int(events)
-    if number < 0:
+    mask = c_int(events)
+    if mask < 0:
         raise ValueError("value must be positive")
-    if number > 0xFFFF:
+    if mask > 0xFFFF:
         raise OverflowError("Python int too large for C unsigned short")
-    return number
+    return mask

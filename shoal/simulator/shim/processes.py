@@ -10,7 +10,7 @@ from . import simulation
 from .descriptors import refuse
 
 ABORTED_CODE = 134
-STARTERS = ("fork", "forkpty", "posix_spawn", "posix_spawnp", "system", "execv", "execve")
+SPAWN_FUNCTIONS = ("fork", "forkpty", "posix_spawn", "posix_spawnp", "system", "execv", "execve")
 
 
 def _refuse_to_start(*_: Any, **__: Any) -> None:
@@ -36,7 +36,7 @@ def install() -> None:
 
 def begin() -> None:
     """This process is a program now: it starts no others."""
-    for name in STARTERS:
+    for name in SPAWN_FUNCTIONS:
         setattr(os, name, _refuse_to_start)
     os._exit = _exit  # type: ignore[assignment]
     os.abort = lambda: _exit(ABORTED_CODE)  # type: ignore[assignment,return-value]

@@ -8,8 +8,8 @@ import posix
 import sys
 from typing import Any
 
-_chance = _random.Random(0)
-_of_libraries = _random.Random(0)
+_rng = _random.Random(0)
+_library_rng = _random.Random(0)
 """How much OpenSSL and SQLite draw depends on their versions. That does not move the program's numbers."""
 
 
@@ -17,12 +17,12 @@ def urandom(size: int) -> bytes:
     """See os.urandom."""
     if size < 0:
         raise ValueError("negative argument not allowed")
-    return _chance.getrandbits(8 * size).to_bytes(size, "big") if size else b""
+    return _rng.getrandbits(8 * size).to_bytes(size, "big") if size else b""
 
 
 def for_libraries(size: int) -> bytes:
     """Return random bytes for a library in C."""
-    return _of_libraries.getrandbits(8 * size).to_bytes(size, "big")
+    return _library_rng.getrandbits(8 * size).to_bytes(size, "big")
 
 
 class Random(_random.Random):
@@ -35,7 +35,7 @@ class Random(_random.Random):
 
     def seed(self, n: Any = None, /) -> None:
         """See random.seed."""
-        super().seed(_chance.getrandbits(256) if n is None else n)
+        super().seed(_rng.getrandbits(256) if n is None else n)
 
 
 def install() -> None:
@@ -51,7 +51,7 @@ def begin(seed: str) -> int:
     """Begin with the seed of this run of the program. Return a number for the choices between threads."""
     import random
 
-    _chance.seed(int.from_bytes(seed.encode(), "big"))
-    _of_libraries.seed(int.from_bytes(f"{seed}/libraries".encode(), "big"))
-    random.seed(_chance.getrandbits(256))
-    return _chance.getrandbits(64)
+    _rng.seed(int.from_bytes(seed.encode(), "big"))
+    _library_rng.seed(int.from_bytes(f"{seed}/libraries".encode(), "big"))
+    random.seed(_rng.getrandbits(256))
+    return _rng.getrandbits(64)

@@ -51,14 +51,14 @@ from . import (  # noqa: E402
 INTERFACES = ("lo", "eth0")
 
 
-def _number_of_interface(name: str) -> int:
+def _if_nametoindex(name: str) -> int:
     """See socket.if_nametoindex."""
     if name not in INTERFACES:
         raise OSError(errno.ENODEV, "no interface with this name")
     return INTERFACES.index(name) + 1
 
 
-def _name_of_interface(number: int) -> str:
+def _if_indextoname(number: int) -> str:
     """See socket.if_indextoname."""
     if not 1 <= number <= len(INTERFACES):
         raise OSError(errno.ENXIO, os.strerror(errno.ENXIO))
@@ -97,8 +97,8 @@ def _socket_module() -> types.ModuleType:
         "close": os.close,
         "dup": os.dup,
         "if_nameindex": lambda: list(enumerate(INTERFACES, 1)),
-        "if_nametoindex": _number_of_interface,
-        "if_indextoname": _name_of_interface,
+        "if_nametoindex": _if_nametoindex,
+        "if_indextoname": _if_indextoname,
     }
     for name, value in replaced.items():
         setattr(made, name, value)
@@ -130,7 +130,7 @@ def _static(module: types.ModuleType) -> None:
             setattr(module, name, static(value))
 
 
-def _keep_support() -> None:
+def _update_supports() -> None:
     """Tell that the new functions of os take what the old ones took: shutil asks for that."""
     for functions in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
         functions.update([getattr(os, function.__name__) for function in functions])
@@ -159,7 +159,7 @@ def install() -> None:
     randomness.install()
     for module in (sys.modules["_socket"], sys.modules["select"], _thread, time, os):
         _static(module)
-    _keep_support()
+    _update_supports()
     locks.install_polls()
     from . import selector
 

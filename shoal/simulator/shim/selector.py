@@ -5,7 +5,7 @@ from __future__ import annotations
 import selectors
 from typing import Any
 
-from .descriptors import OpenFile, open_files
+from .descriptors import FileDescription, fd_table
 from .polling import find_within
 from .simulation import ENDED, READABLE, WRITABLE
 
@@ -18,12 +18,12 @@ class Selector(selectors._BaseSelectorImpl):
 
     def __init__(self) -> None:
         super().__init__()
-        self._watched: dict[int, tuple[selectors.SelectorKey, OpenFile | None]] = {}
+        self._watched: dict[int, tuple[selectors.SelectorKey, FileDescription | None]] = {}
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
         """See selectors.BaseSelector."""
         key = super().register(fileobj, events, data)
-        self._watched[key.fd] = key, open_files.get(key.fd)
+        self._watched[key.fd] = key, fd_table.get(key.fd)
         return key
 
     def unregister(self, fileobj: Any) -> selectors.SelectorKey:
@@ -35,7 +35,7 @@ class Selector(selectors._BaseSelectorImpl):
     def modify(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
         """See selectors.BaseSelector."""
         key = super().modify(fileobj, events, data)
-        self._watched[key.fd] = key, open_files.get(key.fd)
+        self._watched[key.fd] = key, fd_table.get(key.fd)
         return key
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:

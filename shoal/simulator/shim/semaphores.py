@@ -10,7 +10,7 @@ from typing import Any
 from .after_import import after_import
 from .descriptors import refuse
 from .simulation import Clock
-from .threads import Thread, Threads, look_at_threads, wait_for
+from .threads import Thread, Threads, count_thread_poll, wait_for
 
 RECURSIVE_MUTEX = 0
 
@@ -31,7 +31,7 @@ class SemLock:
 
     def acquire(self, block: bool = True, timeout: float | None = None) -> bool:
         """See multiprocessing.Lock."""
-        look_at_threads()
+        count_thread_poll()
         if self.kind == RECURSIVE_MUTEX and self._is_mine():
             self._taken += 1
             return True
@@ -69,7 +69,7 @@ class SemLock:
         return self._taken > 0 and self._owner is Threads.current
 
     def _get_value(self) -> int:
-        look_at_threads()
+        count_thread_poll()
         return self._value
 
     def _is_zero(self) -> bool:

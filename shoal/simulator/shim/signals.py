@@ -14,45 +14,45 @@ from collections.abc import Callable
 from typing import Any
 
 from . import signal_sets, simulation
-from .descriptors import error, open_files, refuse
-from .simulation import Clock, later
+from .descriptors import error, fd_table, refuse
+from .simulation import Clock, queue_call
 from .threads import Threads, wait_for
 
 Handler = Any
 IGNORED_BY_DEFAULT = (17, 18, 23, 28)
 """CHLD, CONT, URG, WINCH."""
 _handlers: dict[int, Handler] = {}
-_wakeup_number = -1
+_wakeup_fd = -1
 _handled = 0
 """How many signals have been handled."""
 _interval_s = 0.0
 
 
-def _handler_of(number: int) -> Handler:
-    return _handlers.get(int(number), signal.SIG_DFL)
+def _handler_of(signum: int) -> Handler:
+    return _handlers.get(int(signum), signal.SIG_DFL)
 
 
 def set_handler(signalnum: int, handler: Handler) -> Handler:
     """See signal.signal."""
-    number = int(signalnum)
-    if not 1 <= number < signal.NSIG:
+    signum = int(signalnum)
+    if not 1 <= signum < signal.NSIG:
         raise ValueError("signal number out of range")
     if Threads.current is not Threads.main:
         raise ValueError("signal only works in main thread of the main interpreter")
     if not callable(handler) and handler not in (signal.SIG_DFL, signal.SIG_IGN):
         raise TypeError("signal handler must be signal.SIG_IGN, signal.SIG_DFL, or a callable object")
-    if number in (signal.SIGKILL, signal.SIGSTOP):
+    if signum in (signal.SIGKILL, signal.SIGSTOP):
         raise error(errno.EINVAL)
-    before, _handlers[number] = _handler_of(number), handler
+    before, _handlers[signum] = _handler_of(signum), handler
     if simulation.connection >= 0:
-        later(f'["handles",{number},{"false" if handler == signal.SIG_DFL else "true"}]')
+        queue_call(f'["handles",{signum},{"false" if handler == signal.SIG_DFL else "true"}]')
     return before
 
 
 def set_wakeup_fd(fd: int, *, warn_on_full_buffer: bool = True) -> int:
     """See signal.set_wakeup_fd."""
-    global _wakeup_number
-    before, _wakeup_number = _wakeup_number, fd
+    global _wakeup_fd
+    before, _wakeup_fd = _wakeup_fd, fd
     return before
 
 
@@ -60,25 +60,25 @@ def handle() -> None:
     """Call the handlers of all signals that have come. They may raise."""
     global _handled
     while simulation.signals:
-        number = simulation.signals.pop(0)
-        if number == signal.SIGALRM and _interval_s:
+        signum = simulation.signals.pop(0)
+        if signum == signal.SIGALRM and _interval_s:
             Clock.alarm = Clock.now + _interval_s
-        if number in signal_sets.blocked:
-            signal_sets.pending.append(number)
+        if signum in signal_sets.blocked:
+            signal_sets.pending.append(signum)
             continue
         _handled += 1
-        if (file := open_files.get(_wakeup_number)) is not None:
-            file.write(bytes([number]))
-        handler = _handler_of(number)
+        if (file := fd_table.get(_wakeup_fd)) is not None:
+            file.write(bytes([signum]))
+        handler = _handler_of(signum)
         if callable(handler):
-            handler(number, sys._getframe(1))
-        elif handler == signal.SIG_DFL and number not in IGNORED_BY_DEFAULT:
-            _end(number)
+            handler(signum, sys._getframe(1))
+        elif handler == signal.SIG_DFL and signum not in IGNORED_BY_DEFAULT:
+            _end(signum)
 
 
-def _end(number: int) -> None:
+def _end(signum: int) -> None:
     """End the program as a signal does: at once."""
-    simulation.end(128 + number)
+    simulation.end(128 + signum)
 
 
 def raise_signal(signum: int) -> None:
@@ -97,13 +97,13 @@ def interrupt_main(signum: int = signal.SIGINT) -> None:
         raise_signal(signum)
 
 
-def kill(pid: int, number: int) -> None:
+def kill(pid: int, signum: int) -> None:
     """See os.kill. The program is process 1 of its container, and the only one that it can reach."""
     if pid not in (0, 1, -1):
         raise error(errno.ESRCH)
-    if number in (signal.SIGKILL, signal.SIGSTOP):
-        _end(number)
-    raise_signal(number)
+    if signum in (signal.SIGKILL, signal.SIGSTOP):
+        _end(signum)
+    raise_signal(signum)
 
 
 def setitimer(which: int, seconds: float, interval: float = 0.0) -> tuple[float, float]:
@@ -161,4 +161,4 @@ def install() -> None:
 
 def begin() -> None:
     """Tell the simulation which signals the program handles from its start: Python handles INT."""
-    later(f'["handles",{int(signal.SIGINT)},true]')
+    queue_call(f'["handles",{int(signal.SIGINT)},true]')

@@ -30,7 +30,7 @@ PENDING_BYTES_MAX = 60_000
 KILLED_CODE = 137
 
 
-class Channel:
+class ChannelState:
     """What the program knows of something that the simulation keeps: a socket, its input, a question."""
 
     __slots__ = ("data", "has_more", "number", "ready", "room")
@@ -52,7 +52,7 @@ class Channel:
         """The program has read all that has come: more can follow."""
         self.data = None
         self.ready = self.ready & ~READABLE | self.has_more
-        later(f'["taken",{self.number}]')
+        queue_call(f'["taken",{self.number}]')
 
 
 class Clock:
@@ -68,7 +68,7 @@ class Clock:
 
 connection = -1
 """The descriptor of the socket to the simulation; below 0 while no program runs."""
-channels: dict[int, Channel] = {}
+channels: dict[int, ChannelState] = {}
 signals: list[int] = []
 """Signals that have come, and are not handled yet."""
 settle: Callable[[], bool] = lambda: False  # noqa: E731 - durability.py replaces it
@@ -85,7 +85,7 @@ def encoded(data: bytes) -> str:
     return binascii.b2a_base64(data, newline=False).decode()
 
 
-def later(call: str, size: int = 0) -> None:
+def queue_call(call: str, size: int = 0) -> None:
     """Add a call, as JSON, that needs no answer. ``size`` is that of its data, in bytes."""
     global _pending_bytes
     _pending.append(call)
@@ -114,7 +114,7 @@ def end(code: int) -> None:
 
 def _exchange(call: str) -> Any:
     global _pending_bytes
-    collects = gc.isenabled()
+    gc_was_enabled = gc.isenabled()
     gc.disable()  # it can close sockets, and that would be a call within this one
     if full_disk.is_full and (refused := full_disk.take_refused()):
         _pending.append(f'["writes_refused",{refused}]')
@@ -125,8 +125,8 @@ def _exchange(call: str) -> Any:
     size = _read_into(connection, [_answer])
     if not size:
         _exit(KILLED_CODE)
-    error, result, Clock.now, Clock.wall, news, arrived, is_disk_full = marshal.loads(_view[:size])
-    for number, ready, room, data in news:
+    error, result, Clock.now, Clock.wall, events, arrived, is_disk_full = marshal.loads(_view[:size])
+    for number, ready, room, data in events:
         channel = channels.get(number)
         if channel is None:
             continue
@@ -139,7 +139,7 @@ def _exchange(call: str) -> Any:
         signals.extend(arrived)
     if is_disk_full is not full_disk.is_full:
         full_disk.change(is_disk_full)
-    if collects:
+    if gc_was_enabled:
         gc.enable()
     if error:
         raise OSError(error, os.strerror(error))

@@ -11,7 +11,7 @@ from typing import Any
 
 from . import arguments, simulation
 from .base_socket import BaseSocket
-from .descriptors import add, error, open_files, refuse
+from .descriptors import add, error, fd_table, refuse
 from .names import address_of
 from .network_sockets import DATAGRAM, STREAM, NetworkSocket
 from .simulation import DATA_BYTES_MAX, ENDED, READABLE, WRITABLE
@@ -55,7 +55,7 @@ class Socket(BaseSocket):
         try:
             connection.remote, connection.local = self._ask("accept", connection.channel.number)
         except OSError:
-            del simulation.channels[connection.channel.number], open_files[connection.channel.number]
+            del simulation.channels[connection.channel.number], fd_table[connection.channel.number]
             raise
         assert connection.remote is not None
         return connection.channel.number, connection.remote
@@ -108,7 +108,7 @@ class Socket(BaseSocket):
 
     def getsockname(self) -> Any:
         """See socket.socket."""
-        file = self._opened(self._number) if self._number >= 0 else self._ask("local_address")
+        file = self._opened(self._fd) if self._fd >= 0 else self._ask("local_address")
         if file.family == UNIX:
             return file.local
         if file.local is None or not file.local[1]:
@@ -172,12 +172,12 @@ class Socket(BaseSocket):
     ) -> tuple[int, list[Any], int, Any]:
         """See socket.socket. There are no ancillary data."""
         views = [arguments.writable_view(buffer) for buffer in buffers]
-        data, ancillary, told, sender = self.recvmsg(sum(map(len, views)), ancbufsize, flags)
+        data, ancillary, msg_flags, sender = self.recvmsg(sum(map(len, views)), ancbufsize, flags)
         rest = data
         for view in views:
             piece, rest = rest[: len(view)], rest[len(view) :]
             view[: len(piece)] = piece
-        return len(data), ancillary, told, sender
+        return len(data), ancillary, msg_flags, sender
 
     def send(self, data: Any, flags: int = 0) -> int:
         """See socket.socket."""

@@ -18,18 +18,18 @@ from typing import Any
 
 from ...linux import syscalls
 from . import clock, full_disk, kernel_pipes, randomness, simulation
-from .accounting import processor_time
-from .descriptors import OpenFile, RawFile, add, open_files, refuse
+from .accounting import cpu_time
+from .descriptors import FileDescription, RawFile, add, fd_table, refuse
 from .file_times import Watched, absolute
 from .full_disk import Unbuffered
 from .simulation import READABLE, WRITABLE, Clock
-from .threads import look
+from .threads import count_poll
 
 RANDOM_DEVICES = {"/dev/random": os.makedev(1, 8), "/dev/urandom": os.makedev(1, 9)}
 STANDARD_PATHS = {
-    path: number
-    for number, name in enumerate(("stdin", "stdout", "stderr"))
-    for path in (f"/dev/{name}", f"/dev/fd/{number}", f"/proc/self/fd/{number}", f"/proc/1/fd/{number}")
+    path: fd
+    for fd, name in enumerate(("stdin", "stdout", "stderr"))
+    for path in (f"/dev/{name}", f"/dev/fd/{fd}", f"/proc/self/fd/{fd}", f"/proc/1/fd/{fd}")
 }
 TICKS = 100
 """In a second: USER_HZ of proc(5)."""
@@ -42,20 +42,20 @@ class Process:
     boot_id = b""
 
 
-class RandomDevice(OpenFile):
+class RandomDevice(FileDescription):
     """See random(4)."""
 
     ready = READABLE | WRITABLE
-    kind_of_file = stat.S_IFCHR
+    file_type = stat.S_IFCHR
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See OpenFile."""
+        """See FileDescription."""
         return randomness.urandom(count)
 
     read_at = read
 
     def write(self, data: bytes) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         return len(data)
 
 
@@ -74,7 +74,7 @@ def _system_status() -> str:
 
 def _process_status() -> str:
     """See proc_pid_stat(5): fields 14 and 22 are the processor time and the start."""
-    used, started = int(processor_time() * TICKS), int(Process.started_s * TICKS)
+    used, started = int(cpu_time() * TICKS), int(Process.started_s * TICKS)
     return f"1 (python) R 0 1 1 0 -1 0 0 0 0 0 {used} 0 0 0 20 0 1 0 {started}{' 0' * 30}"
 
 
@@ -90,21 +90,21 @@ _TEXTS: dict[str, Callable[[], str]] = {
 
 def _open_text(text: str) -> int:
     if full_disk.is_full:  # that holds for a file in memory, too
-        number, writing = posix.pipe()
+        fd, writing = posix.pipe()
         posix.write(writing, f"{text}\n".encode())
         posix.close(writing)
     else:
-        number = syscalls.memfd_create("proc")
-        posix.pwrite(number, f"{text}\n".encode(), 0)
-    return number
+        fd = syscalls.memfd_create("proc")
+        posix.pwrite(fd, f"{text}\n".encode(), 0)
+    return fd
 
 
 def _open(path: Any, flags: int, dir_fd: int | None = None) -> int | None:
     """Open a special file, and return its descriptor; None for any other file. Raises OSError."""
-    look()  # the program may wait for a file in a loop
+    count_poll()  # the program may wait for a file in a loop
     if simulation.connection < 0 or isinstance(path, int) or flags & (os.O_EXCL | os.O_DIRECTORY):
         return None
-    if (standard := STANDARD_PATHS.get(str(path), -1)) in open_files:
+    if (standard := STANDARD_PATHS.get(str(path), -1)) in fd_table:
         return os.dup(standard)
     try:
         found = posix.stat(path, dir_fd=dir_fd)
@@ -145,10 +145,10 @@ class FileIO(Unbuffered, metaclass=_AnyFileIO):
 
 
 def _open_raw(file: Any, mode: str = "r", closefd: bool = True, opener: Any = None) -> Any:
-    number = file if isinstance(file, int) else _open(file, _flags(mode))
-    if number in open_files:
-        return RawFile(number, mode, closes=closefd)
-    return None if number is None or number is file else Unbuffered(number, mode)
+    fd = file if isinstance(file, int) else _open(file, _flags(mode))
+    if fd in fd_table:
+        return RawFile(fd, mode, closes=closefd)
+    return None if fd is None or fd is file else Unbuffered(fd, mode)
 
 
 def _refuse_other_ways(event: str, arguments: tuple[Any, ...]) -> None:
@@ -165,13 +165,13 @@ def install() -> None:
         opener = named.get("opener")
         if opener is not None and _is_named_pipe(file):  # the opener may add O_NONBLOCK
             return real_open(opener(file, _flags(mode)), mode, *arguments, **named)
-        number = _open(file, _flags(mode))
-        return real_open(file if number is None else number, mode, *arguments, **named)
+        fd = _open(file, _flags(mode))
+        return real_open(file if fd is None else fd, mode, *arguments, **named)
 
     def os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
         """See os.open."""
-        number = None if flags & syscalls.O_PATH else _open(path, flags, dir_fd)
-        return real_os_open(path, flags, mode, dir_fd=dir_fd) if number is None else number
+        fd = None if flags & syscalls.O_PATH else _open(path, flags, dir_fd)
+        return real_os_open(path, flags, mode, dir_fd=dir_fd) if fd is None else fd
 
     builtins.open = io.open = open_file
     os.open = os_open

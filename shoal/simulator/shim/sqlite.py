@@ -17,7 +17,7 @@ from typing import Any
 from . import clock, durability, file_times, randomness, simulation
 from .after_import import after_import
 from .c_types import replace_methods
-from .threads import Thread, Threads, called_from_c, look, wait_for
+from .threads import Thread, Threads, called_from_c, count_poll, wait_for
 
 OK, SYNC_ERROR, DIRECTORY_SYNC_ERROR = 0, 1034, 1290
 UNIX_EPOCH_MS, DAY_MS = 210_866_760_000_000, 86_400_000
@@ -161,12 +161,12 @@ def _replace_vfs(address: int | None) -> None:
         address = vfs.next
 
 
-def _in_turn(method: Any, connection_of: Callable[[Any], Any]) -> Any:
+def _serialized(method: Any, connection_of: Callable[[Any], Any]) -> Any:
     """Let a thread wait here while another one uses the connection. In C, it would block on its mutex."""
 
     @wraps(method)
     def call(self: Any, /, *arguments: Any, **named: Any) -> Any:
-        look()  # the program may ask the database in a loop
+        count_poll()  # the program may ask the database in a loop
         key = id(connection_of(self))
         if _users.get(key) is Threads.current:
             return method(self, *arguments, **named)
@@ -193,12 +193,12 @@ def _sync_all_writes(event: str, arguments: tuple[Any, ...]) -> None:
             durability.syncs_itself(os.path.realpath(name))
 
 
-def _change(module: Any) -> None:
+def _patch(module: Any) -> None:
     for kind, names, connection_of in (
         (module.Connection, CONNECTION_METHODS, lambda connection: connection),
         (module.Cursor, CURSOR_METHODS, module.Cursor.connection.__get__),
     ):
-        replace_methods(kind, {name: _in_turn(getattr(kind, name), connection_of) for name in names})
+        replace_methods(kind, {name: _serialized(getattr(kind, name), connection_of) for name in names})
     find = getattr(ctypes.CDLL(getattr(module, "__file__", None)), "sqlite3_vfs_find", None)
     if find is None:
         print(WITHOUT_VFS, file=sys.stderr)
@@ -210,4 +210,4 @@ def _change(module: Any) -> None:
 
 def install() -> None:
     """Change SQLite when a program imports it."""
-    after_import("_sqlite3", _change)
+    after_import("_sqlite3", _patch)

@@ -8,24 +8,24 @@ import sys
 from typing import Any
 
 from . import simulation, unsent_output
-from .descriptors import OpenFile, open_files, stream
-from .simulation import READABLE, WRITABLE, encoded, later
+from .descriptors import FileDescription, fd_table, stream
+from .simulation import READABLE, WRITABLE, encoded, queue_call
 
 
-class Input(OpenFile):
+class StdinFile(FileDescription):
     """The program's standard input: what the user types, or sends with `docker run -i`."""
 
     def __init__(self) -> None:
         super().__init__()
-        self._channel = simulation.Channel(0)
+        self._channel = simulation.ChannelState(0)
 
     @property
     def ready(self) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         return self._channel.ready
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See OpenFile."""
+        """See FileDescription."""
         channel = self._channel
         if channel.data is None and channel.has_more == READABLE:
             simulation.ask("nothing")  # the rest comes with the answer
@@ -43,27 +43,27 @@ class Input(OpenFile):
         return data
 
 
-class Output(OpenFile):
+class OutputFile(FileDescription):
     """Standard output or error. What is written comes to the container's log at its virtual time."""
 
     ready = WRITABLE
 
-    def __init__(self, number: int) -> None:
+    def __init__(self, fd: int) -> None:
         super().__init__()
-        self._number = number
+        self._fd = fd
 
     def write(self, data: bytes) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         piece = data[: simulation.DATA_BYTES_MAX]
-        call = f'["output",{self._number},"{encoded(piece)}"]'
+        call = f'["output",{self._fd},"{encoded(piece)}"]'
         unsent_output.add(call)
-        later(call, len(piece))
+        queue_call(call, len(piece))
         return len(piece)
 
 
 def _terminal_size(fd: int = 1) -> os.terminal_size:
     """See os.get_terminal_size. `docker run -t` tells the size in the environment."""
-    file = open_files.get(fd)
+    file = fd_table.get(fd)
     if file is None or not file.is_terminal:
         raise OSError(errno.ENOTTY, os.strerror(errno.ENOTTY))
     return os.terminal_size((int(os.environ.get("COLUMNS", "80")), int(os.environ.get("LINES", "24"))))
@@ -71,11 +71,11 @@ def _terminal_size(fd: int = 1) -> os.terminal_size:
 
 def begin(*, is_terminal: bool) -> None:
     """Open the three streams for the program."""
-    files: tuple[OpenFile, ...] = (Input(), Output(1), Output(2))
-    for number, file in enumerate(files):
+    files: tuple[FileDescription, ...] = (StdinFile(), OutputFile(1), OutputFile(2))
+    for fd, file in enumerate(files):
         file.is_terminal = is_terminal
-        open_files[number] = file
-        file.numbers.add(number)
+        fd_table[fd] = file
+        file.fds.add(fd)
     streams: dict[str, Any] = {
         "stdin": stream(0, "r"),
         "stdout": stream(1, "w", 1),

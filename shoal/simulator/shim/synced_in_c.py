@@ -12,7 +12,7 @@ from .after_import import after_import
 NDBM_SUFFIXES = (".db", ".dir", ".pag")
 
 
-def _change_mmap(module: Any) -> None:
+def _patch_mmap(module: Any) -> None:
     real = module.mmap
 
     class Mapping(real):  # type: ignore[misc,valid-type]
@@ -99,7 +99,7 @@ class Database:
         self.close()
 
 
-def _change_dbm(module: Any, suffixes: tuple[str, ...]) -> None:
+def _patch_dbm(module: Any, suffixes: tuple[str, ...]) -> None:
     real_open = module.open
 
     def open_database(filename: Any, flags: str = "r", mode: int = 0o666, /) -> Any:
@@ -118,6 +118,6 @@ def _change_dbm(module: Any, suffixes: tuple[str, ...]) -> None:
 
 def install() -> None:
     """Change these modules when a program imports them."""
-    after_import("mmap", _change_mmap)
-    after_import("_gdbm", lambda module: _change_dbm(module, ("",)))
-    after_import("_dbm", lambda module: _change_dbm(module, NDBM_SUFFIXES))
+    after_import("mmap", _patch_mmap)
+    after_import("_gdbm", lambda module: _patch_dbm(module, ("",)))
+    after_import("_dbm", lambda module: _patch_dbm(module, NDBM_SUFFIXES))

@@ -20,10 +20,10 @@ from . import simulation
 from .simulation import Clock
 from .thread_errors import report
 
-LOOKS_MAX = 2000
+BUSY_POLLS_MAX = 2000
 """After so many looks at the clock or at sockets without waiting, a moment passes: so busy waiting ends."""
-MOMENT_S = 0.001
-NEVER_S = 1000.0
+TICK_S = 0.001
+SWITCH_INTERVAL_S = 1000.0
 """Python itself interrupts no thread: they change places where they wait."""
 POLL_S = 0.01
 """How often a waiting thread looks at what another process can change: a lock on a file, a named pipe."""
@@ -65,9 +65,9 @@ class Threads:
     waiting: dict[Thread, None] = {}  # noqa: RUF012 - one program, one table
     polled: set[object] = set()  # noqa: RUF012
     """Open files that another process can make ready."""
-    chance = _random.Random(0)
-    looks = 0
-    moments = 0
+    rng = _random.Random(0)
+    busy_polls = 0
+    ticks = 0
     """How many moments have passed for busy waiting."""
     ended: Callable[[], object] | None = None
     """Waits until the thread is gone that had the last turn, if it has ended."""
@@ -85,7 +85,7 @@ def wait_for(until: float | None = None, condition: Callable[[], Any] | None = N
     thread.until, thread.condition = until, condition
     Threads.waiting[thread] = None
     while True:
-        _let_another_run(thread)
+        _switch_thread(thread)
         if thread is Threads.main and simulation.signals and not thread.is_in_c:
             Threads.waiting.pop(thread, None)
             Threads.handle_signals()
@@ -98,21 +98,21 @@ def wait_for(until: float | None = None, condition: Callable[[], Any] | None = N
         return thread.value
 
 
-def look(count: int = 1) -> None:
+def count_poll(count: int = 1) -> None:
     """Count a look at the clock or at sockets without waiting; or something that takes as long as several."""
-    Threads.looks += count
-    if Threads.looks > LOOKS_MAX and simulation.connection >= 0:
+    Threads.busy_polls += count
+    if Threads.busy_polls > BUSY_POLLS_MAX and simulation.connection >= 0:
         # A finalizer can run in a thread that waits already. The lock of imports is a real one.
         if Threads.current in Threads.waiting or _imp.lock_held():
             return
-        Threads.moments += 1
-        wait_for(Clock.now + MOMENT_S)
+        Threads.ticks += 1
+        wait_for(Clock.now + TICK_S)
 
 
-def look_at_threads() -> None:
+def count_thread_poll() -> None:
     """Count a look at something that only another thread can change."""
     if Threads.waiting:
-        look()
+        count_poll()
 
 
 @contextmanager
@@ -126,7 +126,7 @@ def called_from_c() -> Iterator[None]:
         thread.is_in_c = before
 
 
-def _let_another_run(thread: Thread | None) -> None:
+def _switch_thread(thread: Thread | None) -> None:
     """Choose the next thread, and stand still until it is this one's turn again; None: this one has ended."""
     chosen = _next()
     del Threads.waiting[chosen]
@@ -151,12 +151,12 @@ def _take_turn(thread: Thread) -> None:
 
 def _next() -> Thread:
     """Choose a thread that can go on. If there is none, wait for the simulation."""
-    Threads.looks += 1
-    if Threads.looks > LOOKS_MAX:
-        Threads.looks = 0
-        simulation.wait(Clock.now + MOMENT_S)
+    Threads.busy_polls += 1
+    if Threads.busy_polls > BUSY_POLLS_MAX:
+        Threads.busy_polls = 0
+        simulation.wait(Clock.now + TICK_S)
     while True:
-        now, able = Clock.now, []
+        now, runnable = Clock.now, []
         until = Clock.alarm
         if until is not None and until <= now:
             simulation.signals.append(14)
@@ -166,14 +166,14 @@ def _next() -> Thread:
             due = thread.until
             has_signal = simulation.signals and thread is Threads.main and not thread.is_in_c
             if thread.value or has_signal or (due is not None and due <= now):
-                able.append(thread)
+                runnable.append(thread)
             elif due is not None and (until is None or due < until):
                 until = due
-        if len(able) == 1:
-            return able[0]
-        if able:
-            return able[int(Threads.chance.random() * len(able))]
-        Threads.looks = 0
+        if len(runnable) == 1:
+            return runnable[0]
+        if runnable:
+            return runnable[int(Threads.rng.random() * len(runnable))]
+        Threads.busy_polls = 0
         if Threads.polled and (until is None or until > now + POLL_S):
             until = now + POLL_S
         simulation.wait(until)
@@ -201,7 +201,7 @@ def start_new_thread(
         if thread.sentinel is not None:
             thread.sentinel._is_held = False
         Threads.ended = gone
-        _let_another_run(None)
+        _switch_thread(None)
 
     handles: list[Any] = []
     begun = _allocate_lock()
@@ -242,7 +242,7 @@ class ThreadHandle:
 
     def is_done(self) -> bool:
         """Whether the thread has ended."""
-        look_at_threads()
+        count_thread_poll()
         return self._is_done
 
     def _set_done(self) -> None:
@@ -288,7 +288,7 @@ def install() -> None:
         raise RuntimeError("threading was imported before the shim: its threads would run on real time")
     _thread.start_new_thread = _thread.start_new = start_new_thread
     replaced: dict[str, object] = {}
-    sys.setswitchinterval(NEVER_S)
+    sys.setswitchinterval(SWITCH_INTERVAL_S)
     Threads.main.ident = _thread.get_ident()
     _thread.get_ident = _thread.get_native_id = _ident
     if hasattr(_thread, "start_joinable_thread"):

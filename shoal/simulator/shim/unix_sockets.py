@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from .descriptors import CLOSED, OpenFile, PipeEnd, error
+from .descriptors import CLOSED, FileDescription, PipeEnd, error
 from .simulation import READABLE, WRITABLE, Clock
 from .threads import wait_for
 
@@ -112,7 +112,7 @@ class UnixStream(PipeEnd):
 
     @property
     def ready(self) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         if self._arrived is not None:
             return READABLE if self._arrived else 0
         return CLOSED if self.remote is None else super().ready
@@ -157,13 +157,13 @@ class UnixStream(PipeEnd):
         self.remote, other.remote = other.local, self.local
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See OpenFile. Raises also OSError EINVAL."""
+        """See FileDescription. Raises also OSError EINVAL."""
         if self.remote is None:
             raise error(errno.EINVAL)
         return super().read(count, flags)
 
     def write(self, data: bytes) -> int:
-        """See OpenFile. Raises also OSError ENOTCONN."""
+        """See FileDescription. Raises also OSError ENOTCONN."""
         if self.remote is None:
             raise error(errno.ENOTCONN)
         return super().write(data)
@@ -178,7 +178,7 @@ class UnixStream(PipeEnd):
             self.has_ended = True
 
     def end(self) -> None:
-        """See OpenFile."""
+        """See FileDescription."""
         _forget(self)
         arrived, self._arrived = self._arrived, None
         for connection in arrived or ():
@@ -186,7 +186,7 @@ class UnixStream(PipeEnd):
         super().end()
 
 
-class UnixDatagrams(OpenFile):
+class UnixDatagrams(FileDescription):
     """A datagram socket."""
 
     family, kind = UNIX, int(real.SOCK_DGRAM)
@@ -202,7 +202,7 @@ class UnixDatagrams(OpenFile):
 
     @property
     def ready(self) -> int:
-        """See OpenFile."""
+        """See FileDescription."""
         if self.is_closed:
             return CLOSED
         has_room = self._peer is None or self._peer._has_room()
@@ -221,7 +221,7 @@ class UnixDatagrams(OpenFile):
         self.remote = self._peer.local
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See OpenFile."""
+        """See FileDescription."""
         return self.read_from(count, flags)[0]
 
     def read_from(self, count: int, flags: int) -> tuple[bytes, Address]:
@@ -232,7 +232,7 @@ class UnixDatagrams(OpenFile):
         return data[:count], sender
 
     def write(self, data: bytes) -> int:
-        """See OpenFile. Raises OSError ENOTCONN, ECONNREFUSED."""
+        """See FileDescription. Raises OSError ENOTCONN, ECONNREFUSED."""
         if self._peer is None:
             raise error(errno.ENOTCONN)
         return self._send(data, self._peer, 0.0)
@@ -254,12 +254,12 @@ class UnixDatagrams(OpenFile):
             raise error(errno.ENOTCONN)
 
     def end(self) -> None:
-        """See OpenFile."""
+        """See FileDescription."""
         _forget(self)
         self.is_closed = True
 
 
-def pair(kind: int) -> tuple[OpenFile, OpenFile]:
+def pair(kind: int) -> tuple[FileDescription, FileDescription]:
     """Make two sockets that are connected with each other."""
     if kind == UnixDatagrams.kind:
         one, other = UnixDatagrams(), UnixDatagrams()

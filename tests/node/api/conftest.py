@@ -8,7 +8,7 @@ import pytest
 
 from shoal.node.api.app import App
 from shoal.node.edge.clock import SystemClock
-from shoal.node.model.facts import NodeSeen, SwarmFacts
+from shoal.node.model.facts import NodeDetails, SwarmFacts
 from shoal.node.model.member import Member, NodeRecord, Role
 from tests.node.api.memory import Node
 from tests.node.api.memory_backend import memory_backend
@@ -46,7 +46,7 @@ def swarm(node: Node) -> None:
     )
 
 
-def seen(number: int, role: Role = "manager", *, alive: bool = True, leader: bool = False) -> NodeSeen:
+def seen(number: int, role: Role = "manager", *, alive: bool = True, leader: bool = False) -> NodeDetails:
     """A node of the swarm as a manager sees it."""
     name, address = f"node-{number}", f"192.168.65.{number + 1}"
     record = NodeRecord(
@@ -60,4 +60,4 @@ def seen(number: int, role: Role = "manager", *, alive: bool = True, leader: boo
         control_address=f"127.0.0.{number}:2377",
         started="2026-01-01T00:00:00Z",
     )
-    return NodeSeen(record=record, member=member if alive else None, leader=leader, version=7)
+    return NodeDetails(record=record, member=member if alive else None, leader=leader, version=7)

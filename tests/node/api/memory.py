@@ -18,7 +18,7 @@ from shoal.node.errors import Conflict, Failed, Forbidden, InvalidParameter, Not
 from shoal.node.interfaces import Clock
 from shoal.node.model.container import ContainerRecord, Ended, ExecRecord, WaitCondition
 from shoal.node.model.event import EngineEvent
-from shoal.node.model.facts import NodeSeen, SwarmFacts
+from shoal.node.model.facts import NodeDetails, SwarmFacts
 from shoal.node.model.ids import local_id, short
 from shoal.node.model.mount import VolumeRecord
 from shoal.node.model.network import EndpointRecord, EndpointSpec, NetworkRecord, NetworkSpec, Subnet
@@ -116,7 +116,7 @@ class Node:
         self.execs: dict[str, ExecRecord] = {}
         self.exec_programs: dict[str, Program] = {}
         self.swarm = SwarmFacts()
-        self.nodes: list[NodeSeen] = []
+        self.nodes: list[NodeDetails] = []
         self.peers: list[tuple[str, str]] = []
         self.tasks: dict[asyncio.Task[None], None] = {}
         for name, driver in (("bridge", "bridge"), ("host", "host"), ("none", "null")):
@@ -262,7 +262,7 @@ class MemoryNetworks:
         network, record = self.find(term), find_container(self._node, container)
         if network.name not in record.networks:
             raise Failed(f"container {record.id} is not connected to network {network.name}")
-        networks = {name: wish for name, wish in record.networks.items() if name != network.name}
+        networks = {name: spec for name, spec in record.networks.items() if name != network.name}
         self._node.containers[record.id] = msgspec.structs.replace(record, networks=networks)
         self._node.life(record).endpoints.pop(network.name, None)
         self._emit("disconnect", network, container=record.id)

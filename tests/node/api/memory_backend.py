@@ -14,7 +14,7 @@ from shoal.node.errors import Unavailable
 from shoal.node.images.content import NoContent
 from shoal.node.images.images import Images
 from shoal.node.images.transfers import Transfers
-from shoal.node.model.facts import NodeFacts, NodeSeen, SwarmFacts
+from shoal.node.model.facts import NodeDetails, NodeFacts, SwarmFacts
 from shoal.node.model.member import NodeSpec
 from shoal.node.model.output import LogSpec, Output
 from shoal.node.model.service import TaskRecord
@@ -61,7 +61,7 @@ class MemorySwarm:
         store = MemoryCluster(self._node.clock.now).session("memory")
         return StoreCache("swarm's", store, self._node.clock, Random(1))
 
-    def nodes(self) -> Sequence[NodeSeen]:
+    def nodes(self) -> Sequence[NodeDetails]:
         if not self._node.swarm.manager:
             raise Unavailable(
                 'This node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect '
@@ -74,14 +74,14 @@ class MemorySwarm:
         node_changes.check_removal(seen, force=force)
         self._node.nodes.remove(seen)
 
-    async def update(self, identity: str, version: int, wish: NodeSpec) -> None:
+    async def update(self, identity: str, version: int, spec: NodeSpec) -> None:
         seen = self._seen(identity)
-        node_changes.check_update(self._node.nodes, seen, version, wish)
-        fields = {"role": wish.role, "availability": wish.availability, "labels": wish.labels}
+        node_changes.check_update(self._node.nodes, seen, version, spec)
+        fields = {"role": spec.role, "availability": spec.availability, "labels": spec.labels}
         after = structs.replace(seen, record=structs.replace(seen.record, **fields), version=version + 1)
         self._node.nodes[self._node.nodes.index(seen)] = after
 
-    def _seen(self, identity: str) -> NodeSeen:
+    def _seen(self, identity: str) -> NodeDetails:
         return next(seen for seen in self.nodes() if seen.record.id == identity)
 
 

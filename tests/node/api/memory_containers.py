@@ -66,10 +66,10 @@ class MemoryContainers:
                     "You have to remove (or rename) that container to be able to reuse that name."
                 )
         mode = "bridge" if spec.network_mode == "default" else spec.network_mode
-        wishes = {"bridge" if n == "default" else n: wish for n, wish in spec.endpoints.items()}
+        specs = {"bridge" if n == "default" else n: wanted for n, wanted in spec.endpoints.items()}
         known = {network.name: network for network in self._networks.list()}
-        check_endpoints((known.get(name), name, wish) for name, wish in wishes.items())
-        networks = {} if mode.startswith("container:") else {mode: EndpointSpec(), **wishes}
+        check_endpoints((known.get(name), name, wanted) for name, wanted in specs.items())
+        networks = {} if mode.startswith("container:") else {mode: EndpointSpec(), **specs}
         mounts = self._volumes.mounts(requested_mounts(spec, self.find))
         container = ContainerRecord(
             id=local_id(self._node.rng),
@@ -108,13 +108,13 @@ class MemoryContainers:
                 f'runc create failed: unable to start container process: exec: "{container.arguments[0]}": '
                 "executable file not found in $PATH"
             )
-        for name, wish in container.networks.items():
+        for name, spec in container.networks.items():
             try:
                 network = self._networks.find(name)
             except NotFound as error:
                 life.endpoints.clear()
                 raise NotFound(f"failed to set up container networking: {error}") from None
-            life.endpoints[network.name] = self._networks.endpoint(network, container, wish)
+            life.endpoints[network.name] = self._networks.endpoint(network, container, spec)
         life.program = Program(container.arguments, life.console)
         now = rfc3339(self._node.clock.wall())
         running = self._node.change(container, status="running", pid=4242, started=now, exit_code=0, error="")

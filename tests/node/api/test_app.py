@@ -160,9 +160,9 @@ def test_a_path_is_unquoted() -> None:
     ],
 )
 async def test_what_will_never_be_says_so(app: App, method: str, path: str) -> None:
-    status, sentence = await refused(app, method, path)
+    status, message = await refused(app, method, path)
     assert status == 501
-    assert len(sentence) > 20
+    assert len(message) > 20
 
 
 async def test_who_cannot_build_learns_what_helps(app: App) -> None:
@@ -170,8 +170,8 @@ async def test_who_cannot_build_learns_what_helps(app: App) -> None:
         assert "without --simulated" in (await refused(app, "POST", path))[1]
     for path in ("/build?version=2", "/session"):
         assert "DOCKER_BUILDKIT=0" in (await refused(app, "POST", path))[1]
-    status, sentence = await refused(app, "GET", "/containers/buildx_buildkit_default/json")
-    assert (status, "DOCKER_BUILDKIT=0" in sentence) == (501, True)  # after a 404, buildx pulls BuildKit
+    status, message = await refused(app, "GET", "/containers/buildx_buildkit_default/json")
+    assert (status, "DOCKER_BUILDKIT=0" in message) == (501, True)  # after a 404, buildx pulls BuildKit
 
 
 async def test_lists_of_what_there_is_none_are_empty(app: App) -> None:

@@ -341,14 +341,14 @@ async def test_events_are_told_as_they_happen(
     docker: Docker, host: str, docker_cli: str, tmp_path: Path
 ) -> None:
     filters = ("--filter", "type=network", "--format", "{{.Action}} {{.Actor.Attributes.name}}")
-    async with process(host, docker_cli, tmp_path, "events", "--since", "1000000000", *filters) as listening:
-        assert listening.stdout is not None
+    async with process(host, docker_cli, tmp_path, "events", "--since", "1000000000", *filters) as input_task:
+        assert input_task.stdout is not None
         await docker("network", "create", "cli-events")
         await docker("network", "rm", "cli-events")
         async with asyncio.timeout(10.0):
             lines: list[str] = []
             while lines[-2:] != ["create cli-events", "destroy cli-events"]:
-                lines.append((await listening.stdout.readline()).decode().strip())
+                lines.append((await input_task.stdout.readline()).decode().strip())
 
 
 async def test_a_follower_that_is_killed_leaves_nothing_behind(

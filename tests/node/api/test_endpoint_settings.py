@@ -31,7 +31,7 @@ def shown(container: ContainerRecord, **endpoints: EndpointRecord) -> dict[str, 
     return networks(container, endpoints, lambda name: f"id of {name}")
 
 
-def test_before_it_has_run_only_wishes_are_known() -> None:
+def test_before_it_has_run_only_requested_settings_are_known() -> None:
     settings = shown(NEVER_RAN)["app"]
     assert (settings["NetworkID"], settings["DNSNames"]) == ("", None)
     assert settings["MacAddress"] == "02:00:00:00:00:01"

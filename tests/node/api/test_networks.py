@@ -132,8 +132,8 @@ async def test_connecting_and_disconnecting_answer_200_without_a_body(app: App) 
         app, "POST", "/networks/create", {"Name": "net", "IPAM": {"Config": [{"Subnet": "10.9.0.0/24"}]}}
     )
     await running(app, "c1")
-    wish = {"IPAMConfig": {"IPv4Address": "10.9.0.9"}, "Aliases": ["db"], "GwPriority": 5}
-    body = {"Container": "c1", "EndpointConfig": wish}
+    spec = {"IPAMConfig": {"IPv4Address": "10.9.0.9"}, "Aliases": ["db"], "GwPriority": 5}
+    body = {"Container": "c1", "EndpointConfig": spec}
     assert await ask(app, "POST", "/networks/net/connect", body) == (200, None)
     _, container = await ask(app, "GET", "/containers/c1/json")
     settings = container["NetworkSettings"]["Networks"]["net"]

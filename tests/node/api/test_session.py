@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from shoal.node.api.session import DETACH_DEFAULT, DetachKeys, Manner, converse, parse_keys
+from shoal.node.api.session import DETACH_DEFAULT, DetachKeys, SessionOptions, parse_keys, run_session
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.output import STDERR, STDOUT, Output
 from tests.support.waiting import TIMEOUT_S, until
@@ -75,8 +75,8 @@ class Talk:
 
     def __init__(self, *, tty: bool = False, stdin: bool = True, streams: tuple[int, ...] = BOTH) -> None:
         self.wire, self.screen = Wire(), Screen()
-        manner = Manner(tty=tty, stdin=stdin, streams=streams, detach_keys=DETACH_DEFAULT)
-        self.task = asyncio.ensure_future(converse(self.wire, self.screen, manner))
+        options = SessionOptions(tty=tty, stdin=stdin, streams=streams, detach_keys=DETACH_DEFAULT)
+        self.task = asyncio.ensure_future(run_session(self.wire, self.screen, options))
 
     async def ends(self) -> None:
         async with asyncio.timeout(TIMEOUT_S):

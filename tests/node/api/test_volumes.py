@@ -27,8 +27,8 @@ async def prune(app: App, version: str = "", **filters: list[str]) -> list[str]:
 
 
 async def test_a_volume_is_created_once_shown_and_removed(app: App) -> None:
-    wish = {"Name": "data", "Labels": {"tier": "back"}}
-    status, volume = await ask(app, "POST", "/volumes/create", wish)
+    spec = {"Name": "data", "Labels": {"tier": "back"}}
+    status, volume = await ask(app, "POST", "/volumes/create", spec)
     assert (status, volume["Name"], volume["Labels"]) == (201, "data", {"tier": "back"})
     assert volume["Mountpoint"].endswith("/volumes/data/_data")
     assert await ask(app, "POST", "/volumes/create", {"Name": "data"}) == (201, volume)
@@ -126,8 +126,8 @@ async def test_a_container_shows_what_it_mounts(app: App) -> None:
     ],
 )
 async def test_mistakes_have_the_engines_words(app: App, body: object, status: int, message: str) -> None:
-    wish = {"Name": "data", **body}  # type: ignore[dict-item]
-    assert await refused(app, "POST", "/volumes/create", wish) == (
+    spec = {"Name": "data", **body}  # type: ignore[dict-item]
+    assert await refused(app, "POST", "/volumes/create", spec) == (
         status,
-        f"create {wish['Name']}: {message}",
+        f"create {spec['Name']}: {message}",
     )

@@ -191,7 +191,7 @@ def test_a_connect_that_fails_leaves_the_running_container_as_it_was() -> None:
         await start(world, "node-1", "there", "tiny")
         await start(world, "node-1", "web", "aaa")
         before = tables(agent)
-        for network, wish in (
+        for network, spec in (
             ("tiny", NO_ADDRESS),
             ("tiny", EndpointSpec(address="10.80.0.2")),
             ("tiny", EndpointSpec(address="10.81.0.2")),
@@ -201,7 +201,7 @@ def test_a_connect_that_fails_leaves_the_running_container_as_it_was() -> None:
             ("aaa", NO_ADDRESS),
         ):
             with pytest.raises(NodeError):
-                await agent.container_networks.connect(network, "web", wish)
+                await agent.container_networks.connect(network, "web", spec)
             assert tables(agent) == before, network
 
     play(scenario, nodes=1)

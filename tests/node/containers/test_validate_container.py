@@ -143,9 +143,9 @@ def test_what_goes_together_passes(spec: ContainerSpec) -> None:
     ],
 )
 def test_endpoint_settings(
-    where: NetworkRecord | None, name: str, wish: EndpointSpec, problems: list[str]
+    where: NetworkRecord | None, name: str, spec: EndpointSpec, problems: list[str]
 ) -> None:
-    assert validate_endpoint(where, name, wish) == problems
+    assert validate_endpoint(where, name, spec) == problems
 
 
 def test_connect_tells_the_problem_on_the_next_line() -> None:

@@ -90,8 +90,8 @@ def test_files_that_are_written_again_and_again_leave_no_history() -> None:
             files.write("/tmp/large", bytes([number]) * (FILES_BYTES_MAX // 2))
             await world.clock.sleep(SOON_S)
         with pytest.raises(Compacted):
-            async with store.watch(keys.DISKS, 5) as news:
-                await anext(news)
+            async with store.watch(keys.DISKS, 5) as events:
+                await anext(events)
         await tasks.close()
 
     play(scenario, nodes=1, swarm=False)

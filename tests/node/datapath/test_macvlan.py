@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shoal.node.datapath.drops import Drop
-from shoal.node.datapath.macvlan import Role, obstacle
+from shoal.node.datapath.macvlan import Role, drop_reason
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.vtep import Vtep
 from shoal.node.interfaces import Channel
@@ -111,7 +111,7 @@ def test_a_vlan_that_is_none_has_no_tag(number: int) -> None:
 @pytest.mark.parametrize("source", Role)
 @pytest.mark.parametrize("target", Role)
 def test_who_hears_whom(source: Role, target: Role) -> None:
-    alone, reflected = (obstacle(source, target, hairpin=hairpin) for hairpin in (False, True))
+    alone, reflected = (drop_reason(source, target, hairpin=hairpin) for hairpin in (False, True))
     if source is target is Role.BRIDGE:
         assert (alone, reflected) == (None, None)
     elif Role.PRIVATE in (source, target) and Role.PARENT not in (source, target):
@@ -122,8 +122,8 @@ def test_who_hears_whom(source: Role, target: Role) -> None:
 
 
 def test_what_a_private_one_says_to_all_comes_back_to_nobody() -> None:
-    assert obstacle(Role.PRIVATE, Role.PARENT, hairpin=True, to_all=True) is Drop.MACVLAN_PARENT
-    assert obstacle(Role.PARENT, Role.PRIVATE, hairpin=True, to_all=True) is None
+    assert drop_reason(Role.PRIVATE, Role.PARENT, hairpin=True, to_all=True) is Drop.MACVLAN_PARENT
+    assert drop_reason(Role.PARENT, Role.PRIVATE, hairpin=True, to_all=True) is None
 
 
 def test_a_host_and_its_containers_do_not_hear_each_other() -> None:

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from shoal.node.datapath.address_table import AGEING_S, LEARNED_MAX
 from shoal.node.datapath.counters import Counters
-from shoal.node.datapath.drops import EXPLANATIONS, ON_THE_WAY, Drop
+from shoal.node.datapath.drops import EXPLANATIONS, SWITCHBOARD_DROPS, Drop
 from shoal.node.datapath.macvlan import Role
 from shoal.node.datapath.segment import Bridge, Port, Segment
 from shoal.node.datapath.switchboard import WORK_MAX, Switchboard
@@ -53,7 +53,7 @@ class Node:
 
     def lawful(self) -> bool:
         c = self.counters
-        dropped = sum(count for (_, drop), count in c.drops.items() if drop in ON_THE_WAY)
+        dropped = sum(count for (_, drop), count in c.drops.items() if drop in SWITCHBOARD_DROPS)
         return c.transmitted + c.received + c.copies == c.delivered + c.encapsulated + c.answered + dropped
 
 
@@ -287,8 +287,8 @@ def test_every_frame_is_accounted_for_and_none_crosses_segments(script, flood, a
     node.segment.neighbors.set(b"\x0a\0\1\7", mac(7))
     other = Segment("other", "other", Vtep(4099))
     node.switchboard.add_segment(other)
-    strangers: list[bytes] = []
-    node.switchboard.plug(other, Port("stranger", mac(8), lambda data, _: strangers.append(data)))
+    unknown: list[bytes] = []
+    node.switchboard.plug(other, Port("stranger", mac(8), lambda data, _: unknown.append(data)))
     ports = [node.plug(number) for number in range(4)]
     foreign = 0
     for kind, number, argument in script:
@@ -311,7 +311,7 @@ def test_every_frame_is_accounted_for_and_none_crosses_segments(script, flood, a
             case "unplug":
                 node.switchboard.unplug(ports[number])
     assert node.lawful()
-    assert len(strangers) <= foreign + sum(kind == "junk" for kind, _, _ in script)
+    assert len(unknown) <= foreign + sum(kind == "junk" for kind, _, _ in script)
 
 
 def test_a_long_run_of_junk_changes_nothing_but_the_counters() -> None:

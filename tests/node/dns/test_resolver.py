@@ -137,7 +137,7 @@ def test_a_link_is_known_to_its_own_sandbox_alone(app: Zone, resolver: Resolver)
     assert ask(dangling, "web").rcode() == dns.rcode.NXDOMAIN  # and it keeps hiding it
 
 
-def test_several_addresses_come_in_an_order_of_chance(app: Zone) -> None:
+def test_several_addresses_come_in_random_order(app: Zone) -> None:
     for number in range(10):
         app.add(f"task{number}", ["tasks.web"], f"10.0.1.{20 + number}")
 

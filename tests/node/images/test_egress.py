@@ -92,7 +92,7 @@ def test_faults_and_captures_apply(ready: Terminal, tshark: str) -> None:
     assert "Echo (ping) reply" in ready(f"tshark -r out.pcapng -Y ip.src=={SERVER}")
 
 
-def test_an_internal_network_has_a_sentence_instead(ready: Terminal) -> None:
+def test_an_internal_network_has_an_error_message_instead(ready: Terminal) -> None:
     ready("docker network create --internal closed")
     said = ready(f"fails docker run --rm --network closed alpine sh -c 'wget example.com || wget {SERVER}'")
     assert "shoal: example.com is out of reach: all networks of this container are internal" in said

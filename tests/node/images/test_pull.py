@@ -116,7 +116,7 @@ def test_credentials_come_from_docker_login_and_stay_there(sh: Terminal, tmp_pat
     assert sh(search) == "./docker/config.json"
 
 
-def test_without_a_registry_a_sentence_says_what_helps(sh: Terminal) -> None:
+def test_without_a_registry_the_error_says_what_helps(sh: Terminal) -> None:
     said = sh("fails docker run postgres:17")
     assert all(words in said for words in ("--no-internet", "host, python, alpine", "docker load"))
     assert "127.0.0.1:1 is out of reach: connection refused" in sh("fails docker pull 127.0.0.1:1/app")

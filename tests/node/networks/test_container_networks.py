@@ -20,11 +20,11 @@ SYSCTLS = "com.docker.network.endpoint.sysctls"
 PREFIX = "com.docker.network.container_iface_prefix"
 
 
-async def put(world: World, name: str, **wishes: EndpointSpec) -> RunningSandbox:
+async def put(world: World, name: str, **specs: EndpointSpec) -> RunningSandbox:
     """A running container in these networks; where it stands."""
     agent = world.agent("node-1")
     spec = ContainerSpec(
-        image="alpine", command=("sleep", "1000"), network_mode=next(iter(wishes)), endpoints=wishes
+        image="alpine", command=("sleep", "1000"), network_mode=next(iter(specs)), endpoints=specs
     )
     identity, _ = await agent.containers.create(name, spec)
     await agent.containers.start(identity)
@@ -195,7 +195,7 @@ def test_the_gateway_bridge_comes_and_goes() -> None:
     play(scenario, nodes=1)
 
 
-def test_the_gateway_bridge_is_only_for_those_who_have_no_other_way_out_and_want_one() -> None:
+def test_the_gateway_bridge_is_only_for_those_who_have_no_other_gateway_and_want_one() -> None:
     async def scenario(world: World) -> None:
         agent = world.agent("node-1")
         controller, container_networks = agent.controller, agent.container_networks

@@ -62,7 +62,7 @@ def test_without_a_parent_a_network_leads_nowhere_and_has_no_gateway() -> None:
     play(scenario, nodes=1)
 
 
-def test_an_internal_network_with_a_parent_is_on_the_lan_but_has_no_way_out() -> None:
+def test_an_internal_network_with_a_parent_is_on_the_lan_but_has_no_default_route() -> None:
     async def scenario(world: World) -> None:
         await macvlan(world, "node-1", "inner", internal=True, gateway="192.168.70.1")
         await macvlan(world, "node-2", "inner", internal=True, block="192.168.70.64/27")

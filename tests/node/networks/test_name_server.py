@@ -16,6 +16,7 @@ from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.networks.name_server import FORWARDS_MAX
 from shoal.node.stack.sandbox import Sandbox
 from shoal.simulator.world import World
+from tests.node.stack.cable import serve_udp
 from tests.shoal.simulator.play import play, start
 
 SERVER = "127.0.0.11"
@@ -75,7 +76,7 @@ def serve(server: Sandbox, code: int, heard: list[str]) -> None:
         response.set_rcode(dns.rcode.Rcode(code))
         return response.to_wire()
 
-    server.serve_udp("0.0.0.0", 53, answer)
+    serve_udp(server, "0.0.0.0", 53, answer)
 
 
 def test_the_next_server_is_asked_when_one_fails_or_is_silent_and_the_first_word_counts() -> None:

@@ -35,7 +35,7 @@ def no_number(text: str, reason: str = "invalid syntax") -> tuple[int, str]:
 TIMES_RANGE = f"{TIMES} must be in the range 0 to 3"
 INTERVAL_RANGE = f"{INTERVAL_MS} must be in the range 100 to 2000"
 ONLY_INTERNAL = 500, "gateway mode 'isolated' can only be used for an internal network"
-NO_WAY_OUT = 400, "no gateway can be set on an internal bridge network"
+NO_ROUTE_OUT = 400, "no gateway can be set on an internal bridge network"
 NO_IPV6 = "IPv6 is not simulated"
 AWAY = {"Subnet": "10.79.0.0/24", "AuxiliaryAddresses": {"DefaultGatewayIPv4": "10.79.0.250"}}
 
@@ -99,7 +99,7 @@ REFUSED: list[tuple[dict[str, Any], tuple[int, str]]] = [
     ({"Options": {LABEL + "driver.mtu": "-5"}}, (400, "invalid MTU number: -5")),
     ({"Options": {LABEL + "driver.mtu": "67"}}, (500, "invalid argument")),
     ({"Options": {LABEL + "driver.mtu": "65536"}}, (500, "invalid argument")),
-    ({"Internal": True, "IPAM": {"Config": [AWAY]}}, NO_WAY_OUT),
+    ({"Internal": True, "IPAM": {"Config": [AWAY]}}, NO_ROUTE_OUT),
     # of an overlay
     ({"Driver": "overlay", "Options": {"dsr": ""}}, (501, "dsr")),
 ]
@@ -173,7 +173,7 @@ def test_how_often_an_address_is_announced() -> None:
     play(scenario, nodes=1, swarm=False)
 
 
-def test_the_auxiliary_address_of_the_gateway_is_the_way_out_of_a_bridge() -> None:
+def test_the_auxiliary_address_of_the_gateway_is_the_default_route_of_a_bridge() -> None:
     async def scenario(world: World) -> None:
         assert (await create(world, {"IPAM": {"Config": [AWAY]}}))[0] == 201
         assert (await run(world, "node-1", "net", "ip", "route")).text.startswith("default via 10.79.0.250 ")

@@ -14,6 +14,7 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, PublishedPort, Subnet
 from shoal.node.stack.sandbox import Sandbox
 from shoal.simulator.world import World
+from tests.node.stack.cable import serve_udp
 from tests.shoal.simulator.play import play, reaches, settle, start
 
 LAN_1, LAN_2 = "192.168.65.2", "192.168.65.3"
@@ -198,8 +199,11 @@ def test_publish_all_takes_what_the_image_exposes() -> None:
 def test_udp_is_published_too() -> None:
     async def scenario(world: World) -> None:
         await publish(world, "dns", {"53/udp": (("", "5353"),)})
-        server = sandbox(world, "node-1", "dns").serve_udp(
-            "0.0.0.0", 53, lambda data, sender: data + b" from " + sender[0].encode()
+        server = serve_udp(
+            sandbox(world, "node-1", "dns"),
+            "0.0.0.0",
+            53,
+            lambda data, sender: data + b" from " + sender[0].encode(),
         )
         answers = []
         near, far = world.agent("node-1").host, world.agent("node-2").host
@@ -229,7 +233,7 @@ def test_two_callers_with_the_same_port_are_told_apart() -> None:
             seen.append(sender)
             return data
 
-        server = world.agent("node-2").host.serve_udp("0.0.0.0", 7, answer)
+        server = serve_udp(world.agent("node-2").host, "0.0.0.0", 7, answer)
         for name in ("one", "two"):
             socket = sandbox(world, "node-1", name).udp_socket()
             socket.bind("0.0.0.0", 5000)

@@ -18,7 +18,7 @@ def dropped(count: int) -> dict[str, object]:
     return {"drops": (DropCount(name="no_route", segment="app", count=count),)}
 
 
-def test_drops_are_news_when_they_grow_again_and_not_as_long_as_they_do() -> None:
+def test_drops_are_reported_when_they_grow_again_and_not_as_long_as_they_do() -> None:
     comparison = Comparison(snapshot())
     for count in range(3, 20):  # of the first, whoever counts it tells
         assert list(comparison.next(snapshot(**dropped(count)))) == []

@@ -17,9 +17,9 @@ from tests.shoal.simulator.play import play, reaches, settle, start
 def test_names_that_are_nobodys_are_not_remembered() -> None:
     async def scenario(world: World) -> None:
         agent = world.agent("node-1")
-        for wish in (spec(), spec(driver="bridge")):
+        for wanted in (spec(), spec(driver="bridge")):
             with pytest.raises(NotFound):
-                await agent.controller.create(wish)
+                await agent.controller.create(wanted)
         gc.collect()
         assert "example" not in agent.drivers
         assert "example" not in agent.plugins

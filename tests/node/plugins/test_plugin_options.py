@@ -22,14 +22,14 @@ def test_a_plugin_hears_what_was_said_of_an_endpoint_and_of_its_container() -> N
             driver_options={"com.docker.network.endpoint.ifname": "web0", "colour": "red"},
             mac="02:11:22:33:44:55",
         )
-        wish = ContainerSpec(
+        wanted = ContainerSpec(
             image="nginx",
             network_mode="shop",
             endpoints={"shop": said, "vault": EndpointSpec()},
             port_bindings={"53/udp": (("127.0.0.1", "8000-8001"),)},
             dns=("1.1.1.1",),
         )
-        await agent.containers.create("site", wish)
+        await agent.containers.create("site", wanted)
         await agent.containers.start("site")
         binding = {"Proto": 17, "Port": 53, "IP": "", "HostIP": "127.0.0.1"}
         ports = {

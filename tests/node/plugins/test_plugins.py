@@ -139,7 +139,7 @@ def test_a_global_plugin_hears_of_nodes_that_come_and_go() -> None:
     play(scenario)
 
 
-def test_a_plugin_that_hangs_keeps_no_news_from_others() -> None:
+def test_a_plugin_that_hangs_keeps_no_events_from_others() -> None:
     async def scenario(world: World) -> None:
         install(world, "global")
         slow = world.plugins.add("slow", ExamplePlugin("global").handle)
@@ -342,8 +342,8 @@ def test_a_published_port_of_a_plugins_network_opens_where_its_gateway_is_the_ho
         install(world)
         agent = world.agent("node-1")
         await agent.controller.create(spec())
-        wish = ContainerSpec(image="nginx", network_mode="shop", port_bindings={"80/tcp": (("", "8080"),)})
-        identity, _ = await agent.containers.create("site", wish)
+        wanted = ContainerSpec(image="nginx", network_mode="shop", port_bindings={"80/tcp": (("", "8080"),)})
+        identity, _ = await agent.containers.create("site", wanted)
         await agent.containers.start(identity)
         page = await run(world, "node-2", "bridge", "wget", "-qO-", "http://192.168.65.2:8080")
         assert "Server address: 10.200.0.2:80" in page.text
@@ -386,8 +386,8 @@ def test_a_driver_may_decline_the_gateway_and_tell_its_twins_on_other_nodes() ->
 
 def test_a_macvlan_without_addresses_is_wired_all_the_same() -> None:
     async def scenario(world: World) -> None:
-        wish = spec(driver="macvlan", ipam_driver="null", enable_ipv4=False, options={"parent": "eth0"})
-        await world.agent("node-1").controller.create(wish)
+        wanted = spec(driver="macvlan", ipam_driver="null", enable_ipv4=False, options={"parent": "eth0"})
+        await world.agent("node-1").controller.create(wanted)
         shown = await run(world, "node-1", "shop", "ip", "addr", "show", "eth0")
         assert "link/ether" in shown.text
         assert "inet " not in shown.text

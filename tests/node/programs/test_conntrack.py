@@ -16,8 +16,8 @@ SHOWN = "conntrack: {} connections {}\n"
 
 async def run(world: World, node: str, name: str, command: tuple[str, ...], **spec: object) -> str:
     containers = world.agent(node).containers
-    wish = ContainerSpec(image="nicolaka/netshoot", command=command, **spec)  # type: ignore[arg-type]
-    identity, _ = await containers.create(name, wish)
+    wanted = ContainerSpec(image="nicolaka/netshoot", command=command, **spec)  # type: ignore[arg-type]
+    identity, _ = await containers.create(name, wanted)
     await containers.start(identity)
     return identity
 

@@ -25,7 +25,7 @@ async def refused(
     return answer.status, json.loads(answer.body)["message"]
 
 
-def wish(name: str, **more: Any) -> dict[str, Any]:
+def service_body(name: str, **more: Any) -> dict[str, Any]:
     """What `docker service create --name NAME nginx` sends. ``more``: further fields."""
     return {
         "Name": name,
@@ -55,7 +55,7 @@ def published(*ports: int, mode: str = "ingress") -> dict[str, Any]:
 
 async def create(world: World, name: str, node: str = "node-1", **more: Any) -> str:
     """Create a service; its id."""
-    return str((await ask(world, "POST", "/services/create", wish(name, **more), node))["ID"])
+    return str((await ask(world, "POST", "/services/create", service_body(name, **more), node))["ID"])
 
 
 async def update(world: World, term: str, **changes: Any) -> Any:

@@ -29,8 +29,8 @@ from shoal.node.model.service_spec import (
 )
 from shoal.node.model.times import rfc3339
 from shoal.node.services.orchestrator.decide import Decision, decide
-from shoal.node.services.orchestrator.moment import Moment
-from shoal.node.services.orchestrator.observations import ORPHANED_AFTER_S, Sightings
+from shoal.node.services.orchestrator.moment import DecisionContext
+from shoal.node.services.orchestrator.observations import ORPHANED_AFTER_S, Observations
 from shoal.node.services.orchestrator.task_facts import age
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
@@ -47,7 +47,7 @@ class Records:
     def __init__(self) -> None:
         self.view = View()
         self.now = BEGIN
-        self.sightings = Sightings()
+        self.observations = Observations()
 
     def put_node(self, name: str, *, alive: bool = True, **fields: Any) -> None:
         """Write a node's record, and whether it is alive."""
@@ -102,7 +102,7 @@ class Records:
             else Event(each.key, None)
             for each in operations
         ]
-        self.sightings.note(self.view.fold(Batch(revision, tuple(events))), self.now)
+        self.observations.note(self.view.fold(Batch(revision, tuple(events))), self.now)
 
 
 class Orchestra(Records):
@@ -163,13 +163,13 @@ class Orchestra(Records):
         end = self.now + seconds
         while True:
             self.settle()
-            stops = (moment + self.stop_s for moment in self._told_to_stop.values())
-            gone = self.sightings.next_gone_at(GONE_AFTER_S, self.now)
-            moment = min((each for each in (self._again_at, gone, *stops) if each > self.now), default=end)
-            if moment >= end:
+            stops = (due + self.stop_s for due in self._told_to_stop.values())
+            gone = self.observations.next_gone_at(GONE_AFTER_S, self.now)
+            due = min((each for each in (self._again_at, gone, *stops) if each > self.now), default=end)
+            if due >= end:
                 self.now = end
                 return self.settle()
-            self.now = moment
+            self.now = due
 
     def settle(self) -> None:
         """Let the leader decide and the nodes obey until nothing changes any more."""
@@ -181,7 +181,7 @@ class Orchestra(Records):
     def decide(self) -> bool:
         """Let the leader decide once about everything; return whether that changed anything."""
         decision = self._decided()
-        self._again_at = self.now + min(decision.look_again_s.values(), default=math.inf)
+        self._again_at = self.now + min(decision.recheck_s.values(), default=math.inf)
         if not (operations := decision.transaction.operations):
             return False
         self.transactions.append(decision.transaction)
@@ -193,9 +193,11 @@ class Orchestra(Records):
 
     def _decided(self) -> Decision:
         services = self.view.services
-        gone = (self.sightings.gone_for(after_s, self.now) for after_s in GONE_AFTER_S)
-        moment = Moment(self.now, self._rng, *gone, lambda task: self.sightings.ran_for(task, self.now))
-        decision = decide(self.view, {*services.by_id, *services.services_with_tasks()}, moment)
+        gone = (self.observations.gone_for(after_s, self.now) for after_s in GONE_AFTER_S)
+        context = DecisionContext(
+            self.now, self._rng, *gone, lambda task: self.observations.ran_for(task, self.now)
+        )
+        decision = decide(self.view, {*services.by_id, *services.services_with_tasks()}, context)
         assert decision.bugs.keys() == self.undecidable, decision.bugs
         return decision
 

@@ -14,7 +14,7 @@ from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.node.state.store_cache import StoreCache
 from shoal.simulator.world import World
-from tests.node.services.asking import ask, wish
+from tests.node.services.asking import ask, service_body
 from tests.shoal.simulator.breaking import fault
 from tests.shoal.simulator.play import play, settle
 
@@ -37,7 +37,7 @@ def leader(world: World, node: str = "node-2") -> str:
 
 async def create(world: World, replicas: int, node: str = "node-1", **more: Any) -> str:
     """Create a service "web" whose tasks stop within a second."""
-    body = wish("web", Mode={"Replicated": {"Replicas": replicas}}, **more)
+    body = service_body("web", Mode={"Replicated": {"Replicas": replicas}}, **more)
     body["TaskTemplate"]["ContainerSpec"] |= {"Image": "alpine", "Args": ["sleep", "1000"]}
     body["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"] = 1_000_000_000
     return str((await ask(world, "POST", "/services/create", body, node))["ID"])
@@ -146,7 +146,7 @@ def test_a_dead_node_s_replica_runs_elsewhere_after_the_engine_s_time() -> None:
 
 def test_a_global_task_waits_until_its_node_has_room() -> None:
     async def scenario(world: World) -> None:
-        body = wish("first", Mode={"Global": {}})
+        body = service_body("first", Mode={"Global": {}})
         body["TaskTemplate"]["ContainerSpec"] |= {"Image": "alpine", "Args": ["sleep", "1000"]}
         body["TaskTemplate"]["Resources"] = {"Reservations": {"NanoCPUs": 700_000_000}}
         for name in ("first", "second"):
@@ -174,7 +174,7 @@ def test_a_swarm_whose_store_is_slow_has_a_leader_again_after_a_pause() -> None:
 
 def test_a_service_with_which_the_leader_cannot_deal_does_not_stop_the_others() -> None:
     async def scenario(world: World) -> None:
-        other = await ask(world, "POST", "/services/create", wish("other"))
+        other = await ask(world, "POST", "/services/create", service_body("other"))
         await settle(world)
         [task] = running(world)
         at_the_end_of_time = replace(task, created="9999-12-31T23:59:59.9999Z")

@@ -158,5 +158,5 @@ def test_sealed_data_opens_only_with_the_right_key() -> None:
     for_me = sealing.seal_key(key, sealing.public_key_of(mine), rng)
     assert sealing.unseal(sealed, sealing.unseal_key(for_me, mine)) == PASSWORD
     for broken, private in ((for_me, others), (for_me[:-1] + b"x", mine), (b"", mine)):
-        with pytest.raises(sealing.Unreadable):
+        with pytest.raises(sealing.UnsealError):
             sealing.unseal_key(broken, private)

@@ -8,7 +8,7 @@ from typing import Any
 from shoal.node.api.frames import text_of
 from shoal.node.api.http import Request, Stream
 from shoal.simulator.world import World
-from tests.node.services.asking import ask, create, filters, refused, wish
+from tests.node.services.asking import ask, create, filters, refused, service_body
 from tests.shoal.simulator.play import play, settle
 
 ALL = "logs?stdout=1&stderr=1&tail=all"
@@ -16,7 +16,7 @@ ALL = "logs?stdout=1&stderr=1&tail=all"
 
 def saying(script: str) -> dict[str, Any]:
     """The template of a service whose tasks run a shell script."""
-    template = dict(wish("web")["TaskTemplate"])
+    template = dict(service_body("web")["TaskTemplate"])
     template["ContainerSpec"] = {"Image": "alpine", "Args": ["sh", "-c", script]}
     return {"TaskTemplate": template}
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from shoal.node.services.virtual_addresses import NETWORKS_MAX
 from shoal.node.state import keys
 from shoal.simulator.world import World
-from tests.node.services.asking import ask, create, filters, published, refused, update, wish
+from tests.node.services.asking import ask, create, filters, published, refused, service_body, update
 from tests.shoal.simulator.play import overlay, play, settle, swarm_keys
 
 
@@ -16,7 +16,7 @@ def test_a_service_is_shown_as_the_engine_shows_it_on_every_manager() -> None:
         for node in ("node-1", "node-2"):
             shown = await ask(world, "GET", "/services/web", node=node)
             assert shown["ID"] == identity
-            sent = wish("web")
+            sent = service_body("web")
             template = {**sent["TaskTemplate"], "Runtime": "container"}
             template["ContainerSpec"] = {**template["ContainerSpec"], "Isolation": "default"}
             assert shown["Spec"] == {
@@ -51,13 +51,13 @@ def test_a_name_or_port_belongs_to_one_service() -> None:
     async def scenario(world: World) -> None:
         one = await create(world, "one", EndpointSpec=published(8080))
         await settle(world)
-        assert await refused(world, "POST", "/services/create", wish("one"), "node-2") == (
+        assert await refused(world, "POST", "/services/create", service_body("one"), "node-2") == (
             409,
             "rpc error: code = AlreadyExists desc = name conflicts with an existing object: "
             "service one already exists",
         )
         for mode in ("ingress", "host"):
-            spec = wish("two", EndpointSpec=published(8080, mode=mode))
+            spec = service_body("two", EndpointSpec=published(8080, mode=mode))
             assert await refused(world, "POST", "/services/create", spec) == (
                 400,
                 "rpc error: code = InvalidArgument desc = port '8080' is already in use by service 'one' "
@@ -90,7 +90,7 @@ def test_the_swarm_gives_ports_one_after_the_other_and_a_service_keeps_its_own()
 def test_a_service_has_a_virtual_address_in_each_of_its_networks_as_long_as_it_exists() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "front")
-        sent = wish("web", EndpointSpec=published(80))
+        sent = service_body("web", EndpointSpec=published(80))
         sent["TaskTemplate"]["Networks"] = [{"Target": "front"}]
         await ask(world, "POST", "/services/create", sent)
         shown = await ask(world, "GET", "/services/web")
@@ -154,7 +154,7 @@ def test_a_network_stays_while_a_service_wants_to_be_in_it() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "front")
         network = (await ask(world, "GET", "/networks/front"))["Id"]
-        template = wish("web")["TaskTemplate"] | {"Networks": [{"Target": "front"}]}
+        template = service_body("web")["TaskTemplate"] | {"Networks": [{"Target": "front"}]}
         for mode in ("vip", "dnsrr"):
             spec = {
                 "TaskTemplate": template,
@@ -177,7 +177,7 @@ def test_a_network_stays_while_a_service_wants_to_be_in_it() -> None:
 def test_a_network_can_go_while_the_last_tasks_of_a_removed_service_stop() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "front")
-        template = wish("web")["TaskTemplate"] | {"Networks": [{"Target": "front"}]}
+        template = service_body("web")["TaskTemplate"] | {"Networks": [{"Target": "front"}]}
         network = (await ask(world, "GET", "/networks/front"))["Id"]
         template["ContainerSpec"] = {"Image": "alpine", "Args": ["sleep", "1000"]}  # it ignores SIGTERM
         await create(world, "web", TaskTemplate=template, Mode={"Global": {}})
@@ -198,7 +198,7 @@ def test_a_network_can_go_while_the_last_tasks_of_a_removed_service_stop() -> No
 def test_a_verbose_network_shows_its_services_and_where_their_tasks_are() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "front")
-        template = wish("web")["TaskTemplate"] | {"Networks": [{"Target": "front"}]}
+        template = service_body("web")["TaskTemplate"] | {"Networks": [{"Target": "front"}]}
         await create(world, "web", TaskTemplate=template, Mode={"Global": {}})
         await settle(world, 5.0)
         assert "Services" not in await ask(world, "GET", "/networks/front")
@@ -221,7 +221,9 @@ def test_published_ports_need_the_ingress_network() -> None:
         )
         await ask(world, "DELETE", "/services/web")
         await ask(world, "DELETE", "/networks/ingress")
-        assert await refused(world, "POST", "/services/create", wish("web", EndpointSpec=published(80))) == (
+        assert await refused(
+            world, "POST", "/services/create", service_body("web", EndpointSpec=published(80))
+        ) == (
             400,
             f"{refusal}service needs ingress network, but no ingress network is present",
         )
@@ -232,7 +234,7 @@ def test_published_ports_need_the_ingress_network() -> None:
 
 def test_a_spec_that_comes_back_as_it_was_shown_restarts_nothing() -> None:
     async def scenario(world: World) -> None:
-        sent = wish("web", EndpointSpec=published(0))
+        sent = service_body("web", EndpointSpec=published(0))
         sent["TaskTemplate"] = {  # as little as a client may send
             "containerspec": {"image": "nginx", "Env": None, "Mounts": [{"Target": "/a", "Type": "tmpfs"}]},
             "RestartPolicy": {"Condition": "any", "Delay": 0},
@@ -252,7 +254,7 @@ def test_a_spec_that_comes_back_as_it_was_shown_restarts_nothing() -> None:
 
 def test_an_update_can_replace_all_networks_of_a_service() -> None:
     async def scenario(world: World) -> None:
-        template = wish("web")["TaskTemplate"]
+        template = service_body("web")["TaskTemplate"]
         names = [f"n{number}" for number in range(2 * NETWORKS_MAX + 1)]
         for name in names:
             await overlay(world, name)
@@ -261,7 +263,9 @@ def test_an_update_can_replace_all_networks_of_a_service() -> None:
         none = {"Mode": {"Replicated": {"Replicas": 0}}}
         await create(world, "web", TaskTemplate=template | {"Networks": networks}, **none)
         too_many = template | {"Networks": [{"Target": name} for name in rest]}
-        status, message = await refused(world, "POST", "/services/create", wish("b", TaskTemplate=too_many))
+        status, message = await refused(
+            world, "POST", "/services/create", service_body("b", TaskTemplate=too_many)
+        )
         assert (status, "a service can be in 40 networks, and this one names 41" in message) == (400, True)
         others = template | {"Networks": [{"Target": name} for name in rest[1:]]}
         after = await update(world, "web", TaskTemplate=others)

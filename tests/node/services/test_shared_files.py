@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from shoal.simulator.world import World
-from tests.node.services.asking import ask, create, filters, refused, wish
+from tests.node.services.asking import ask, create, filters, refused, service_body
 from tests.shoal.simulator.play import play
 
 DATA = b64encode(b"swordfish").decode()
@@ -16,7 +16,7 @@ DATA = b64encode(b"swordfish").decode()
 
 def with_file(kind: str, identity: str, name: str) -> dict[str, Any]:
     """The template of a service that has a secret or config."""
-    template = dict(wish("web")["TaskTemplate"])
+    template = dict(service_body("web")["TaskTemplate"])
     file = {"Name": name, "UID": "0", "GID": "0", "Mode": 0o444}
     reference = {"File": file, f"{kind}ID": identity, f"{kind}Name": name}
     template["ContainerSpec"] = {**template["ContainerSpec"], f"{kind}s": [reference]}
@@ -77,7 +77,7 @@ def test_what_a_service_has_is_not_removed(kind: str) -> None:
         await ask(world, "DELETE", "/services/web")
         await ask(world, "DELETE", f"/{kind}s/pw")
         template = with_file(kind.capitalize(), identity, "pw")
-        assert await refused(world, "POST", "/services/create", wish("web", **template)) == (
+        assert await refused(world, "POST", "/services/create", service_body("web", **template)) == (
             400,
             f"rpc error: code = InvalidArgument desc = {kind} not found: pw",
         )

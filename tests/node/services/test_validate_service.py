@@ -11,7 +11,7 @@ from shoal.node.errors import NodeError
 from shoal.node.services.normal_form import normal_form
 from shoal.node.services.templates import EXAMPLE, expand
 from shoal.node.services.validate_service import is_reference, validate_service
-from tests.node.services.asking import published, wish
+from tests.node.services.asking import published, service_body
 
 FILE = {"Name": "f", "UID": "0", "GID": "0", "Mode": 0o444}
 ONE, TWO = ({"SecretID": each, "SecretName": each, "File": FILE} for each in ("one", "two"))
@@ -52,7 +52,7 @@ def said(spec: dict[str, Any]) -> str:
     ],
 )
 def test_mistakes_in_a_container(container: dict[str, Any], message: str) -> None:
-    spec = wish("web")
+    spec = service_body("web")
     spec["TaskTemplate"]["ContainerSpec"] |= container
     assert said(spec) == message
 
@@ -77,7 +77,7 @@ def test_mistakes_in_a_container(container: dict[str, Any], message: str) -> Non
     ],
 )
 def test_mistakes_elsewhere(change: dict[str, Any], message: str) -> None:
-    assert said(wish("web", **change)) == message
+    assert said(service_body("web", **change)) == message
 
 
 @pytest.mark.parametrize(

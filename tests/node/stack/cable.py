@@ -12,6 +12,8 @@ from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.drops import Drop
 from shoal.node.model.address import parse_ipv4, parse_mac
 from shoal.node.stack.echo import EchoBinding, EchoError, EchoReply, EchoRequest
+from shoal.node.stack.sandbox import Sandbox
+from shoal.node.stack.sockets import Answer, UdpServer
 from shoal.node.stack.stack import Stack
 from shoal.node.stack.udptable import Address, UdpBinding
 
@@ -120,3 +122,8 @@ def pair(mtu: int = 1500) -> tuple[Host, Host, Cable]:
     cable.plug(a.stack, "eth0", MAC_A, "10.0.1.3/24", mtu)
     cable.plug(b.stack, "eth0", MAC_B, "10.0.1.4/24", mtu)
     return a, b, cable
+
+
+def serve_udp(sandbox: Sandbox, address: str, port: int, answer: Answer) -> UdpServer:
+    """Answer every datagram to a UDP port at once, until closed."""
+    return UdpServer(sandbox._namespace, sandbox._sockets, (address, port), answer)

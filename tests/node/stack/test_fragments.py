@@ -183,7 +183,7 @@ def test_junk_never_raises_and_every_fragment_is_accounted_for(
                 given_up += count
             case Packet():
                 whole += 1
-    given_up += sum(pile.fragments for pile in reassembly.expire(REASSEMBLY_S))
+    given_up += sum(queue.fragments for queue in reassembly.expire(REASSEMBLY_S))
     assert given_up <= taken
     if whole == 0:
         assert given_up == taken

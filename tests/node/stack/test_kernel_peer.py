@@ -111,7 +111,7 @@ async def test_we_hear_that_nobody_listens_there(answers: None, ours: tuple[Sand
             await client.receive()
 
 
-async def test_the_kernel_finds_our_other_addresses_and_no_strangers(
+async def test_the_kernel_finds_our_other_addresses_and_no_foreign_ones(
     kernel: KernelPeer, ours: tuple[Sandbox, Counters]
 ) -> None:
     sandbox, _ = ours

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.node.stack.errorlimit import BURST, ErrorLimit
+from shoal.node.stack.errorlimit import BURST, IcmpRateLimiter
 from shoal.node.stack.output import DESTINATIONS_MAX, MTU_MIN_BYTES, PathMtu
 
 HERE = bytes([10, 0, 1, 3])
@@ -37,7 +37,7 @@ def test_the_oldest_destination_makes_room() -> None:
 
 
 def test_six_errors_at_once_and_then_one_a_second() -> None:
-    limit = ErrorLimit()
+    limit = IcmpRateLimiter()
     assert [limit.allow(HERE, 0.0) for _ in range(BURST + 2)] == [True] * BURST + [False, False]
     assert not limit.allow(HERE, 0.9)
     assert limit.allow(HERE, 1.0)

@@ -29,7 +29,7 @@ def state(table: NeighborTable, now: float) -> NeighborState:
 def resolved(now: float = 0.0) -> NeighborTable:
     table = NeighborTable()
     table.wait("eth0", ADDRESS, b"packet", now)
-    assert table.hear("eth0", ADDRESS, MAC, now, is_reply=True) == (b"packet",)
+    assert table.update("eth0", ADDRESS, MAC, now, is_reply=True) == (b"packet",)
     return table
 
 
@@ -41,7 +41,7 @@ def test_the_first_packet_asks_and_waits_for_the_reply() -> None:
     assert table.wait("eth0", ADDRESS, b"two", 0.5) == (False, 0)
     assert state(table, 0.5) is NeighborState.INCOMPLETE
 
-    assert table.hear("eth0", ADDRESS, MAC, 0.6, is_reply=True) == (b"one", b"two")
+    assert table.update("eth0", ADDRESS, MAC, 0.6, is_reply=True) == (b"one", b"two")
     assert table.find("eth0", ADDRESS, 0.6) == MAC
     assert state(table, 0.6) is NeighborState.REACHABLE
 
@@ -83,7 +83,7 @@ def test_a_neighbour_that_is_used_after_30_seconds_has_to_show_that_it_lives() -
     assert table.due(45.0) == [ArpRequest("eth0", ADDRESS, MAC)]  # asked alone, not by broadcast
     assert state(table, 45.0) is NeighborState.PROBE
 
-    table.hear("eth0", ADDRESS, MAC, 45.1, is_reply=True)
+    table.update("eth0", ADDRESS, MAC, 45.1, is_reply=True)
     assert state(table, 45.1) is NeighborState.REACHABLE
 
 
@@ -102,13 +102,13 @@ def test_who_asks_for_us_is_remembered_and_who_moves_is_followed() -> None:
     assert state(table, 0.0) is NeighborState.STALE
 
     table = resolved()
-    table.hear("eth0", ADDRESS, OTHER_MAC, 1.0, is_reply=False)  # announced, without being asked
+    table.update("eth0", ADDRESS, OTHER_MAC, 1.0, is_reply=False)  # announced, without being asked
     assert table.find("eth0", ADDRESS, 1.0) == OTHER_MAC
 
 
-def test_strangers_who_only_announce_themselves_are_not_remembered() -> None:
+def test_unknown_hosts_that_only_announce_themselves_are_not_remembered() -> None:
     table = NeighborTable()
-    table.hear("eth0", ADDRESS, MAC, 0.0, is_reply=False)
+    table.update("eth0", ADDRESS, MAC, 0.0, is_reply=False)
     assert table.listing(0.0) == ()
 
 
@@ -117,7 +117,7 @@ def test_one_neighbour_lets_the_newest_packets_wait() -> None:
     given_up = [table.wait("eth0", ADDRESS, b"%d" % n, 0.0)[1] for n in range(WAITING_PER_NEIGHBOR_MAX + 3)]
 
     assert sum(given_up) == 3
-    released = table.hear("eth0", ADDRESS, MAC, 0.1, is_reply=True)
+    released = table.update("eth0", ADDRESS, MAC, 0.1, is_reply=True)
     assert len(released) == WAITING_PER_NEIGHBOR_MAX
     assert released[0] == b"3"
 
@@ -182,7 +182,7 @@ def test_whatever_happens_time_always_settles_the_table(
             case "due":
                 table.due(now)
             case _:
-                table.hear("eth0", address, MAC, now, is_reply=step == "reply")
+                table.update("eth0", address, MAC, now, is_reply=step == "reply")
     for _ in range(20):
         if table.wake_at is not None:
             table.due(table.wake_at + seconds)

@@ -19,6 +19,7 @@ from shoal.node.stack.inspect import AddressView
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import SOCKETS_MAX, UdpSocket
 from shoal.simulator.loop import VirtualClock, run
+from tests.node.stack.cable import serve_udp
 
 
 class Room:
@@ -145,7 +146,7 @@ def test_nobody_listens_connection_refused() -> None:
 def test_an_embedded_server_answers_at_once() -> None:
     async def scenario(room: Room) -> None:
         a = room.sandbox("a")
-        a.serve_udp("127.0.0.11", 53, lambda query, sender: query[::-1] if query != b"silence" else None)
+        serve_udp(a, "127.0.0.11", 53, lambda query, sender: query[::-1] if query != b"silence" else None)
         client = a.udp_socket()
         client.send(b"abc", ("127.0.0.11", 53))
         assert await soon(client.receive()) == (b"cba", ("127.0.0.11", 53))
@@ -161,7 +162,7 @@ def test_an_embedded_server_answers_at_once() -> None:
 def test_an_answer_that_cannot_be_sent_is_dropped_by_name() -> None:
     async def scenario(room: Room) -> None:
         a = room.sandbox("a")
-        a.serve_udp("127.0.0.11", 53, lambda query, sender: bytes(70_000))
+        serve_udp(a, "127.0.0.11", 53, lambda query, sender: bytes(70_000))
         a.udp_socket().send(b"abc", ("127.0.0.11", 53))
         assert [name.value for _, name in room.counters.drops] == ["no_route"]
 
@@ -194,13 +195,13 @@ def test_hostname_and_files_are_shared_until_others_are_given() -> None:
     async def scenario(room: Room) -> None:
         host = room.sandbox("host")
         host.files["/etc/hosts"] = "one"
-        guest, stranger = host.share("guest"), host.share("stranger")
-        stranger.files, stranger.hostname = {"/etc/hosts": "other"}, "stranger"
+        guest, other = host.share("guest"), host.share("stranger")
+        other.files, other.hostname = {"/etc/hosts": "other"}, "stranger"
         host.files["/etc/hosts"] = "two"
 
         assert guest.hostname == "host"
         assert guest.files["/etc/hosts"] == "two"
-        assert (stranger.hostname, stranger.files["/etc/hosts"]) == ("stranger", "other")
+        assert (other.hostname, other.files["/etc/hosts"]) == ("stranger", "other")
 
     in_a_room(scenario)
 

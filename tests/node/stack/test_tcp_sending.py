@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.node.stack.tcp.congestion import Congestion, RoundTrip
+from shoal.node.stack.tcp.congestion import NewReno, RtoEstimator
 from shoal.node.stack.tcp.sending import SendSide
 
 MSS = 1000
@@ -13,8 +13,8 @@ FIRST = 5000
 
 def side(written: int, window: int = 100_000) -> SendSide:
     """A sender that the other end has offered a window, with something to send."""
-    made = SendSide(FIRST, MSS, RoundTrip())
-    made.offer(window)
+    made = SendSide(FIRST, MSS, RtoEstimator())
+    made.update_window(window)
     made.write(bytes(written))
     return made
 
@@ -36,7 +36,7 @@ def test_it_begins_with_ten_segments_and_two_more_for_each_that_arrived() -> Non
     assert sent(sending, 0.1) == [10, 11]
 
 
-def test_two_losses_in_one_window_are_mended_one_after_the_other_without_a_time_out() -> None:
+def test_two_losses_in_one_window_are_recovered_one_after_the_other_without_a_time_out() -> None:
     sending = side(10 * MSS)
     sent(sending)
     duplicates(sending, FIRST, 3)  # 0 is missing
@@ -75,26 +75,26 @@ def test_what_was_sent_twice_measures_nothing() -> None:
     sending.wake(1.0)
     sent(sending, 1.0)
     sending.acknowledge(FIRST + MSS, 50.0, may_be_duplicate=False)
-    assert sending.round_trip.wait_s < 10
+    assert sending.rto.timeout_s < 10
 
 
 def test_the_round_trip_sets_the_time_out() -> None:
-    round_trip = RoundTrip()
+    rto = RtoEstimator()
     for _ in range(50):
-        round_trip.sample(0.5)
-    assert round_trip.wait_s == pytest.approx(0.5, abs=0.01)
-    round_trip.sample(1.0)
-    assert round_trip.wait_s > 0.9
+        rto.sample(0.5)
+    assert rto.timeout_s == pytest.approx(0.5, abs=0.01)
+    rto.sample(1.0)
+    assert rto.timeout_s > 0.9
     for _ in range(50):
-        round_trip.sample(0.001)
-    assert round_trip.wait_s == pytest.approx(0.2)
+        rto.sample(0.001)
+    assert rto.timeout_s == pytest.approx(0.2)
 
 
 def test_no_crumbs() -> None:
     """A window that opens by a little is not worth a segment (silly window syndrome)."""
     sending = side(10 * MSS, window=4 * MSS)
     assert sent(sending) == [0, 1, 2, 3]
-    sending.offer(100)
+    sending.update_window(100)
     sending.acknowledge(FIRST + 4 * MSS, 0.1, may_be_duplicate=False)
     assert sent(sending, 0.1) == []
     assert sending.deadline is not None
@@ -111,7 +111,7 @@ def test_a_window_of_zero_is_probed_with_one_byte() -> None:
     assert piece is not None
     assert len(piece[1]) == 1
     sending.acknowledge(FIRST + 1, 5.0, may_be_duplicate=False)
-    sending.offer(100)
+    sending.update_window(100)
     assert [len(payload) for _, payload, _ in sending.pieces(5.0)] == [9]
 
 
@@ -130,17 +130,17 @@ def test_the_end_comes_with_the_last_byte_and_counts_as_one() -> None:
 
 
 def test_congestion_halves_on_loss_and_grows_by_one_segment_a_round() -> None:
-    congestion = Congestion(MSS)
+    congestion = NewReno(MSS)
     congestion.window = 20 * MSS
     congestion.lost(20 * MSS, highest=99)
-    assert (congestion.threshold, congestion.window) == (10 * MSS, 13 * MSS)
+    assert (congestion.ssthresh, congestion.window) == (10 * MSS, 13 * MSS)
     congestion.recovered(10 * MSS)
     assert congestion.window == 10 * MSS
     for _ in range(10):
         congestion.acknowledged(MSS, 10 * MSS)
     assert congestion.window == 11 * MSS
     congestion.timed_out(11 * MSS)
-    assert (congestion.threshold, congestion.window) == (11 * MSS // 2, MSS)
+    assert (congestion.ssthresh, congestion.window) == (11 * MSS // 2, MSS)
     congestion.acknowledged(MSS, MSS)
     assert congestion.window == 2 * MSS
     congestion.acknowledged(MSS, 100)

@@ -66,7 +66,7 @@ def read(tshark: str, path: Path) -> list[dict[str, str]]:
     return [dict(zip(FIELDS, line.split("|"), strict=True)) for line in done.stdout.splitlines()]
 
 
-def complaints(rows: list[dict[str, str]]) -> list[dict[str, str]]:
+def errors(rows: list[dict[str, str]]) -> list[dict[str, str]]:
     return [
         row
         for row in rows
@@ -93,7 +93,7 @@ def test_tshark_follows_a_conversation_with_losses_to_its_end(tshark: str, tmp_p
             talker.act()
     link.run()
     rows = read(tshark, captured(tmp_path, wire))
-    assert complaints(rows) == []
+    assert errors(rows) == []
     first, second = rows[0], next(row for row in rows if "A" in row["tcp.flags.str"])
     for row in (first, second):
         assert "S" in row["tcp.flags.str"]
@@ -116,5 +116,5 @@ def test_tshark_understands_refusals_and_resets(tshark: str, tmp_path: Path) -> 
     link.flush(client)
     link.run()
     rows = read(tshark, captured(tmp_path, wire))
-    assert complaints(rows) == []
+    assert errors(rows) == []
     assert sum("R" in row["tcp.flags.str"] for row in rows) == 2

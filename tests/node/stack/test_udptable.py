@@ -48,7 +48,7 @@ def test_a_bound_socket_cannot_be_bound_again() -> None:
         table.bind(bound(table, OWN, 53), (OWN, 54))
 
 
-def test_free_ports_come_by_chance_from_the_range_of_linux() -> None:
+def test_free_ports_come_at_random_from_the_range_of_linux() -> None:
     def numbers(seed: int) -> list[int]:
         table = UdpTable(random.Random(seed))
         return [bound(table, ANY, 0).local[1] for _ in range(100)]

@@ -16,7 +16,7 @@ from tests.node.services.asking import ask, create, published, update
 from tests.shoal.simulator.play import overlay, play, reaches, settle, start
 
 JUNK = (1, "junk", ["junk"])
-WISH = {"Role": "manager", "Availability": "drain"}
+NODE_SPEC = {"Role": "manager", "Availability": "drain"}
 NAMES = ("", "x", "x/y/z", "n1/10.0.0.999", "\udcff", "\x1b[2J")
 """Of keys; the last but one is how a key arrives that is no UTF-8."""
 PREFIXES = (keys.NETWORKS, keys.ENDPOINTS, keys.ADDRESSES, keys.LAST_ADDRESS, keys.MEMBERS, keys.NODES)
@@ -140,8 +140,8 @@ def test_keys_that_nobody_here_makes_break_no_node() -> None:
 @pytest.mark.parametrize(
     ("kind", "change", "method", "path", "body"),
     [
-        ("nodes", {"role": "observer"}, "POST", "/nodes/{id}/update?version={version}", WISH),
-        ("nodes", {"labels": {"disk": ["ssd"]}}, "POST", "/nodes/{id}/update?version={version}", WISH),
+        ("nodes", {"role": "observer"}, "POST", "/nodes/{id}/update?version={version}", NODE_SPEC),
+        ("nodes", {"labels": {"disk": ["ssd"]}}, "POST", "/nodes/{id}/update?version={version}", NODE_SPEC),
         ("networks", {"labels": {"team": {"name": "red"}}}, "DELETE", "/networks/app", None),
         ("networks", {"options": 1}, "POST", "/networks/create", {"Name": "new", "Driver": "overlay"}),
         ("networks", {"vnis": ["x"]}, "POST", "/networks/app/connect", {"Container": "beside"}),

@@ -79,7 +79,7 @@ def test_a_change_that_was_made_and_not_heard_of_is_told_as_that() -> None:
     play(scenario)
 
 
-def test_a_change_that_somebody_else_forestalled_and_no_news_of_it_changed_nothing() -> None:
+def test_a_change_that_somebody_else_forestalled_and_no_event_of_it_changed_nothing() -> None:
     async def scenario(bench: Bench) -> None:
         await bench.cache.change(put)
         other = StoreCache("swarm's", bench.cluster.session("deaf"), bench.clock, random.Random(1))

@@ -6,7 +6,7 @@ import pytest
 
 from shoal.kvstore.store import Delete, Transaction
 from shoal.node.errors import InvalidParameter, NodeError, Unavailable
-from shoal.node.model.facts import NodeSeen
+from shoal.node.model.facts import NodeDetails
 from shoal.node.model.member import NodeSpec
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.simulator.world import World
@@ -17,7 +17,7 @@ WORKER = NodeSpec(role="worker", availability="active", labels={})
 MANAGER = NodeSpec(role="manager", availability="active", labels={})
 
 
-def seen(world: World, name: str, by: str = "node-1") -> NodeSeen:
+def seen(world: World, name: str, by: str = "node-1") -> NodeDetails:
     nodes = world.agent(by).swarm.nodes()
     return next(node for node in nodes if node.record.name == name)
 

@@ -22,34 +22,34 @@ NO_JAIL = 77
 
 
 def main() -> None:
-    wish = json.loads(sys.argv[1])
-    described = jail.read(wish["jail"])
-    if user := wish["user"]:
+    request = json.loads(sys.argv[1])
+    described = jail.read(request["jail"])
+    if user := request["user"]:
         os.setgroups([])
         os.setresgid(user, user, user)
         os.setresuid(user, user, user)
         syscalls.set_dumpable()
     paths = [path for path in jail.interpreter_paths() if os.access(path, os.R_OK)]
-    if replaced := wish["replaced"]:
+    if replaced := request["replaced"]:
         vars(jail)["SETTINGS"] += (replaced,)
     os.umask(0o022)
     try:
         jail.unshare()
-        template = jail.prepare(wish["place"], paths)
+        template = jail.prepare(request["place"], paths)
     except OSError as error:
         print(error, file=sys.stderr)
         sys.exit(NO_JAIL)
     if replaced:
         os.replace(f"{replaced}~", replaced)
     print(json.dumps(dict(template.missing)), flush=True)
-    if wish["disk_bytes"]:
-        jail.make_disk(described.root, wish["disk_bytes"], 100, os.stat(described.root).st_uid)
+    if request["disk_bytes"]:
+        jail.make_disk(described.root, request["disk_bytes"], 100, os.stat(described.root).st_uid)
     outside = os.open("/", os.O_RDONLY)
     child = jail.fork(template)
     if child == 0:
         try:
             jail.enter(template, described)
-            exec(wish["code"], {"outside": outside})
+            exec(request["code"], {"outside": outside})
             status = 0
         except BaseException:  # noqa: BLE001 - it is the last place that can tell
             traceback.print_exc(file=sys.stdout)

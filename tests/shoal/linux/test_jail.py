@@ -66,7 +66,7 @@ def run(container: Path, is_root: bool) -> Run:
     def go(
         code: str, *, disk_bytes: int = 0, machine: str = "", replaced: str = "", **more: object
     ) -> Outcome:
-        wish = {
+        request = {
             "jail": {"root": str(container), "hostname": "c1", **more},
             "place": str(container.parent / "place"),
             "code": textwrap.dedent(code),
@@ -74,7 +74,7 @@ def run(container: Path, is_root: bool) -> Run:
             "disk_bytes": disk_bytes,
             "replaced": replaced,
         }
-        command = [sys.executable, str(Path(__file__).with_name("jailed.py")), json.dumps(wish)]
+        command = [sys.executable, str(Path(__file__).with_name("jailed.py")), json.dumps(request)]
         environment = {
             "PATH": os.environ["PATH"],
             "PYTHONPATH": str(container.parent / "library"),
@@ -317,7 +317,9 @@ def test_root_without_sys_admin_makes_jails_that_give_no_rights_back(run: Run, n
     ]
 
 
-def test_a_link_does_not_lead_out_through_the_open_files_of_the_next_start(run: Run, container: Path) -> None:
+def test_a_link_does_not_lead_out_through_the_descriptors_of_the_next_start(
+    run: Run, container: Path
+) -> None:
     victim = container.parent / "victim"
     victim.mkdir()
     victim.chmod(0o777)

@@ -28,13 +28,13 @@ WITHOUT_PROGRAMS = 3
 
 @pytest.mark.parametrize("python", ["/nowhere/python", "/bin/false"])
 def test_what_is_no_python_is_told(python: str) -> None:
-    before = _open_files_and_folders()
+    before = _descriptors_and_folders()
     with pytest.raises(Failed, match=f"{python} does not begin"):
         ForkServer(python)
-    assert _open_files_and_folders() == before
+    assert _descriptors_and_folders() == before
 
 
-def _open_files_and_folders() -> tuple[int, list[Path]]:
+def _descriptors_and_folders() -> tuple[int, list[Path]]:
     """What this process has open, and its folders in memory."""
     return len(os.listdir("/proc/self/fd")), sorted(Path("/dev/shm").glob(f"shoal-sim-{os.getpid():07}-*"))
 

@@ -78,7 +78,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
     ],
 )
 def test_a_program_is_told_what_it_may_not_do(
-    play_programs: Play, monkeypatch: pytest.MonkeyPatch, program: str, sentence: str
+    play_programs: Play, monkeypatch: pytest.MonkeyPatch, program: str, message: str
 ) -> None:
     monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 2.0)
 
@@ -86,7 +86,7 @@ def test_a_program_is_told_what_it_may_not_do(
         return await computers.run("node-1", program), await computers.run("node-1", "print('fine')")
 
     outcome, next_one = play_programs(story)  # type: ignore[misc]
-    assert sentence in outcome.text
+    assert message in outcome.text
     assert next_one == Outcome(0, "fine\n")
 
 
