@@ -17,6 +17,7 @@ from ..model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION
 from .backend import Backend
 from .docker_json.system import dotted
 from .http import Answer, Hijack, Request, Response, json_response
+from .inspector import ContainerInspector
 from .router import Route, Router, routes_of
 from .routes.absent import AbsentRoutes
 from .routes.containers import ContainerRoutes
@@ -33,7 +34,6 @@ from .routes.shared_files import SharedFileRoutes
 from .routes.system import SystemRoutes
 from .routes.transfers import TransferRoutes
 from .routes.volumes import VolumeRoutes
-from .showing import ContainerInspector
 
 ENGINE_HEADERS: Mapping[str, str] = {
     "Api-Version": dotted(API_VERSION),

@@ -25,7 +25,7 @@ from ..model.join_token import JoinTokens, fingerprint, parse
 from ..model.member import Role
 from ..stack.sandbox import Sandbox
 from ..stack.streams import TcpListener, TcpStream
-from ..state import refusals
+from ..state import swarm_errors
 from ..state.store_cache import StoreCache
 from ..swarm.joining import NO_TOKEN
 from ..swarm.membership import Membership
@@ -168,7 +168,7 @@ async def ask_to_join(host: Sandbox, manager: tuple[str, int], token: str, name:
     finally:
         stream.close()
     if answer.error:
-        raise refusals.invalid(answer.error)
+        raise swarm_errors.invalid(answer.error)
     return answer
 
 

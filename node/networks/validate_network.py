@@ -15,7 +15,7 @@ from .. import errors
 from ..drivers.options import ENCRYPTED_OPTION, announcement_schedule
 from ..errors import Forbidden, InvalidParameter, combined
 from ..model.network import NetworkSpec, Subnet
-from ..state import refusals
+from ..state import swarm_errors
 
 OPERATOR_FIELDS = (
     "configuration network can only contain network specific fields. Network operator fields like "
@@ -57,7 +57,7 @@ def validate_swarm_name(name: str) -> None:
         reason = f"name must be {SWARM_NAME_LENGTH_MAX} characters or fewer"
     else:
         return
-    raise refusals.invalid(reason)
+    raise swarm_errors.invalid(reason)
 
 
 def _check_configuration_networks(spec: NetworkSpec) -> None:

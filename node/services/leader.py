@@ -29,8 +29,8 @@ from ..state.codec import encode
 from ..state.store_cache import StoreCache
 from ..state.view import Change, View
 from ..swarm.membership import Membership
+from .orchestrator.context import DecisionContext
 from .orchestrator.decide import Decision, decide
-from .orchestrator.moment import DecisionContext
 from .orchestrator.observations import ORPHANED_AFTER_S, Observations
 from .orchestrator.task_facts import runs_or_has_ended
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ..errors import Failed
 from ..model.service import ServiceRecord
 from ..model.service_spec import ServicePort, ServiceSpec
-from ..state.refusals import invalid
+from ..state.swarm_errors import invalid
 
 FIRST, LAST = 30_000, 32_767
 """The ports that the swarm gives by itself (swarmkit: manager/allocator/portallocator.go)."""

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 
 from ..model.service import ServiceRecord
 from ..model.service_spec import ServiceSpec
-from ..state.refusals import failed_precondition, invalid
 from ..state.service_index import ServiceIndex
+from ..state.swarm_errors import failed_precondition, invalid
 from ..state.view import View
 
 

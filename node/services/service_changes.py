@@ -15,7 +15,7 @@ from ..model.service import ServiceRecord, UpdateStatus
 from ..model.service_spec import ServiceSpec
 from ..state import keys
 from ..state.codec import encode
-from ..state.refusals import OUT_OF_SEQUENCE, exists, failed, failed_precondition, gone, unsupported
+from ..state.swarm_errors import OUT_OF_SEQUENCE, exists, failed, failed_precondition, gone, unsupported
 from ..state.view import View
 from .published_ports import check_ports, choose_ports
 from .references import check_files, check_ingress, check_networks

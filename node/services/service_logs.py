@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from ..errors import NodeError
 from ..model.output import LogSpec, Output
 from ..model.service import TaskRecord
-from ..state import refusals
+from ..state import swarm_errors
 from ..state.store_cache import StoreCache
 from ..state.view import View
 from ..tasks import TaskScope
@@ -83,7 +83,7 @@ class _Reading:
         finally:
             await self._scope.close()
         if self._problems:
-            raise refusals.failed(
+            raise swarm_errors.failed(
                 "warning: incomplete log stream. some logs could not be "
                 f"retrieved for the following reasons: {', '.join(self._problems)}"
             )

@@ -21,8 +21,8 @@ from ..model.service import ConfigRecord, SecretRecord
 from ..model.times import rfc3339
 from ..state import keys
 from ..state.codec import encode
-from ..state.refusals import OUT_OF_SEQUENCE, exists, failed, gone, invalid
 from ..state.store_cache import StoreCache
+from ..state.swarm_errors import OUT_OF_SEQUENCE, exists, failed, gone, invalid
 from ..state.view import View
 from .lookup import find, in_order
 from .references import users_of

@@ -21,7 +21,7 @@ from ..model.service_spec import (
     TaskSpec,
     UpdateConfig,
 )
-from ..state.refusals import failed, invalid
+from ..state.swarm_errors import failed, invalid
 from .constraints import parse as parse_constraint
 from .templates import EXAMPLE, expand_container
 

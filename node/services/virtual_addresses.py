@@ -16,7 +16,7 @@ from ..model.network import NetworkRecord
 from ..model.service import ServiceRecord
 from ..model.service_spec import ServiceSpec
 from ..state import ipam, keys
-from ..state.refusals import invalid
+from ..state.swarm_errors import invalid
 from ..state.transactions import taken_in
 from ..state.view import View
 

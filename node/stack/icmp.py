@@ -19,10 +19,10 @@ from ..wire import icmp, ipv4
 from ..wire.ipv4 import Packet
 from ..wire.malformed import Malformed
 from .echo import EchoBinding, EchoError, EchoReply, EchoRequest, EchoTable
-from .errorlimit import IcmpRateLimiter
 from .errors import os_error
 from .interface import OwnAddresses
 from .output import IpOutput
+from .rate_limit import IcmpRateLimiter
 
 _QUERIES = frozenset(bytes((kind,)) for kind in (0, 8, 13, 14, 15, 16, 17, 18))
 """ICMP types that are no errors. Errors may be sent about these only."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ..errors import Forbidden, InvalidParameter
 from ..model.ids import short
 from ..model.network import EndpointRecord, NetworkRecord
-from . import refusals
+from . import swarm_errors
 from .view import View
 
 
@@ -17,7 +17,7 @@ def check_unused(view: View, network: NetworkRecord) -> None:
     """
     for service in view.services.by_id.values():
         if network.ingress and service.spec.has_ingress_port:
-            raise refusals.failed_precondition(
+            raise swarm_errors.failed_precondition(
                 f"ingress network cannot be removed because service {service.id} depends on it"
             )
         if any(attachment.target == network.id for attachment in service.spec.task_template.networks):
@@ -34,7 +34,7 @@ def check_unused(view: View, network: NetworkRecord) -> None:
 
 
 def _in_use(network: NetworkRecord, user: str) -> InvalidParameter:
-    return refusals.failed_precondition(f"network {network.id} is in use by {user}")
+    return swarm_errors.failed_precondition(f"network {network.id} is in use by {user}")
 
 
 def _is_ending(view: View, endpoint: EndpointRecord) -> bool:

@@ -13,7 +13,7 @@ from ..errors import Conflict, InvalidParameter
 from ..model.join_token import JoinTokens, new_secret
 from ..model.member import Role
 from ..settings import NODE_NAME
-from ..state import keys, refusals
+from ..state import keys, swarm_errors
 from ..state.codec import encode
 from ..state.view import View
 
@@ -55,7 +55,7 @@ def check_request(view: View, request: JoinRequest) -> Role:
     view.require(keys.JOIN_TOKENS)
     role = _role_of(view.join_tokens, request.secret)
     if role is None:
-        raise refusals.invalid(NO_TOKEN)
+        raise swarm_errors.invalid(NO_TOKEN)
     if not NODE_NAME.fullmatch(request.name):
         raise InvalidParameter(
             f'"{request.name}" cannot name a node: use letters, digits and . _ - (at most 63)'

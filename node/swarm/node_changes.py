@@ -16,7 +16,7 @@ from ..errors import NotFound, Unavailable
 from ..model.facts import NodeDetails
 from ..model.member import FormerNode, NodeRecord, NodeSpec
 from ..model.network import EndpointRecord
-from ..state import keys, refusals
+from ..state import keys, swarm_errors
 from ..state.codec import encode
 from ..state.view import View
 
@@ -25,12 +25,12 @@ def check_removal(seen: NodeDetails, *, force: bool) -> None:
     """Refuse to remove a manager, and a living node without ``force``. Raises InvalidParameter."""
     begin = f"node {seen.record.id}"
     if seen.record.role == "manager":
-        raise refusals.failed_precondition(
+        raise swarm_errors.failed_precondition(
             f"{begin} is a cluster manager and is a member of the raft cluster. "
             "It must be demoted to worker before removal"
         )
     if seen.member is not None and not force:
-        raise refusals.failed_precondition(f"{begin} is not down and can't be removed")
+        raise swarm_errors.failed_precondition(f"{begin} is not down and can't be removed")
 
 
 def check_leaving(found: Sequence[NodeDetails]) -> None:
@@ -62,14 +62,14 @@ def check_update(nodes: Sequence[NodeDetails], seen: NodeDetails, version: int, 
     if spec.role == "worker" and seen.record.role == "manager":
         managers = [node for node in nodes if node.record.role == "manager"]
         if len(managers) == 1:
-            raise refusals.failed_precondition("attempting to demote the last manager of the swarm")
+            raise swarm_errors.failed_precondition("attempting to demote the last manager of the swarm")
         reachable = sum(node.member is not None for node in managers if node.record.id != seen.record.id)
         if reachable < (len(managers) - 1) // 2 + 1:
-            raise refusals.failed_precondition(
+            raise swarm_errors.failed_precondition(
                 "can't remove member from the raft: this would result in a loss of quorum"
             )
     if version != seen.version:
-        raise refusals.failed(refusals.OUT_OF_SEQUENCE)
+        raise swarm_errors.failed(swarm_errors.OUT_OF_SEQUENCE)
 
 
 def key_of(view: View, record: NodeRecord) -> str:

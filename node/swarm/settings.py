@@ -25,7 +25,7 @@ from ..model.join_token import JoinTokens, digits, fingerprint, new_secret
 from ..model.member import Role
 from ..model.swarm import SwarmRecord, SwarmSpec
 from ..model.times import NANOSECONDS, NEVER, rfc3339
-from ..state import keys, refusals
+from ..state import keys, swarm_errors
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
 from ..state.view import View
@@ -110,7 +110,7 @@ class SwarmSettings:
         def plan(view: View) -> Transaction:
             before = self.record
             if version != self.version:
-                raise refusals.failed(refusals.OUT_OF_SEQUENCE)
+                raise swarm_errors.failed(swarm_errors.OUT_OF_SEQUENCE)
             view.require(*KEYS)
             after = replace(
                 before,
@@ -152,7 +152,7 @@ def merged(spec: SwarmSpec, changes: Mapping[str, Any]) -> SwarmSpec:
     except msgspec.ValidationError as error:
         raise InvalidParameter(f"invalid spec of the swarm: {error}") from None
     if changed.ca_config.node_cert_expiry < EXPIRY_MIN_NS:
-        raise refusals.invalid("minimum certificate expiry time is: 1h0m0s")
+        raise swarm_errors.invalid("minimum certificate expiry time is: 1h0m0s")
     return changed
 
 

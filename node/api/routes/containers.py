@@ -12,12 +12,12 @@ from .. import select, select_containers
 from ..backend import Backend
 from ..docker_json import containers as container_json
 from ..http import Answer, Request, Response, json_response
+from ..inspector import ContainerInspector
 from ..parse_container import container_spec, create_warnings, restart_policy
 from ..parse_image import NO_BUILDKIT
 from ..router import route
 from ..select_containers import CONTAINER_FILTERS, ListOptions
 from ..shapes import RESOURCES, kept
-from ..showing import ContainerInspector
 from .networks import prune_until
 
 

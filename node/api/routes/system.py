@@ -18,8 +18,8 @@ from ..docker_json import system as system_json
 from ..docker_json import volumes as volume_json
 from ..filters import Filters
 from ..http import JSON_TYPE, Answer, Request, Response, Stream, json_bytes, json_response
+from ..inspector import ContainerInspector
 from ..router import route
-from ..showing import ContainerInspector
 from ..timestamps import moment
 
 

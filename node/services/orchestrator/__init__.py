@@ -1,10 +1,10 @@
 """Decides which tasks the swarm has, and where they run. Only the leader asks, and nothing here waits.
 
-    view, moment --> decide --> transaction, and when to look again
+    view, context --> decide --> transaction, and when to look again
 
 decide.py       one decision: service after service, then the scheduler, then old records
-moment.py       what a decision knows besides the records: the time, and what the leader has seen
-sightings.py    what a manager has seen happen, and when
+context.py      what a decision knows besides the records: the time, and what the leader has seen
+observations.py what a manager has seen happen, and when
 draft.py        the changes of one decision, until its transaction is full
 plan.py         one service in a decision: its slots, and what is changed in them
 restarts.py     replaces tasks that have ended, or whose node is gone

@@ -11,8 +11,8 @@ from shoal.kvstore.store import Compare, Transaction
 from ...state import keys
 from ...state.view import View
 from . import history, jobs, per_node, replicated, restarts, updates
+from .context import DecisionContext
 from .draft import Draft, TransactionFull
-from .moment import DecisionContext
 from .plan import ServicePlan
 from .scheduler import place_tasks
 

@@ -9,7 +9,7 @@ from ...model.service import ServiceRecord, TaskRecord
 from ...state import keys
 from ...state.codec import encode
 from ...state.view import View
-from .moment import DecisionContext
+from .context import DecisionContext
 from .nodes import Nodes
 from .task_facts import is_waiting
 

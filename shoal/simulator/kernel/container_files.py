@@ -25,8 +25,8 @@ from shoal.linux import syscalls
 from shoal.node.model.mount import MountPoint
 from shoal.node.programs.files import Files, Special
 from shoal.simulator.kernel.durable_folder import DurableFolder
+from shoal.simulator.kernel.fd_in_root import FdInRoot
 from shoal.simulator.kernel.folders import give_to_programs
-from shoal.simulator.kernel.opened_inside import FdInRoot
 
 FOLDER_BYTES_MAX = 64 << 20
 """The most that simulated programs write into a container whose real ones have written, too."""

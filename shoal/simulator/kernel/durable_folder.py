@@ -12,7 +12,7 @@ from pathlib import Path
 
 from shoal.linux import syscalls
 from shoal.simulator.kernel.durability import ROOT, Content, Entry, FileTree, after_power_failure, names_with
-from shoal.simulator.kernel.opened_inside import FdInRoot
+from shoal.simulator.kernel.fd_in_root import FdInRoot
 
 
 class DurableFolder:

@@ -15,7 +15,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from . import replacing  # first: it replaces threads, and ctypes imports threading in newer Pythons
+from . import patching  # first: it replaces threads, and ctypes imports threading in newer Pythons
 
 # isort: split
 from ...linux import jail, syscalls
@@ -42,7 +42,7 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
         with _error_reported(link):
             jail.unshare()  # before the imports, which take long
     threads.Threads.main.ident = 1  # not earlier: half imported modules hold locks by the old number
-    replacing.install()
+    patching.install()
     import site
 
     site.main()

@@ -28,8 +28,8 @@ from shoal.node.model.service_spec import (
     TaskSpec,
 )
 from shoal.node.model.times import rfc3339
+from shoal.node.services.orchestrator.context import DecisionContext
 from shoal.node.services.orchestrator.decide import Decision, decide
-from shoal.node.services.orchestrator.moment import DecisionContext
 from shoal.node.services.orchestrator.observations import ORPHANED_AFTER_S, Observations
 from shoal.node.services.orchestrator.task_facts import age
 from shoal.node.state import keys

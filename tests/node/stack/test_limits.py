@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from shoal.node.stack.errorlimit import BURST, IcmpRateLimiter
 from shoal.node.stack.output import DESTINATIONS_MAX, MTU_MIN_BYTES, PathMtu
+from shoal.node.stack.rate_limit import BURST, IcmpRateLimiter
 
 HERE = bytes([10, 0, 1, 3])
 

@@ -13,7 +13,7 @@ def _never(_task: str) -> float | None:
 
 @dataclass(frozen=True, slots=True)
 class DecisionContext:
-    """When a decision is made, and what the leader has seen until then (sightings.py)."""
+    """When a decision is made, and what the leader has seen until then (observations.py)."""
 
     now: float
     """Seconds since 1970."""
