@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import re
+import contextlib
 from datetime import UTC, datetime
 
 from ..model.ids import short
+from ..model.times import parse_duration
 from ..runtime import users
 from ..runtime.signals import SIGTERM
 from .options import Refusal, read, whole
@@ -15,8 +16,6 @@ from .removed import advice
 from .table import find, perform
 
 SLEEP_MAX_S = 10 * 365 * 86_400
-_DURATION = re.compile(r"(\d{1,12}(?:\.\d{1,9})?)([smhd]?)")
-_UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
 _RELATIONS = {
     "-eq": (0,), "-ne": (-1, 1), "-lt": (-1,), "-le": (-1, 0), "-gt": (1,), "-ge": (0, 1),
 }  # fmt: skip
@@ -44,11 +43,13 @@ async def timeout(process: Process) -> int:
 
 
 def _seconds(duration: str) -> float:
-    """Read "1.5", "2m" or "infinity". Raises Refusal."""
-    match = _DURATION.fullmatch(duration)
-    if match is None and duration not in ("inf", "infinity"):
-        raise Refusal(f"the duration {duration}")
-    return min(float(match[1]) * _UNITS_S[match[2]], SLEEP_MAX_S) if match else SLEEP_MAX_S
+    """Parse "1.5", "2m" or "infinity". Raises Refusal."""
+    if duration in ("inf", "infinity"):
+        return SLEEP_MAX_S
+    with contextlib.suppress(ValueError):
+        if (seconds := parse_duration(duration, ("", "s", "m", "h", "d"))) >= 0:
+            return min(seconds, SLEEP_MAX_S)
+    raise Refusal(f"the duration {duration}")
 
 
 async def hostname(process: Process) -> int:
