@@ -17,7 +17,7 @@ from .fields import Fields
 from .http import Request
 from .parse_container import container_spec
 
-NO_BUILDKIT = "BuildKit is not offered here: set DOCKER_BUILDKIT=0, as `shoal env` does"
+NO_BUILDKIT = "BuildKit is not supported here: set DOCKER_BUILDKIT=0, as `shoal env` does"
 _NUMBERS = {
     "memory": "Memory",
     "memswap": "MemorySwap",
@@ -90,7 +90,7 @@ def build_options(request: Request) -> BuildOptions:
         raise InvalidParameter(NO_BUILDKIT)
     for name, what in (("squash", "--squash"), ("outputs", "--output"), ("remote", "a context at a URL")):
         if request.flag(name):
-            raise InvalidParameter(f"a build with {what} is not offered")
+            raise InvalidParameter(f"a build with {what} is not supported")
     host: dict[str, Any] = {
         **{key: request.number(name) for name, key in _NUMBERS.items()},
         **{key: request.text(name) for name, key in _TEXTS.items()},

@@ -51,5 +51,5 @@ def _tidy(value: Any, shape: inspect.Type) -> Any:
             empty = "" if isinstance(shape.value_type, inspect.StrType) else None
             return {key: empty if inner is None else inner for key, inner in value.items()}
         case inspect.IntType() if isinstance(value, int) and not -NUMBER_MAX <= value < NUMBER_MAX:
-            raise InvalidParameter(f"invalid JSON: {value} is no number of 64 bits")
+            raise InvalidParameter(f"invalid JSON: {value} is not a 64-bit integer")
     return value

@@ -227,7 +227,7 @@ def _take_dockerfile(files: BuildFiles, context: Folder, path: str) -> str:
     if data is None and (path != "Dockerfile" or (data := files.read(context, path := "dockerfile")) is None):
         raise InvalidParameter(f"Cannot locate specified Dockerfile: {path}")
     if files.read(context, f"{path}.dockerignore") not in (None, files.read(context, ".dockerignore")):
-        raise InvalidParameter(f"{path}.dockerignore is not offered: copy it to .dockerignore")
+        raise InvalidParameter(f"{path}.dockerignore is not supported: copy it to .dockerignore")
     ignored = (files.read(context, ".dockerignore") or b"").decode(errors="replace")
     for name in (posixpath.normpath(path), ".dockerignore"):
         if is_ignored(name, ignored):

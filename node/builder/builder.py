@@ -54,7 +54,9 @@ class Builder:
         """Build the Dockerfile in a tar archive, the build context."""
         native = Platform("linux", self.content.architecture)
         if options.platform and not native.fits(options.platform):
-            raise InvalidParameter(f"a build for {options.platform} is not offered: this machine is {native}")
+            raise InvalidParameter(
+                f"a build for {options.platform} is not supported: this machine is {native}"
+            )
         proxies = [f"{name}={value}" for name, value in options.arguments.items() if name.upper() in PROXIES]
         template = replace(options.container, environment=tuple(proxies))
         async with self.content.lease() as lease:

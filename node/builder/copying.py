@@ -56,7 +56,7 @@ async def _select(step: StepContext, word: str) -> Selection:
             return await files.select(files.write(heredoc.name, text.encode(), 0o644), "*", extracts=False)
     path = step.value_of(word)
     if _GIT.fullmatch(path):
-        raise Mistake("a Git repository as a source is not offered: use RUN git clone", word)
+        raise Mistake("a Git repository as a source is not supported: use RUN git clone", word)
     if url := _URL.fullmatch(path):
         if not adds:
             raise Mistake("expected a path: only ADD takes a URL", word)

@@ -81,7 +81,7 @@ class Instruction:
         except (ValueError, RecursionError):
             return None
         except AttributeError:
-            raise Mistake("expected only texts in double quotes in this list", "[") from None
+            raise Mistake("expected only double-quoted strings in this list", "[") from None
 
     def with_position(self, error: Mistake) -> InvalidParameter:
         """Return the error for the user, with line and column."""
@@ -130,7 +130,7 @@ def _escape(lines: Sequence[str]) -> str:
         name, value, where = found[1].lower(), found[2], Instruction(((number, line),), "")
         if name == "syntax" and not _SYNTAX.fullmatch(value):
             raise where.with_position(
-                Mistake(f"the syntax {value} is not offered: expected docker/dockerfile", value)
+                Mistake(f"the syntax {value} is not supported: expected docker/dockerfile", value)
             )
         if name == "escape" and value not in ("\\", "`"):
             raise where.with_position(Mistake("expected \\ or ` as the escape character", value))
@@ -169,7 +169,7 @@ def _split(instruction: Instruction) -> Instruction:
         name, _, value = word[0][2:].partition("=")
         if name not in FLAGS.get(verb, ()):
             offered = ", ".join(f"--{flag}" for flag in FLAGS.get(verb, ())) or "no flag"
-            raise Mistake(f"{verb} --{name} is not offered: expected {offered}", f"--{name}")
+            raise Mistake(f"{verb} --{name} is not supported: expected {offered}", f"--{name}")
         if not value and name != "link":
             raise Mistake(f"expected a value, as in --{name}=VALUE", f"--{name}")
         flags.append((name, value))
@@ -188,7 +188,7 @@ def _heredocs(instruction: Instruction, numbered: Iterator[tuple[int, str]]) -> 
                 break
             body.append(f"{text}\n")
         else:
-            raise Mistake(f"expected a line {name} that ends this text", found[0])
+            raise Mistake(f"expected a line {name} that ends this heredoc", found[0])
         yield Heredoc(found[0], name, "".join(body), expands=not quote)
 
 

@@ -63,13 +63,13 @@ def mounts_of(instruction: Instruction, value_of: Expand) -> list[dict[str, str]
         mount = {_SPELLINGS.get(name, name): value if equals else "true" for name, equals, value in pairs}
         if (kind := mount.pop("type", "bind")) not in MOUNT_OPTIONS:
             raise MountNotOffered(
-                f"RUN --mount=type={kind} is not offered: expected {', '.join(MOUNT_OPTIONS)}", text
+                f"RUN --mount=type={kind} is not supported: expected {', '.join(MOUNT_OPTIONS)}", text
             )
         for name in mount:
             if name not in MOUNT_OPTIONS[kind]:
                 offered = ", ".join(MOUNT_OPTIONS[kind])
                 raise MountNotOffered(
-                    f"RUN --mount=type={kind},{name} is not offered: expected {offered}", text
+                    f"RUN --mount=type={kind},{name} is not supported: expected {offered}", text
                 )
         if (sharing := mount.get("sharing", "shared")) not in _SHARINGS and "$" not in sharing:
             raise Mistake("expected shared, private or locked", "sharing")

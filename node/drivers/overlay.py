@@ -191,7 +191,7 @@ def _index_of(network: NetworkRecord, address: str) -> int:
     for index, subnet in enumerate(network.subnets):
         if wanted in IPv4Network(subnet.subnet):
             return index
-    raise AssertionError(f"{address} lies in no subnet of network {network.name}")
+    raise AssertionError(f"{address} is in no subnet of network {network.name}")
 
 
 class OverlayRouter:

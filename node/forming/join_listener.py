@@ -115,7 +115,7 @@ class JoinListener:
             except OSError:
                 await self._clock.sleep(RETRY_S)  # a program of the host has the port
                 continue
-            serving = tasks.start(self._serve(listener, tasks), "entrance")
+            serving = tasks.start(self._serve(listener, tasks), "join connections")
             try:
                 await self._cache.until(lambda _: not self._membership.is_manager)
             finally:
@@ -194,9 +194,9 @@ async def _receive(stream: TcpStream, kind: type[Message], clock: Clock) -> Mess
             piece = await stream.read()
             text += piece
             if not piece or len(text) > MESSAGE_BYTES_MAX:
-                raise Unavailable("the other side does not speak as a swarm does")
+                raise Unavailable("the peer does not speak the swarm's join protocol")
         return msgspec.json.decode(text, type=kind)
     except msgspec.MsgspecError:
-        raise Unavailable("the other side does not speak as a swarm does") from None
+        raise Unavailable("the peer does not speak the swarm's join protocol") from None
     finally:
         timer.cancel()

@@ -78,7 +78,7 @@ class Participation:
         except (TimeoutError, StoreError) as error:
             reason = str(error) or f"the store did not answer within {TIMEOUT_S:g} s"
             self.telemetry.emit("swarm.away", node=name, reason=reason)
-        tasks.start(self.join_listener.run(tasks), "entrance for new nodes")
+        tasks.start(self.join_listener.run(tasks), "join listener")
         self.services.start(tasks)
         tasks.keep_running(partial(membership.renew_lease, lease_s, clock, self.telemetry), "lease", clock)
         tasks.start(membership.probe_others(clock, self.rng), "probes")

@@ -40,7 +40,7 @@ class Pattern:
     def is_found_in(self, text: str) -> bool:
         """Return whether it matches anywhere in the text. Raises BadPattern if that would take too long."""
         if len(text) * int(self._compiled.programsize) > STEPS_MAX:
-            raise BadPattern("it takes too long on so long a text")
+            raise BadPattern("matching a text of this length takes too long")
         return self._compiled.search(_clean(text)) is not None
 
 

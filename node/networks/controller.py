@@ -27,7 +27,7 @@ from .lifecycle import NetworkLifecycle
 from .network_services import ServiceInNetwork, services_in
 from .validate_network import validate_network, validate_swarm_name
 
-RESERVES_NOTHING = "A swarm forgets auxiliary addresses, as Docker's does: containers may get them"
+RESERVES_NOTHING = "A swarm ignores auxiliary addresses, as Docker's does: containers may get them"
 WORKER = (
     "Cannot create a multi-host network from a worker node. Please create the network from a manager node."
 )
@@ -174,7 +174,7 @@ class Controller:
             raise Forbidden(f"{network.name} is a pre-defined network and cannot be removed")
         if network.is_gateway_bridge:
             raise Forbidden(
-                f"{network.name} leads this node's overlay networks outside and cannot be removed"
+                f"{network.name} is the gateway of this node's overlay networks and cannot be removed"
             )
         if network.scope == "swarm":
             if not self._membership.is_manager:

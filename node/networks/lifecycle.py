@@ -67,7 +67,9 @@ class NetworkLifecycle:
                     return
         finally:
             self._compensations.mark_unused(new.id)
-        raise Unavailable(f"network {spec.name} met other changes {ATTEMPTS_MAX} times: try again")
+        raise Unavailable(
+            f"network {spec.name} conflicted with concurrent changes {ATTEMPTS_MAX} times: try again"
+        )
 
     async def _try(self, spec: NetworkSpec, new: NewNetwork) -> bool:
         """Whether it worked; if others were quicker, nothing is left of it."""

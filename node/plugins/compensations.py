@@ -91,7 +91,7 @@ class Compensations:
 
         def plan(view: View) -> Transaction:
             if len(view.compensations) >= COMPENSATIONS_MAX:
-                raise Failed(f"{COMPENSATIONS_MAX} calls are owed to plugins that do not answer")
+                raise Failed(f"{COMPENSATIONS_MAX} cleanup calls are pending for plugins that do not answer")
             self._last_number = number = max(self._last_number, max(view.compensations, default=0)) + 1
             record = CompensationRecord(number=number, owner=owner, call=call, network_scope=network_scope)
             key = f"{keys.COMPENSATIONS}{number}"

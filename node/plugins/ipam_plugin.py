@@ -94,7 +94,7 @@ class IpamPlugin:
         try:
             block = IPv4Network(pool.Pool)
         except ValueError:
-            raise Failed(f'netip.ParsePrefix("{pool.Pool[:80]}"): it is no IPv4 network') from None
+            raise Failed(f'netip.ParsePrefix("{pool.Pool[:80]}"): it is not an IPv4 network') from None
         if "/" not in pool.Pool:
             raise Failed(f"netip.ParsePrefix(\"{pool.Pool[:80]}\"): no '/'")
         given = (pool.Data or {}).get(GATEWAY_LABEL, "") if not request.gateway else ""

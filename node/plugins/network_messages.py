@@ -103,7 +103,7 @@ class EndpointJoined(msgspec.Struct, frozen=True):
     def check(self) -> None:
         """Check the answer. Raises ValueError, with the engine's text if it has one."""
         if self.prefix and not _PREFIX.fullmatch(self.prefix):
-            raise ValueError(f'failed to set interface name: "{self.prefix[:40]}" cannot begin one')
+            raise ValueError(f'failed to set interface name: "{self.prefix[:40]}" is not a valid prefix')
         if self.Gateway:
             try:
                 IPv4Address(self.Gateway)

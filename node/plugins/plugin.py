@@ -186,4 +186,4 @@ def _read(method: str, response: PluginResponse, answer: type[Answer]) -> Answer
             return msgspec.json.decode(response.body, type=answer)
     except UNREADABLE as error:
         broken = error
-    raise PluginOutcomeUnknown(f"{method}: the plugin's answer makes no sense: {broken}")
+    raise PluginOutcomeUnknown(f"{method}: the plugin's answer is invalid: {broken}")

@@ -99,7 +99,7 @@ class SimulatedFiles(Files):
                         raise InvalidParameter(f"the archive has more than {MEMBERS_MAX} files: send less")
                     self._extract(posixpath.join(path, entry.name.lstrip("/")), tar, entry)
         except (tarfile.TarError, ValueError, EOFError) as error:
-            raise InvalidParameter(f"the body is no plain tar archive: {error}") from None
+            raise InvalidParameter(f"the body is not a plain tar archive: {error}") from None
         except NoSpace:
             raise InvalidParameter(NO_SPACE) from None
 

@@ -61,7 +61,7 @@ def unseal_key(sealed: bytes, private_key: bytes) -> bytes:
         own = X25519PrivateKey.from_private_bytes(private_key)
         shared = own.exchange(X25519PublicKey.from_public_bytes(other))
     except ValueError:
-        raise UnsealError("it is no sealed key") from None
+        raise UnsealError("it is not a sealed key") from None
     return unseal(rest, _derived(shared, other + own.public_key().public_bytes_raw()))
 
 

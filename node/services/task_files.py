@@ -74,4 +74,4 @@ def _expanded(name: str, data: bytes, values: Values) -> bytes:
     try:
         return expand(data.decode(), values).encode()
     except ValueError as error:
-        raise Failed(f"{name} cannot be filled in: {error}") from None
+        raise Failed(f"{name} cannot be expanded: {error}") from None

@@ -84,7 +84,7 @@ class TaskLogs:
         """Yield what another node wants of a log here. Raises Unreachable if it may not ask."""
         node = self._swarm.view.nodes.get(sender)
         if node is None or node.role != "manager":
-            raise Unreachable(f"{sender} is no manager, and only managers may read logs of services")
+            raise Unreachable(f"{sender} is not a manager, and only managers may read logs of services")
         try:
             request = decode(wanted, LogRequest)
         except Undecodable as error:

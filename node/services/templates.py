@@ -59,7 +59,7 @@ def _value(match: re.Match[str], values: Values) -> str:
         return str(values["Service"]["Labels"].get(label[1], ""))
     if not _FIELDS.fullmatch(action):
         raise ValueError(
-            f"template: expansion:1: {action!r} cannot be filled in: only fields such as .Task.Slot, and "
+            f"template: expansion:1: {action!r} cannot be expanded: only fields such as .Task.Slot, and "
             'index .Service.Labels "NAME", can'
         )
     value: Any = values

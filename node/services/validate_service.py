@@ -187,7 +187,7 @@ def _check_endpoint(endpoint: ServiceEndpointSpec | None) -> None:
             raise invalid("EndpointSpec: port published with ingress mode can't be used with dnsrr mode")
         for number in (port.target_port, port.published_port):
             if not 0 <= number <= PORT_MAX:
-                raise invalid(f"EndpointSpec: {number} is no port")
+                raise invalid(f"EndpointSpec: {number} is not a valid port")
         if not port.published_port:
             continue
         if (port.protocol, port.published_port) in published:

@@ -144,5 +144,5 @@ def _parse_destination(text: str) -> tuple[bytes, int]:
         return bytes(4), 0
     network, prefix = parse_cidr(text)
     if int.from_bytes(network, "big") & (0xFFFFFFFF >> prefix if prefix else 0xFFFFFFFF):
-        raise ValueError(f"{text} is not a network: bits are set behind its prefix")
+        raise ValueError(f"{text} is not a network: it has host bits set")
     return network, prefix

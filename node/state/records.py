@@ -138,7 +138,7 @@ def _check(record: Record) -> None:
             seconds(record.started)
             port = record.control_address.rpartition(":")[2]
             if not (port.isascii() and port.isdecimal() and len(port) <= len(str(PORT_MAX))):
-                raise ValueError(f"{record.control_address} is no address of a service")
+                raise ValueError(f"{record.control_address} is not a service address")
         case SwarmRecord():
             seconds(record.created)
             seconds(record.updated)

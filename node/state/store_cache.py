@@ -132,7 +132,7 @@ class StoreCache:
         except OutcomeUnknown as error:
             raise Unavailable(
                 f"the {self.name} store did not confirm the change, so it may have happened or not "
-                f"({error}); look before you try again"
+                f"({error}); check before you try again"
             ) from None
         try:
             async with asyncio.timeout_at(deadline):
@@ -140,7 +140,7 @@ class StoreCache:
         except TimeoutError:
             raise Unavailable(
                 f"the change was made (revision {committed} of the {self.name} store), "
-                "but this node has not heard of it yet: its watch is stalled"
+                "but this node has not seen it yet: its watch is stalled"
             ) from None
         return committed
 
@@ -162,8 +162,8 @@ class StoreCache:
                 async with asyncio.timeout_at(deadline):
                     await self.until(shows_conflict(transaction))
             except TimeoutError:
-                raise self._unavailable("its watch is silent") from None
-        raise Unavailable(f"the {self.name} store is too busy: {ATTEMPTS_MAX} attempts met other changes")
+                raise self._unavailable("its watch is stalled") from None
+        raise Unavailable(f"the {self.name} store is too busy: {ATTEMPTS_MAX} attempts had conflicts")
 
     def _unavailable(self, reason: str) -> Unavailable:
         return Unavailable(

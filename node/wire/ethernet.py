@@ -59,5 +59,5 @@ class Frame:
 def parse(data: bytes) -> Frame:
     """Raises Malformed if it is too short to have a header."""
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"an Ethernet frame of {len(data)} bytes has no room for its header")
+        raise Malformed(f"an Ethernet frame of {len(data)} bytes is too short for its header")
     return Frame(data[0:6], data[6:12], data[12] << 8 | data[13], data[HEADER_BYTES:])

@@ -86,7 +86,7 @@ def _emit(kind: int, code: int, rest: bytes, payload: bytes) -> bytes:
 def parse(data: bytes) -> Message:
     """Raises Malformed if it is too short or its checksum is wrong."""
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"an ICMP message of {len(data)} bytes has no room for its header")
+        raise Malformed(f"an ICMP message of {len(data)} bytes is too short for its header")
     if checksum(data) != 0:
         raise Malformed("an ICMP message's checksum is wrong")
     kind, code = data[0], data[1]

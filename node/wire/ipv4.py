@@ -100,7 +100,7 @@ class Packet:
 def parse(data: bytes) -> Packet:
     """Raises Malformed for a wrong version, length or header checksum; trailing padding is cut off."""
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"an IPv4 packet of {len(data)} bytes has no room for its header")
+        raise Malformed(f"an IPv4 packet of {len(data)} bytes is too short for its header")
     first, service, total, identification, fragment, ttl, protocol, _, source, target = _HEADER.unpack_from(
         data
     )

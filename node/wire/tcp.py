@@ -79,7 +79,7 @@ def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
 def parse(data: bytes, source: bytes, destination: bytes) -> Segment:
     """Raises Malformed for a wrong length, option or checksum. Options without meaning here are skipped."""
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"a TCP segment of {len(data)} bytes has no room for its header")
+        raise Malformed(f"a TCP segment of {len(data)} bytes is too short for its header")
     fields = _HEADER.unpack_from(data)
     header_bytes = fields[4] >> 12 << 2
     if not HEADER_BYTES <= header_bytes <= len(data):

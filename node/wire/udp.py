@@ -48,7 +48,7 @@ def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
 def parse(data: bytes, source: bytes, destination: bytes) -> Datagram:
     """Raises Malformed for a wrong length or checksum; a checksum of 0 means that there is none."""
     if len(data) < HEADER_BYTES:
-        raise Malformed(f"a UDP datagram of {len(data)} bytes has no room for its header")
+        raise Malformed(f"a UDP datagram of {len(data)} bytes is too short for its header")
     length = int.from_bytes(data[4:6], "big")
     if not HEADER_BYTES <= length <= len(data):
         raise Malformed(f"a UDP datagram says {length} bytes and has {len(data)}")

@@ -36,6 +36,6 @@ def insert(frame: bytes, vlan_tag: bytes) -> bytes:
 def remove(frame: bytes) -> tuple[int, bytes]:
     """The VLAN of a tagged frame (0: none), and the frame without its tag. Raises Malformed."""
     if len(frame) < HEADER_BYTES + TAG_BYTES:
-        raise Malformed(f"a tagged frame of {len(frame)} bytes has no room for its tag")
+        raise Malformed(f"a tagged frame of {len(frame)} bytes is too short for its tag")
     number = int.from_bytes(frame[14:16], "big") & 0x0FFF
     return number, frame[:_ADDRESSES_BYTES] + frame[16:]

@@ -35,7 +35,7 @@ def emit(vni: int, frame: bytes) -> bytes:
 def parse(datagram: bytes) -> tuple[int, bytes]:
     """The network identifier and the frame. Raises Malformed without a header or its I flag."""
     if len(datagram) < HEADER_BYTES:
-        raise Malformed(f"a VXLAN datagram of {len(datagram)} bytes has no room for its header")
+        raise Malformed(f"a VXLAN datagram of {len(datagram)} bytes is too short for its header")
     if not datagram[0] & FLAG_VNI:
         raise Malformed("a VXLAN datagram without a valid network identifier")
     return int.from_bytes(datagram[4:7], "big"), datagram[HEADER_BYTES:]

@@ -18,7 +18,7 @@ from ..progress import error_line, progress, quietly
 from ..router import route
 from .files import TAR_TYPE
 
-ON_BUILT_IN = "[Warning] This image lies on the built-in image {}, so it can read files of your machine\n"
+ON_BUILT_IN = "[Warning] This image is based on the built-in image {}, so it can read files of your machine\n"
 
 
 class TransferRoutes:

@@ -182,7 +182,7 @@ class ForkServer:
             )
             _, passed, _, _ = socket.recv_fds(self._link, 64, 1)
             if not passed:
-                raise Failed("the process that starts programs has ended")
+                raise Failed("the fork server has exited")
             return ProgramProcess(ours, errors, passed[0], unsent)
         except BaseException:
             ours.close()

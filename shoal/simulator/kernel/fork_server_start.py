@@ -108,12 +108,12 @@ def _attempt(
             process.wait(TIMEOUT_S)
             reason = crun.error_message(log.read_bytes())
     except (OSError, subprocess.TimeoutExpired) as error:
-        reason = getattr(error, "strerror", "") or f"it takes more than {TIMEOUT_S} s"
+        reason = getattr(error, "strerror", "") or f"it timed out after {TIMEOUT_S} s"
     except BaseException:
         _end(link, process)
         raise
     _end(link, process)
-    raise _JailsUnavailable(reason) if way == "crun" else Failed(f"{python} does not begin: {reason}")
+    raise _JailsUnavailable(reason) if way == "crun" else Failed(f"{python} does not start: {reason}")
 
 
 def _spawn(

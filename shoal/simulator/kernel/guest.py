@@ -108,12 +108,12 @@ class Guest:
                 size = 0
             if not size:
                 self._streams.recover_unsent()
-                self.aborted = "its process has died, by a crash in C code or at its limit of memory"
+                self.aborted = "its process has died, from a crash in C code or at its memory limit"
                 return KILLED_CODE
             try:
                 message = calls.decode(view[:size])
             except msgspec.DecodeError as error:
-                return self._fail(f"the program speaks to the simulation by itself: {error}")
+                return self._fail(f"the program sent the simulation an invalid message: {error}")
             for earlier in message.earlier:
                 self._answer(earlier)  # nobody waits for the outcome
             call, number, result = message.call, 0, None
@@ -150,7 +150,7 @@ class Guest:
             try:
                 connection.send(marshal.dumps(answer))
             except BlockingIOError:
-                return self._fail("the program speaks to the simulation by itself, and does not listen")
+                return self._fail("the program writes to the shim's socket, and does not read replies")
             except ConnectionError:
                 continue  # it has ended, as the next look shows
 

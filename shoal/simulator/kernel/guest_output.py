@@ -40,7 +40,7 @@ class GuestOutput:
             try:
                 self.write(calls.decode_output(call))
             except msgspec.DecodeError:
-                self.log("the program has overwritten its last output")
+                self.log("the program has corrupted its output buffer")
                 break
         self.forward_c_output()
 

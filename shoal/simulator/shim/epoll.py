@@ -75,7 +75,7 @@ class Epoll:
 
     def _want(self, fd: int, eventmask: int) -> None:
         if eventmask & EPOLLET:
-            refuse("an epoll object here tells what is ready, not what has changed (EPOLLET)")
+            refuse("edge-triggered epoll (EPOLLET) is not supported: use level-triggered mode")
         self._wanted[fd] = eventmask
 
     def unregister(self, fd: Any) -> None:

@@ -112,7 +112,7 @@ def setitimer(which: int, seconds: float, interval: float = 0.0) -> tuple[float,
     if which not in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL, signal.ITIMER_PROF):
         raise signal.ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
     if which != signal.ITIMER_REAL:
-        refuse("a program here has no clock of its processor time: use ITIMER_REAL")
+        refuse("CPU-time timers are not supported: use ITIMER_REAL")
     before = getitimer(which)
     _interval_s = interval
     Clock.alarm = Clock.now + seconds if seconds else None

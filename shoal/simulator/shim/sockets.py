@@ -215,7 +215,7 @@ class Socket(BaseSocket):
         flags = arguments.c_int(flags)
         if ancdata:
             arguments.check_ancillary(ancdata)
-            refuse("ancillary data are not carried")
+            refuse("ancillary data is not supported")
         if address is not None:
             return self.sendto(data, flags, address)
         return self.send(data, flags)

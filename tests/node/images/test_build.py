@@ -155,7 +155,7 @@ def test_failures_say_why(sh: Terminal, build: Build) -> None:
     assert "executable file not found" in failure('FROM base\nRUN ["nothing"]')
     assert "Step" not in failure("FROM base\nRUN true\nEXPOSE http")
     assert "write to /app instead" in failure("FROM host\nWORKDIR /usr/src/app-of-a-test")
-    assert "linux/s390x is not offered" in failure("FROM base", "--platform linux/s390x")
+    assert "linux/s390x is not supported" in failure("FROM base", "--platform linux/s390x")
     assert "started with --no-internet" in failure("FROM base\nRUN wget http://example.com")
     assert "started with --no-internet" in failure("FROM base\nADD http://example.com/a /")
     assert not sh("docker ps -aq -f label=shoal.build")
@@ -213,7 +213,7 @@ def test_chmod_takes_letters(sh: Terminal, build: Build, tmp_path: Path) -> None
 def test_a_mount_is_refused_only_in_a_stage_that_is_built(build: Build, mount: str) -> None:
     build(dockerfile := f"FROM base AS other\nRUN --mount={mount},target=/a true\nFROM base")
     said = build(dockerfile, "--target other", "fails docker")
-    assert f"line 2, column 13: RUN --mount={mount} is not offered" in said
+    assert f"line 2, column 13: RUN --mount={mount} is not supported" in said
 
 
 def test_no_image_marks_its_containers_as_those_of_a_build(sh: Terminal, build: Build) -> None:

@@ -26,7 +26,7 @@ from shoal.node.model.reference import parse_reference
         ("EXPOSE 1-65535 2-65535", "line 2, column 8: expected at most 16384 ports"),
         ("RUN --mount=type=cache,target=/a,sharing=lock true", "column 34: expected shared, private or"),
         ("COPY a", "line 2, column 6: expected a source and a destination"),
-        ("COPY --parents a b", "line 2, column 6: COPY --parents is not offered"),
+        ("COPY --parents a b", "line 2, column 6: COPY --parents is not supported"),
         ("RUN --mount=type=cache true", "column 13: expected target=PATH"),
         ("RUN <<END\ntrue", "line 2, column 5: expected a line END"),
         ("HEALTHCHECK --interval=5 CMD true", "column 13: expected a duration"),

@@ -49,11 +49,11 @@ def words(how: Misbehavior, method: str) -> str:
         Misbehavior.DIE: post + "dial unix /run/example.sock: connect: connection refused",
         Misbehavior.HANG: post + "context deadline exceeded",
         Misbehavior.STATUS_500: f"{method}: something broke",
-        Misbehavior.NOT_JSON: f"{method}: the plugin's answer makes no sense",
-        Misbehavior.NOT_UNICODE: f"{method}: the plugin's answer makes no sense",
+        Misbehavior.NOT_JSON: f"{method}: the plugin's answer is invalid",
+        Misbehavior.NOT_UNICODE: f"{method}: the plugin's answer is invalid",
         Misbehavior.EMPTY: "EOF",
-        Misbehavior.DEEP: f"{method}: the plugin's answer makes no sense",
-        Misbehavior.WRONG_TYPES: f"{method}: the plugin's answer makes no sense",
+        Misbehavior.DEEP: f"{method}: the plugin's answer is invalid",
+        Misbehavior.WRONG_TYPES: f"{method}: the plugin's answer is invalid",
         Misbehavior.HUGE: f"{method}: the plugin's answer is longer than 1048576 bytes",
     }[how]
 
@@ -199,7 +199,7 @@ LIES: list[tuple[str, str, dict[str, Any], str]] = [
         "CreateEndpoint",
         {"Err": 5},
         "failed to create endpoint web on network shop: NetworkDriver.CreateEndpoint: "
-        "the plugin's answer makes no sense: Expected `str | null`, got `int` - at `$.Err`",
+        "the plugin's answer is invalid: Expected `str | null`, got `int` - at `$.Err`",
     ),
     (
         "a MAC address that is none",
@@ -242,7 +242,7 @@ LIES: list[tuple[str, str, dict[str, Any], str]] = [
         "a name that is none",
         "Join",
         {"InterfaceName": {"SrcName": "x", "DstPrefix": "../../x"}},
-        'failed to set interface name: "../../x" cannot begin one; rolled back',
+        'failed to set interface name: "../../x" is not a valid prefix; rolled back',
     ),
     (
         "an address outside the pool",
@@ -286,7 +286,7 @@ def test_a_lie_is_found_out_and_undone(lie: str, method: str, answer: dict[str, 
 @pytest.mark.parametrize(
     ("lies", "text"),
     [
-        ({"RequestPool": {"Pool": "shop"}}, 'netip.ParsePrefix("shop"): it is no IPv4 network'),
+        ({"RequestPool": {"Pool": "shop"}}, 'netip.ParsePrefix("shop"): it is not an IPv4 network'),
         (
             {"RequestPool": {"Data": {"com.docker.network.gateway": "up"}}},
             "failed to parse gateway address (up) ",

@@ -70,10 +70,10 @@ def test_mistakes_in_a_container(container: dict[str, Any], message: str) -> Non
             "a service can have 10000 tasks here, and this one wants 10001",
         ),
         ({"Mode": {"Global": {}, "GlobalJob": {}}}, "must specify only one service mode"),
-        ({"EndpointSpec": published(70_000)}, "EndpointSpec: 70000 is no port"),
+        ({"EndpointSpec": published(70_000)}, "EndpointSpec: 70000 is not a valid port"),
         ({"UpdateConfig": {"Monitor": -1}}, "TaskSpec: update-monitor cannot be negative"),
         ({"TaskTemplate": {}}, "mismatched Runtime and *Spec fields"),
-        ({"Mode": {"Replicated": {"Replicas": 2**63}}}, f"invalid JSON: {2**63} is no number of 64 bits"),
+        ({"Mode": {"Replicated": {"Replicas": 2**63}}}, f"invalid JSON: {2**63} is not a 64-bit integer"),
     ],
 )
 def test_mistakes_elsewhere(change: dict[str, Any], message: str) -> None:

@@ -29,7 +29,7 @@ WITHOUT_PROGRAMS = 3
 @pytest.mark.parametrize("python", ["/nowhere/python", "/bin/false"])
 def test_what_is_no_python_is_told(python: str) -> None:
     before = _descriptors_and_folders()
-    with pytest.raises(Failed, match=f"{python} does not begin"):
+    with pytest.raises(Failed, match=f"{python} does not start"):
         ForkServer(python)
     assert _descriptors_and_folders() == before
 

@@ -46,7 +46,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
 
     for outcome in play_programs(story):  # type: ignore[attr-defined]
         assert outcome.code == 137
-        assert "the program speaks to the simulation by itself" in outcome.text
+        assert "the program sent the simulation an invalid message" in outcome.text
         assert "internal error" not in outcome.text
 
 
@@ -69,7 +69,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
             simulation._write(simulation.connection, b'[[["wait",null]],["exit",0]]')
             simulation._read_into(simulation.connection, [bytearray(100)])
             """,
-            "the program speaks to the simulation by itself",
+            "the program sent the simulation an invalid message",
         ),
         ("import os; os.closerange(3, 70000); print('closed')", "closed"),
         ("import time; time.clock_settime(0, 1)", "PermissionError"),
