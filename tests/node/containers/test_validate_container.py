@@ -94,7 +94,7 @@ def test_what_goes_together_passes(spec: ContainerSpec) -> None:
 
 
 @pytest.mark.parametrize(
-    ("where", "name", "wish", "problems"),
+    ("where", "name", "spec", "problems"),
     [
         (GIVEN, "foo", EndpointSpec(address="10.1.0.9", aliases=("a",), mac=MAC), []),
         (None, "later", EndpointSpec(address="10.1.0.9"), []),

@@ -31,7 +31,7 @@ from shoal.node.model.reference import parse_reference
         ("RUN <<END\ntrue", "line 2, column 5: expected a line END"),
         ("HEALTHCHECK --interval=5 CMD true", "column 13: expected a duration"),
         ("SHELL bash", "column 7: expected a list"),
-        ("CMD [1]", "column 5: expected only texts"),
+        ("CMD [1]", "column 5: expected only double-quoted strings"),
         ("ONBUILD FROM a", "but not FROM"),
         ("FROM a b", "line 2, column 8: expected FROM IMAGE"),
     ],

@@ -51,7 +51,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
 
 
 @pytest.mark.parametrize(
-    ("program", "sentence"),
+    ("program", "message"),
     [
         (
             """
@@ -60,7 +60,7 @@ def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play
             while True:
                 simulation._write(simulation.connection, b'[[],["local_address",1]]')
             """,
-            "does not listen",
+            "does not read replies",
         ),
         (
             """
