@@ -91,9 +91,9 @@ is_whole() {
 make_environment() {
     python=$(find_python) || exit 1
     rm -rf .venv
-    if ! words=$("$python" -m venv "$root/.venv" 2>&1); then
+    if ! output=$("$python" -m venv "$root/.venv" 2>&1); then
         rm -rf .venv
-        say "$words"
+        say "$output"
         lacks_venv "$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])') at $python"
     fi
 }

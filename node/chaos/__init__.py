@@ -1,1 +1,1 @@
-"""Injects faults. table.py holds them, and wrappers around a node's seams apply them."""
+"""Injects faults. table.py holds them, and wrappers around a node's interfaces apply them."""

@@ -116,9 +116,9 @@ class ContainerFaults:
             return False
         if is_outgoing:
             sent = self._senders.current = self._sent(place, port, frame)
-            verdict = self._table.judge(sent, self._clock.now())
+            verdict = self._table.apply(sent, self._clock.now())
         else:
-            verdict = self._judge_arrival(place, port, frame)
+            verdict = self._arrival_verdict(place, port, frame)
         if verdict is DELIVER:
             return False
         self._apply(verdict, port, frame, is_outgoing=is_outgoing)
@@ -129,7 +129,7 @@ class ContainerFaults:
         other = self._places.at_address(read_ends(frame)[1], place)
         return _traffic(Direction.OUTGOING, place, other, port, frame)
 
-    def _judge_arrival(self, place: Place, port: Port, frame: bytes) -> Verdict:
+    def _arrival_verdict(self, place: Place, port: Port, frame: bytes) -> Verdict:
         source = read_ends(frame)[0]
         arrival = _traffic(Direction.INCOMING, place, NO_PLACE, port, frame)
         judged, senders = self._senders_of(self._places.at_address(source, place), place, port, frame)
@@ -146,7 +146,7 @@ class ContainerFaults:
                 return None
             return next((view for view in views if scope.covers(view)), None)
 
-        return self._table.judge_as(met_as, self._clock.now())
+        return self._table.apply_as(met_as, self._clock.now())
 
     def _senders_of(
         self, addressed: Place, receiver: Place, port: Port, frame: bytes
@@ -205,7 +205,7 @@ class ContainerFaults:
                 self._pass_on(port, answer, REFUSAL, 1, not is_outgoing)
             return
         sender = self._senders.current
-        go_on = partial(self._pass_on, port, verdict.spoil(frame), sender, verdict.copies, is_outgoing)
+        go_on = partial(self._pass_on, port, verdict.corrupt(frame), sender, verdict.copies, is_outgoing)
         if verdict.delay_s > 0:
             counters.held += 1
             self._line.add(verdict.due, partial(self._release, go_on))
@@ -282,7 +282,7 @@ def refusal(frame: bytes) -> bytes | None:
 
 
 def unreached(fault: Fault, containers: Iterable[ContainerRecord]) -> str:
-    """Return a sentence about the running containers of a node that a fault cannot reach, or ""."""
+    """Return a message about the running containers of a node that a fault cannot reach, or ""."""
     known = {one.id: one for one in containers}
     running = [one for one in known.values() if one.state.status == "running"]
 

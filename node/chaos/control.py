@@ -40,12 +40,12 @@ class FaultyControl:
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
         """See node/interfaces.py."""
         call = self._inner.probe(address, sender=sender, timeout_s=timeout_s)
-        return await self._judged(address, timeout_s, call)
+        return await self._with_faults(address, timeout_s, call)
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
         """See node/interfaces.py."""
         call = self._inner.announce(address, sender=sender, revision=revision, timeout_s=timeout_s)
-        return await self._judged(address, timeout_s, call)
+        return await self._with_faults(address, timeout_s, call)
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
@@ -62,7 +62,9 @@ class FaultyControl:
         """Serve calls. If a fault prevents a response, the call raises Unreachable or Unanswered."""
         self._inner.serve(FaultyAnswers(answers, self._table, self._clock))
 
-    async def _judged(self, address: str, timeout_s: float, call: Coroutine[None, None, Answer]) -> Answer:
+    async def _with_faults(
+        self, address: str, timeout_s: float, call: Coroutine[None, None, Answer]
+    ) -> Answer:
         deadline = self._clock.now() + timeout_s
         try:
             await self._cross(Direction.OUTGOING, address, deadline)
@@ -76,7 +78,7 @@ class FaultyControl:
         if self._table.empty:
             return
         now, peer = self._clock.now(), self._name_of(address)
-        verdict = self._table.judge(Traffic(Plane.CONTROL, direction, peer), now)
+        verdict = self._table.apply(Traffic(Plane.CONTROL, direction, peer), now)
         late = verdict.delay_s > max(0.0, deadline - now)
         if verdict.mode is None and not late:
             if verdict.delay_s > 0:
@@ -117,7 +119,7 @@ class FaultyAnswers:
         if self._table.empty:
             return
         traffic = Traffic(Plane.CONTROL, direction, peer)
-        mode = self._table.judge(traffic, self._clock.now(), can_wait=False).mode  # only callers wait
+        mode = self._table.apply(traffic, self._clock.now(), can_wait=False).mode  # only callers wait
         if mode is not None:
             refusal = Unanswered if mode is Mode.DROP else Unreachable
             raise refusal(f"a fault cuts {peer} off")

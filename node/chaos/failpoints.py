@@ -35,10 +35,10 @@ class NameServerFailpoint:
         if self._table.empty:
             return OPEN
         now = self._clock.now()
-        asked = self._table.judge(Traffic(Plane.NAMES, Direction.OUTGOING), now)
+        asked = self._table.apply(Traffic(Plane.NAMES, Direction.OUTGOING), now)
         if asked.mode is not None:
             return self._disruption(asked)
-        answered = self._table.judge(Traffic(Plane.NAMES, Direction.INCOMING), now)
+        answered = self._table.apply(Traffic(Plane.NAMES, Direction.INCOMING), now)
         return self._disruption(Verdict(answered.mode, asked.delay_s + answered.delay_s))
 
     def _disruption(self, verdict: Verdict) -> Disruption:
@@ -61,13 +61,13 @@ class PublishedPortFailpoint:
         if self._table.empty:
             return OPEN
         peer = self._node_on_lan(format_ipv4(source))
-        verdict = judge_port(self._table, self._clock.now(), peer, is_established=is_established)
+        verdict = apply_to_port(self._table, self._clock.now(), peer, is_established=is_established)
         if verdict.mode is Mode.DROP:
             return LOST
         return REFUSED if verdict.mode is Mode.REJECT else OPEN
 
 
-class NewsFailpoint:
+class UpdateFailpoint:
     """Decides whether a table of the host learns that something has ended.
 
     ``plane`` is TRACKING for connections, and BALANCERS for tasks.
@@ -82,13 +82,16 @@ class NewsFailpoint:
         """See Failpoint in node/model/failpoint.py."""
         if self._table.empty:
             return OPEN
-        verdict = self._table.judge(Traffic(self._plane, Direction.OUTGOING), self._clock.now())
+        verdict = self._table.apply(Traffic(self._plane, Direction.OUTGOING), self._clock.now())
         return OPEN if verdict.mode is None else LOST
 
 
-def judge_port(table: FaultTable, now: float, peer: str = "", *, is_established: bool = False) -> Verdict:
+def apply_to_port(table: FaultTable, now: float, peer: str = "", *, is_established: bool = False) -> Verdict:
     """Return what happens to a packet or connection for a published port."""
     if table.empty:
         return DELIVER
     traffic = Traffic(Plane.PORTS, Direction.INCOMING, peer, established=is_established)
-    return table.judge(traffic, now)
+    return table.apply(traffic, now)
+
+
+NewsFailpoint = UpdateFailpoint

@@ -63,8 +63,8 @@ class FastPathPolicy:
         self.address = address
         self._end: Timer | None = None
         faults.listeners.append(self._change)
-        of_containers.listeners.append(self._tell)
-        board.observers.listeners.append(self._tell)
+        of_containers.listeners.append(self._notify)
+        board.observers.listeners.append(self._notify)
 
     def _change(self) -> None:
         """Faults have begun or ended. Those that end by themselves tell nobody, so wait for them."""
@@ -75,9 +75,9 @@ class FastPathPolicy:
         end = self._faults.next_change(self._clock.now())
         if end < math.inf:
             self._end = self._clock.call_at(end, self._change)
-        self._tell()
+        self._notify()
 
-    def _tell(self) -> None:
+    def _notify(self) -> None:
         for listener in self.listeners:
             listener()
 

@@ -159,10 +159,10 @@ class Injection:
             )
         if self.id and not _ID.fullmatch(self.id):
             raise InvalidParameter(f'fault id "{self.id}": use 1 to 16 letters, digits, - or _')
-        strange = [plane for plane in self.scope.planes if plane not in self.kind.planes]
-        if strange:
+        unsupported = [plane for plane in self.scope.planes if plane not in self.kind.planes]
+        if unsupported:
             raise InvalidParameter(
-                f"{type(self.kind).__name__} makes no sense on the {strange[0]} plane: "
+                f"{type(self.kind).__name__} makes no sense on the {unsupported[0]} plane: "
                 f"it applies to {', '.join(self.kind.planes)}"
             )
         if Plane.CONTAINERS in self.scope.planes and getattr(self.kind, "flows", Flows.ALL) is not Flows.ALL:

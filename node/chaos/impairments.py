@@ -37,14 +37,14 @@ class Verdict:
         """Return the same verdict with a delay that ends at ``due``."""
         return replace(self, delay_s=due - now, due=due)
 
-    def spoil(self, data: bytes, header_bytes: int = 0) -> bytes:
+    def corrupt(self, data: bytes, header_bytes: int = 0) -> bytes:
         """Return the data with one bit flipped, if there is one to flip, behind ``header_bytes``."""
         if self.flipped_bit is None or len(data) <= header_bytes:
             return data
         bit = self.flipped_bit % (8 * (len(data) - header_bytes))
-        spoilt = bytearray(data)
-        spoilt[header_bytes + bit // 8] ^= 1 << bit % 8
-        return bytes(spoilt)
+        corrupted = bytearray(data)
+        corrupted[header_bytes + bit // 8] ^= 1 << bit % 8
+        return bytes(corrupted)
 
 
 DELIVER = Verdict()

@@ -152,7 +152,7 @@ class Delay:
 
 @dataclass(frozen=True, slots=True)
 class Reorder:
-    """Delays a fraction ``rate`` by ``hold_s``, so that later packets overtake it."""
+    """Delays a fraction ``rate`` by ``hold_s``, so that it is reordered."""
 
     planes: ClassVar[tuple[Plane, ...]] = _DATAGRAMS
     rate: float

@@ -42,18 +42,18 @@ class LanLink:
         self.line = DelayLine(clock)
         self._held = 0
 
-    def judge(self, direction: Direction, size: int) -> Verdict:
+    def apply(self, direction: Direction, size: int) -> Verdict:
         """Return what happens to a packet of ``size`` bytes with headers; incoming is towards the host."""
         if self._table.empty:
             return DELIVER
         traffic = Traffic(Plane.CABLE, direction, bytes=size, network=LAN, vni=LAN_VNI)
-        return self._table.judge(traffic, self.clock.now())
+        return self._table.apply(traffic, self.clock.now())
 
     def carry(
         self, direction: Direction, frame: bytes, deliver: Callable[[bytes], None], lost: Callable[[], None]
     ) -> None:
         """Deliver a frame between the host and its gateway: now, later, twice, with a wrong bit, or never."""
-        verdict = self.judge(direction, len(frame) + FRAME_HEADERS_BYTES)
+        verdict = self.apply(direction, len(frame) + FRAME_HEADERS_BYTES)
         if verdict.mode is not None or self._held >= HELD_MAX:
             lost()
             return
@@ -61,7 +61,7 @@ class LanLink:
         def release() -> None:
             self._held -= 1
             for _ in range(verdict.copies):
-                deliver(verdict.spoil(frame))
+                deliver(verdict.corrupt(frame))
 
         self._held += 1
         if verdict.delay_s > 0:
@@ -77,7 +77,7 @@ class LanLink:
         segments = [SEGMENT_BYTES] * full + [rest] * (rest > 0 or not full)
         again_s = AGAIN_S
         while True:
-            verdicts = [self.judge(direction, size + STREAM_HEADERS_BYTES) for size in segments]
+            verdicts = [self.apply(direction, size + STREAM_HEADERS_BYTES) for size in segments]
             await self.clock.sleep(max(verdict.delay_s for verdict in verdicts))
             lost = [size for size, verdict in zip(segments, verdicts, strict=True) if _is_lost(verdict)]
             if not lost:
@@ -152,7 +152,7 @@ class FaultyDatagrams:
                 self._send(Direction.OUTGOING, await self._inner.read(), self._leaving)
 
     def _send(self, direction: Direction, data: bytes, to: asyncio.Queue[bytes]) -> None:
-        verdict = self._link.judge(direction, len(data) + DATAGRAM_HEADERS_BYTES)
+        verdict = self._link.apply(direction, len(data) + DATAGRAM_HEADERS_BYTES)
         if _is_lost(verdict):
             return
 

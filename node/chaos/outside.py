@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable
 from ..interfaces import Clock, Conversation, HostPort, Outside, RealPort, Telemetry
 from .changes import wait_for_change
 from .delay_line import DelayLine
-from .failpoints import judge_port
+from .failpoints import apply_to_port
 from .faults import Direction, Traffic
 from .kinds import Mode, Plane
 from .lan_link import FaultyDatagrams, FaultyStream, LanLink
@@ -66,7 +66,7 @@ class FaultyOutside:
     async def pass_through(self, *, is_established: bool) -> None:
         """Wait until no fault drops traffic to the port. Raises OSError ECONNREFUSED if one rejects it."""
         while True:
-            verdict = judge_port(self._table, self._clock.now(), is_established=is_established)
+            verdict = apply_to_port(self._table, self._clock.now(), is_established=is_established)
             if verdict.mode is Mode.REJECT:
                 raise OSError(errno.ECONNREFUSED, "a fault closes this port")
             if verdict.mode is None:
@@ -86,7 +86,7 @@ class FaultyTelemetry:
 
     def emit(self, event: str, **fields: object) -> None:
         """See node/interfaces.py."""
-        verdict = self._table.judge(OUTWARD, self._clock.now())
+        verdict = self._table.apply(OUTWARD, self._clock.now())
         if verdict.mode is not None:
             return
         if verdict.delay_s <= 0:
@@ -97,7 +97,7 @@ class FaultyTelemetry:
 
     def passes(self) -> bool:
         """Return whether events get out of the node at this moment."""
-        return self._table.judge(OUTWARD, self._clock.now(), can_wait=False).mode is None
+        return self._table.apply(OUTWARD, self._clock.now(), can_wait=False).mode is None
 
     def _release(self, event: str, fields: dict[str, object]) -> None:
         self._held -= 1

@@ -5,7 +5,7 @@
     either                   ->  open watches break
 
 Both modes of a partition fail at once, because a client of etcd gives up soon, too.
-A delay applies before the operation and before its answer. A stalled watch holds its news back.
+A delay applies before the operation and before its answer. A stalled watch holds its events back.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class FaultyStore(StoreWrapper):
         async with AsyncExitStack() as stack:
             watching = self._inner.watch(prefix, revision)
             batches = await self._call(stack.enter_async_context, watching)
-            watch = BreakableWatch(batches, self._news_may_come)
+            watch = BreakableWatch(batches, self._wait_until_unstalled)
             self._watches[watch] = None
             self._break_watches()
             stack.callback(self._watches.pop, watch)
@@ -71,7 +71,7 @@ class FaultyStore(StoreWrapper):
     async def _cross(self, direction: Direction, refusal: type[StoreError]) -> None:
         if self._table.empty:
             return
-        verdict = self._table.judge(Traffic(Plane.STORE, direction), self._clock.now())
+        verdict = self._table.apply(Traffic(Plane.STORE, direction), self._clock.now())
         if verdict.mode is not None:
             raise refusal(CUT_OFF)
         if verdict.delay_s > 0:
@@ -93,7 +93,7 @@ class FaultyStore(StoreWrapper):
         elif cut_at < math.inf:
             self._next = self._clock.call_at(cut_at, self._break_watches)
 
-    async def _news_may_come(self) -> None:
+    async def _wait_until_unstalled(self) -> None:
         """Wait until no fault stalls the watches."""
         for stall in self._table.stalls(self._clock.now()):
             stall.count_hit(is_own=True)

@@ -1,6 +1,6 @@
 """Keeps the faults of one node, and decides in one function what they do to its traffic.
 
-inject ---> [ fault, fault, ... ] ---> judge(traffic, now) ---> Verdict
+inject ---> [ fault, fault, ... ] ---> apply(traffic, now) ---> Verdict
               each ends by itself
 """
 
@@ -77,7 +77,7 @@ class FaultTable:
         self.listeners: list[Callable[[], None]] = []
         """Called after every injection and healing, so that open watches and clocks can react at once."""
         self.is_bypassed = False
-        """Whether the kernel may still forward frames past the newest faults (undisturbed.py)."""
+        """Whether the kernel may still forward frames past the newest faults (fast_path_policy.py)."""
         self._active: dict[str, Impairment] = {}
         self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
         self._injected = 0
@@ -131,9 +131,9 @@ class FaultTable:
         in_force = (_count(active, is_over=False) for active in self._active.values())
         return tuple(sorted((*self._ended, *in_force), key=lambda count: count.number))
 
-    # -- judging ----------------------------------------------------------------------------------
+    # -- applying ---------------------------------------------------------------------------------
 
-    def judge(self, traffic: Traffic, now: float, *, can_wait: bool = True) -> Verdict:
+    def apply(self, traffic: Traffic, now: float, *, can_wait: bool = True) -> Verdict:
         """Return what happens to one packet, call or operation. Faults apply in the order of ORDER.
 
         ``can_wait`` is False if the caller cannot delay it: then no delay counts it.
@@ -146,8 +146,8 @@ class FaultTable:
         ]
         return apply_all(applying, now, self._rng, can_wait=can_wait)
 
-    def judge_as(self, met_as: Callable[[Scope], Traffic | None], now: float) -> Verdict:
-        """Like judge, but ``met_as`` decides whether a scope covers the packet, and as which traffic."""
+    def apply_as(self, met_as: Callable[[Scope], Traffic | None], now: float) -> Verdict:
+        """Like apply, but ``met_as`` decides whether a scope covers the packet, and as which traffic."""
         self._expire(now)
         met = ((active, met_as(active.fault.scope)) for active in self._active.values())
         applying = [(active, traffic) for active, traffic in met if traffic is not None]

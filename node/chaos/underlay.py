@@ -78,7 +78,7 @@ class FaultyUnderlay:
             if flow not in self._established:
                 self._establish(flow)
             return self._inner.send(channel, destination, flow_hash, datagram)
-        verdict = self._judge(
+        verdict = self._verdict(
             channel, Direction.OUTGOING, destination, datagram, established=flow in self._established
         )
         if verdict.mode is Mode.REJECT:
@@ -86,7 +86,7 @@ class FaultyUnderlay:
         if verdict.mode is Mode.DROP:
             self._lost()
             return True
-        carried = verdict.spoil(datagram, ENCAPSULATION_BYTES)
+        carried = verdict.corrupt(datagram, ENCAPSULATION_BYTES)
         if self.senders.are_followed and self._names.node_at(destination):  # a kernel would refuse the mark
             carried = with_trailer(carried, self.senders.trailer())
         if verdict.delay_s > 0:
@@ -111,19 +111,19 @@ class FaultyUnderlay:
             self.senders.take(trailer)
             receive(channel, source, datagram)
 
-        def receive_judged(channel: Channel, source: str, datagram: bytes) -> None:
+        def receive_with_faults(channel: Channel, source: str, datagram: bytes) -> None:
             trailer = b""
             if datagram[7:8] == MARK:
                 datagram, trailer = split_trailer(datagram)
             if self._table.empty:
                 receive(channel, source, datagram)
                 return
-            verdict = self._judge(channel, Direction.INCOMING, source, datagram, established=None)
+            verdict = self._verdict(channel, Direction.INCOMING, source, datagram, established=None)
             if verdict.mode is not None:
                 network = self._names.network_of(channel, int.from_bytes(datagram[4:7], "big"))
                 self._lost_arriving(channel, network, source, datagram, self._clock.now())
                 return
-            carried = verdict.spoil(datagram, ENCAPSULATION_BYTES)
+            carried = verdict.corrupt(datagram, ENCAPSULATION_BYTES)
             if verdict.delay_s > 0:
                 self._later(verdict, lambda: hand_on(channel, source, carried, trailer))
                 return
@@ -131,7 +131,7 @@ class FaultyUnderlay:
             for _ in range(verdict.copies):
                 hand_on(channel, source, carried, trailer)
 
-        self._inner.listen(receive_judged)
+        self._inner.listen(receive_with_faults)
 
     def _later(self, verdict: Verdict, act: Callable[[], None]) -> bool:
         """Call ``act`` after the delay, once for each copy."""
@@ -149,7 +149,7 @@ class FaultyUnderlay:
         self._line.add(verdict.due, release)
         return True
 
-    def _judge(
+    def _verdict(
         self,
         channel: Channel,
         direction: Direction,
@@ -168,4 +168,4 @@ class FaultyUnderlay:
             vni,
             established,
         )
-        return self._table.judge(traffic, self._clock.now())
+        return self._table.apply(traffic, self._clock.now())

@@ -157,13 +157,13 @@ def inject(
         *_shared_namespaces(entries, step),
         *_nothing_to_hit(entries, step, node_injections),
     ]
-    words = describe(step)
+    description = describe(step)
     if as_json:
         nodes = [node for node, _ in node_injections]
-        print_json({"id": identity, "nodes": nodes, "what": words, "warnings": warnings})
+        print_json({"id": identity, "nodes": nodes, "what": description, "warnings": warnings})
         return
-    words = f"only for the hosts' own leases and timers, {words}" if unreached else words
-    click.echo(f"{words[0].upper()}{words[1:]} (fault {identity}).", err=True)
+    description = f"only for the hosts' own leases and timers, {description}" if unreached else description
+    click.echo(f"{description[0].upper()}{description[1:]} (fault {identity}).", err=True)
     for message in filter(None, (note, *warnings)):
         click.echo(message, err=True)
     if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
@@ -291,7 +291,7 @@ def _check_networks(entry: NodeEntry, networks: Sequence[str], planes: Sequence[
             raise ClusterError(f"a fault finds a network by its name: write --network {shown['Name']}")
         if shown["Driver"] in ("bridge", "macvlan") and Plane.CONTAINERS not in planes:
             raise ClusterError(
-                f'"{network}" is no overlay, so hosts do not tell its packets apart: add --plane containers'
+                f'"{network}" is not an overlay, so hosts cannot identify its packets: add --plane containers'
             )
 
 

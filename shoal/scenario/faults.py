@@ -84,7 +84,7 @@ def _empty_scope(step: FaultStep, planes: Sequence[Plane]) -> str:
     if step.networks and not _WITH_NETWORKS & {*planes}:
         return f"traffic of the {planes[0]} plane is in no network: leave out the networks"
     if getattr(step, "flows", Flows.ALL) is not Flows.ALL and not _WITH_FLOWS & {*planes}:
-        return f"the {planes[0]} plane does not tell new connections from old ones: leave out the flows"
+        return f"the {planes[0]} plane does not track connections: leave out the flows"
     return ""
 
 

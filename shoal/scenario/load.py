@@ -68,7 +68,7 @@ def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], An
     try:
         text = content.decode()
     except UnicodeDecodeError as error:
-        raise ScenarioError(f"{path}: it is no text in UTF-8 (byte {error.start})") from None
+        raise ScenarioError(f"{path}: it is not valid UTF-8 (byte {error.start})") from None
     value, positions = read(text, str(path))
     if _is_compose_file(value):
         raise ScenarioError(
@@ -107,9 +107,9 @@ def read(text: str, name: str) -> tuple[Any, Positions]:
         root = yaml.compose(text, Loader=Yaml12Loader)
     except yaml.MarkedYAMLError as error:
         where = _mark(error.problem_mark) if error.problem_mark is not None else (1, 1)
-        raise _error(name, where, f"this is no YAML: {error.problem}") from None
+        raise _error(name, where, f"invalid YAML: {error.problem}") from None
     except yaml.YAMLError as error:
-        raise _error(name, (1, 1), f"this is no YAML: {error}") from None
+        raise _error(name, (1, 1), f"invalid YAML: {error}") from None
     if root is None:
         raise _error(name, (1, 1), "the file is empty: a scenario has at least a title")
     positions: Positions = {}
@@ -157,13 +157,13 @@ class _Values:
 
     def __init__(self, name: str, positions: dict[Key, Position]) -> None:
         self._name = name
-        self._places = positions
+        self._positions = positions
         self._count = 0
 
     def of(self, node: yaml.Node, key: Key) -> Any:
         """Return the value of a node. Raises ScenarioError."""
         self._count += 1
-        where = self._places.setdefault(key, _mark(node.start_mark))
+        where = self._positions.setdefault(key, _mark(node.start_mark))
         if self._count > NODES_MAX or len(key) > DEPTH_MAX:
             raise _error(self._name, where, "the file has too many values, or they are nested too deep")
         if isinstance(node, yaml.MappingNode):
@@ -184,9 +184,9 @@ class _Values:
             if not 0 < len(text) <= KEY_LENGTH_MAX:
                 raise _error(self._name, where, "a key is a word")
             if text in seen:
-                raise _error(self._name, where, f'"{text}" stands here twice')
+                raise _error(self._name, where, f'duplicate key "{text}"')
             seen.add(text)
-            self._places[(*key, text)] = where
+            self._positions[(*key, text)] = where
             yield text, self.of(value, (*key, text))
 
 

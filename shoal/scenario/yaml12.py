@@ -80,6 +80,6 @@ def value_of(node: yaml.ScalarNode) -> Any:
             if kind == "int":
                 return int(text, {"0o": 8, "0x": 16}.get(text[:2], 10))
             if not math.isfinite(number := float(text)):
-                raise ValueError("numbers end somewhere here")
+                raise ValueError("a number must be finite")
             return number
     raise ValueError(f"the tag {node.tag} means nothing here")

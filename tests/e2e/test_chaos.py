@@ -181,7 +181,7 @@ def test_mistakes_are_sentences_and_leave_nothing(shoal: Shoal) -> None:
         (("partition", "node-1,node-2,node-3"), 1, "there is no other node: name a second group"),
         (("partition", "node-1", "node-2", "--unplug"), 1, "--unplug is for one group of nodes"),
         (("loss", "1%", "--network", "nosuch"), 1, "network nosuch not found"),
-        (("loss", "1%", "--network", "bridge"), 1, "its packets apart: add --plane containers"),
+        (("loss", "1%", "--network", "bridge"), 1, "cannot identify its packets: add --plane containers"),
         (("partition", "node-1", "node-2", "--plane", "names"), 1, "goes to no other node"),
         (("skew", "--on", "node-1"), 1, "say what is wrong with the clock"),
         (("names", "--refuse", "--loss", "1%"), 1, "use only one of --refuse, --delay and --loss"),

@@ -27,7 +27,7 @@ from ...rpc.v1 import inspection_pb2 as rpc
 from ...state.codec import decode, encode
 
 Record = TypeVar("Record", bound=msgspec.Struct)
-Word = TypeVar("Word", bound=StrEnum)
+Member = TypeVar("Member", bound=StrEnum)
 
 _KINDS: dict[str, type[Kind]] = {
     field.name: getattr(kinds, type(getattr(chaos_pb2.Fault(), field.name)).__name__)
@@ -186,11 +186,11 @@ def _scope_message(scope: Scope) -> Any:
 
 
 def _scope(message: Any, kind: Kind) -> Scope:
-    planes = tuple(_word(Plane, number) for number in dict.fromkeys(message.planes))
-    direction = _word(Direction, message.direction) if message.direction else Direction.BOTH
-    strange = next((name for name in message.protocols if name not in list(IpProtocol)), None)
-    if strange is not None:
-        raise InvalidParameter(f"a fault has a protocol {strange} that this node does not know")
+    planes = tuple(_member(Plane, number) for number in dict.fromkeys(message.planes))
+    direction = _member(Direction, message.direction) if message.direction else Direction.BOTH
+    unknown = next((name for name in message.protocols if name not in list(IpProtocol)), None)
+    if unknown is not None:
+        raise InvalidParameter(f"a fault has a protocol {unknown} that this node does not know")
     protocols = tuple(map(IpProtocol, message.protocols))
     packets = tuple(message.containers), tuple(message.to), protocols, tuple(message.ports)
     planes = planes or default_planes(kind, selects_packets=any(packets))
@@ -217,18 +217,18 @@ def _kind(message: Any) -> Kind:
         if value == 0 and field.default is not MISSING:
             continue
         default: object = field.default
-        values[field.name] = _word(type(default), value) if isinstance(default, StrEnum) else value
+        values[field.name] = _member(type(default), value) if isinstance(default, StrEnum) else value
     return _KINDS[name](**values)
 
 
-def _number(word: StrEnum) -> Any:
-    """The number of a word in messages, where Plane.DATA is called PLANE_DATA."""
-    return _ENUMS[type(word)].Value(f"{type(word).__name__.upper()}_{word.name}")
+def _number(member: StrEnum) -> Any:
+    """The number of an enum member in messages, where Plane.DATA is called PLANE_DATA."""
+    return _ENUMS[type(member)].Value(f"{type(member).__name__.upper()}_{member.name}")
 
 
-def _word(kind: type[Word], number: int) -> Word:
-    """The word with this number. Raises InvalidParameter."""
-    for word in kind:
-        if _number(word) == number:
-            return word
+def _member(kind: type[Member], number: int) -> Member:
+    """The member with this number. Raises InvalidParameter."""
+    for member in kind:
+        if _number(member) == number:
+            return member
     raise InvalidParameter(f"a fault has a {kind.__name__.lower()} {number} that this node does not know")

@@ -44,7 +44,7 @@ def command() -> None:
 @command.command()
 @click.argument("groups", nargs=-1, type=NODE)
 @click.option("--one-way", is_flag=True, help="Lose only what the first group, or the container, sends.")
-@click.option("--reject", is_flag=True, help="Tell senders at once that they are refused.")
+@click.option("--reject", is_flag=True, help="Reject packets with an error, instead of dropping them.")
 @click.option(
     "--flows",
     type=click.Choice([flows.value for flows in Flows]),

@@ -38,12 +38,12 @@ def test_counts_stay_after_a_fault_has_ended_or_was_healed_also_if_its_id_is_use
     table = FaultTable(random.Random(1))
     table.inject(Injection(Partition(), DATA, 1.0, "cut"), 0.0)
     for now in (0.1, 0.2, 1.5):
-        table.judge(PACKET, now)
+        table.apply(PACKET, now)
     table.inject(Injection(Partition(), DATA, 9.0, "cut"), 2.0)
-    table.judge(PACKET, 2.0)
+    table.apply(PACKET, 2.0)
     assert table.counts(2.0) == (FaultCount("cut", 2, 2, True, 1), FaultCount("cut", 1, 1, False, 2))
     table.heal(["cut"], 3.0)
-    table.judge(PACKET, 3.0)
+    table.apply(PACKET, 3.0)
     assert table.counts(3.0) == (FaultCount("cut", 2, 2, True, 1), FaultCount("cut", 1, 1, True, 2))
 
 
@@ -51,14 +51,14 @@ def test_the_calls_of_the_nodes_are_told_from_the_packets_of_containers() -> Non
     table = FaultTable(random.Random(1))
     table.inject(Injection(Partition(), Scope(), 1.0, "cut"), 0.0)
     for traffic in (PACKET, PACKET, Traffic(Plane.CONTROL, Direction.OUTGOING, "node-2")):
-        table.judge(traffic, 0.0)
+        table.apply(traffic, 0.0)
     assert table.counts(0.0) == (FaultCount("cut", 3, 3, False, 1, own_hits=1, own_matched=1),)
 
 
 def test_a_delay_does_not_count_what_its_caller_cannot_delay() -> None:
     table = FaultTable(random.Random(1))
     table.inject(Injection(Delay(1.0), DATA, 1.0), 0.0)
-    table.judge(PACKET, 0.0, can_wait=False)
+    table.apply(PACKET, 0.0, can_wait=False)
     assert counted(table, 0.0) == [(0, 0)]
 
 
@@ -85,7 +85,7 @@ def test_a_hit_is_only_what_somebody_can_notice(
     table = FaultTable(random.Random(1))
     for kind in kinds:
         table.inject(Injection(kind, DATA, 1.0), 0.0)
-    table.judge(PACKET, 0.0)
+    table.apply(PACKET, 0.0)
     assert counted(table, 0.0) == counts
 
 

@@ -46,7 +46,7 @@ def datagram(size: int = 1000, peer: str = "node-2", **more: object) -> Traffic:
 
 
 def verdicts(faults: FaultTable, count: int = MANY, gap_s: float = 0.001, size: int = 1000) -> list[Verdict]:
-    return [faults.judge(datagram(size), number * gap_s) for number in range(count)]
+    return [faults.apply(datagram(size), number * gap_s) for number in range(count)]
 
 
 # -- lost -----------------------------------------------------------------------------------------
@@ -67,23 +67,23 @@ def test_losses_come_in_runs_of_the_mean_length_asked_for() -> None:
 
 def test_what_is_longer_than_the_mtu_vanishes_and_nothing_else() -> None:
     faults = table(MtuLimit(1400))
-    assert faults.judge(datagram(1400), 0.0).mode is None
-    assert faults.judge(datagram(1401), 0.0).mode is Mode.DROP
+    assert faults.apply(datagram(1400), 0.0).mode is None
+    assert faults.apply(datagram(1401), 0.0).mode is Mode.DROP
 
 
 def test_a_partition_of_established_flows_lets_new_ones_through_and_the_other_way_round() -> None:
     for flows, cut in ((Flows.ESTABLISHED, True), (Flows.NEW, False)):
         faults = table(Partition(flows=flows))
-        assert (faults.judge(datagram(established=True), 0.0).mode is Mode.DROP) is cut
-        assert (faults.judge(datagram(established=False), 0.0).mode is Mode.DROP) is not cut
+        assert (faults.apply(datagram(established=True), 0.0).mode is Mode.DROP) is cut
+        assert (faults.apply(datagram(established=False), 0.0).mode is Mode.DROP) is not cut
 
 
 def test_a_fault_of_one_network_leaves_the_others_alone() -> None:
     for named in ("web", "4097"):
         faults = table(Partition(), networks=(named,))
-        assert faults.judge(datagram(network="web", vni=4097), 0.0).mode is Mode.DROP
-        assert faults.judge(datagram(network="db", vni=4098), 0.0).mode is None
-        assert faults.judge(Traffic(Plane.CONTROL, Direction.OUTGOING, "node-2"), 0.0).mode is None
+        assert faults.apply(datagram(network="web", vni=4097), 0.0).mode is Mode.DROP
+        assert faults.apply(datagram(network="db", vni=4098), 0.0).mode is None
+        assert faults.apply(Traffic(Plane.CONTROL, Direction.OUTGOING, "node-2"), 0.0).mode is None
 
 
 # -- late -----------------------------------------------------------------------------------------
@@ -118,15 +118,15 @@ def test_no_more_gets_through_than_the_bandwidth(bits_per_s: float, size: int) -
 
 def test_each_peer_has_a_link_of_its_own() -> None:
     faults = table(Bandwidth(8000.0, queue_bytes=2000))
-    assert faults.judge(datagram(1000, "node-2"), 0.0).delay_s == pytest.approx(1.0)
-    assert faults.judge(datagram(1000, "node-3"), 0.0).delay_s == pytest.approx(1.0)
-    assert faults.judge(datagram(1000, "node-2"), 0.0).delay_s == pytest.approx(2.0)
+    assert faults.apply(datagram(1000, "node-2"), 0.0).delay_s == pytest.approx(1.0)
+    assert faults.apply(datagram(1000, "node-3"), 0.0).delay_s == pytest.approx(1.0)
+    assert faults.apply(datagram(1000, "node-2"), 0.0).delay_s == pytest.approx(2.0)
 
 
 # -- changed --------------------------------------------------------------------------------------
 
 
-def test_a_fraction_is_doubled_or_spoilt() -> None:
+def test_a_fraction_is_doubled_or_corrupted() -> None:
     seen = verdicts(table(Duplicate(0.25), Corrupt(0.1)))
     assert sum(v.copies == 2 for v in seen) / MANY == pytest.approx(0.25, rel=0.1)
     assert sum(v.flipped_bit is not None for v in seen) / MANY == pytest.approx(0.1, rel=0.1)
@@ -134,8 +134,8 @@ def test_a_fraction_is_doubled_or_spoilt() -> None:
 
 def test_faults_add_up_and_what_is_lost_is_not_delayed() -> None:
     faults = table(Delay(0.1), Delay(0.2), MtuLimit(500))
-    assert faults.judge(datagram(400), 0.0).delay_s == pytest.approx(0.3)
-    assert faults.judge(datagram(600), 0.0) == Verdict(Mode.DROP)
+    assert faults.apply(datagram(400), 0.0).delay_s == pytest.approx(0.3)
+    assert faults.apply(datagram(600), 0.0) == Verdict(Mode.DROP)
     assert [seen.hits for seen in faults.list(0.0)] == [1, 1, 1]
 
 
@@ -171,6 +171,6 @@ def test_the_same_seed_judges_the_same() -> None:
         lambda: Injection(Loss(0.1), Scope(planes=(Plane.CLOCK,)), 5.0),
     ],
 )
-def test_impossible_faults_are_refused_with_a_sentence(make) -> None:  # type: ignore[no-untyped-def]
+def test_impossible_faults_are_refused_with_a_message(make) -> None:  # type: ignore[no-untyped-def]
     with pytest.raises(InvalidParameter, match=r"\w+ .*\w+ .*(not|above|applies|at most|below)"):
         make()

@@ -87,7 +87,7 @@ def test_a_node_whose_watch_stalls_answers_from_an_old_view_and_can_say_so() -> 
         assert (await lookup(world, "node-2", "late")).code == 0
         old = world.agent("node-1")
         seen = old.status.read()
-        assert seen.store_connected, "it hears the store: it only brings no news"
+        assert seen.store_connected, "it hears the store: it only brings no events"
         assert seen.revision < world.agent("node-2").status.read().revision
         assert seen.newest_announced > seen.revision, "the others told it what it has not seen"
         assert not await knows(world, "node-1", "late")

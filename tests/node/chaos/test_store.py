@@ -153,10 +153,10 @@ def test_a_follower_misses_nothing_across_a_cut_that_heals_by_itself() -> None:
         seen: list[str] = []
 
         async def follower() -> None:
-            async for news in follow(
+            async for events in follow(
                 bench.store, "", sleep=bench.clock.sleep, random=random.Random(1), on_state=lambda *_: None
             ):
-                seen.append(repr(news))
+                seen.append(repr(events))
 
         task = asyncio.ensure_future(follower())
         for number in range(10):
@@ -176,7 +176,7 @@ async def read(batches: AsyncIterator[Any]) -> object:
     return await anext(batches)
 
 
-def test_a_stalled_watch_brings_all_its_news_when_the_fault_ends_and_operations_go_on() -> None:
+def test_a_stalled_watch_brings_all_its_events_when_the_fault_ends_and_operations_go_on() -> None:
     async def scenario() -> None:
         bench = Bench()
         bench.table.inject(Injection(StalledWatch(), Scope(planes=STORE), 5.0), bench.clock.now())

@@ -45,7 +45,7 @@ def partition(*peers: str, duration_s: float = 10.0, identity: str = "", **scope
 def test_without_faults_everything_gets_through() -> None:
     faults = table()
     assert all(
-        faults.judge(Traffic(plane, way, peer), 0.0).mode is None
+        faults.apply(Traffic(plane, way, peer), 0.0).mode is None
         for plane in Plane
         for way in WAYS
         for peer in NODES
@@ -57,31 +57,31 @@ def test_a_partition_cuts_off_its_peers_both_ways_and_leaves_the_rest_and_the_st
     faults.inject(partition("node-2"), 0.0)
     for way in WAYS:
         for plane in BETWEEN_NODES:
-            assert faults.judge(Traffic(plane, way, "node-2"), 1.0).mode is Mode.DROP
-            assert faults.judge(Traffic(plane, way, "node-3"), 1.0).mode is None
-        assert faults.judge(Traffic(Plane.STORE, way, ""), 1.0).mode is None
+            assert faults.apply(Traffic(plane, way, "node-2"), 1.0).mode is Mode.DROP
+            assert faults.apply(Traffic(plane, way, "node-3"), 1.0).mode is None
+        assert faults.apply(Traffic(Plane.STORE, way, ""), 1.0).mode is None
 
 
 def test_a_partition_without_peers_cuts_off_everybody_also_those_without_a_name() -> None:
     faults = table()
     faults.inject(partition(planes=(Plane.DATA,)), 0.0)
     for peer in (*NODES, ""):
-        assert faults.judge(Traffic(Plane.DATA, Direction.OUTGOING, peer), 1.0).mode is Mode.DROP
-    assert faults.judge(Traffic(Plane.CABLE, Direction.OUTGOING, "node-2"), 1.0).mode is None
+        assert faults.apply(Traffic(Plane.DATA, Direction.OUTGOING, peer), 1.0).mode is Mode.DROP
+    assert faults.apply(Traffic(Plane.CABLE, Direction.OUTGOING, "node-2"), 1.0).mode is None
 
 
 def test_the_store_is_cut_off_when_named_whoever_the_peers_are() -> None:
     faults = table()
     faults.inject(partition("node-2", planes=(Plane.STORE,)), 0.0)
-    assert faults.judge(Traffic(Plane.STORE, Direction.OUTGOING, ""), 1.0).mode is Mode.DROP
-    assert faults.judge(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 1.0).mode is None
+    assert faults.apply(Traffic(Plane.STORE, Direction.OUTGOING, ""), 1.0).mode is Mode.DROP
+    assert faults.apply(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 1.0).mode is None
 
 
 def test_one_way_is_one_way() -> None:
     faults = table()
     faults.inject(partition("node-2", direction=Direction.INCOMING), 0.0)
-    assert faults.judge(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 1.0).mode is None
-    assert faults.judge(Traffic(Plane.DATA, Direction.INCOMING, "node-2"), 1.0).mode is Mode.DROP
+    assert faults.apply(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 1.0).mode is None
+    assert faults.apply(Traffic(Plane.DATA, Direction.INCOMING, "node-2"), 1.0).mode is Mode.DROP
 
 
 @given(st.permutations(list(Mode)))
@@ -89,7 +89,7 @@ def test_dropping_beats_rejecting_whichever_came_first(modes: list[Mode]) -> Non
     faults = table()
     for mode in modes:
         faults.inject(Injection(Partition(mode), Scope(), 10.0), 0.0)
-    assert faults.judge(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 1.0).mode is Mode.DROP
+    assert faults.apply(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 1.0).mode is Mode.DROP
 
 
 @given(
@@ -104,7 +104,7 @@ def test_something_is_stopped_exactly_when_a_fault_covers_it(
     traffic = Traffic(plane, way, peer)
     covered = [injection.kind.mode for injection in asked if injection.scope.covers(traffic)]
     expected = Mode.DROP if Mode.DROP in covered else Mode.REJECT if covered else None
-    assert faults.judge(Traffic(plane, way, peer), 0.0).mode is expected
+    assert faults.apply(Traffic(plane, way, peer), 0.0).mode is expected
 
 
 # -- groups ---------------------------------------------------------------------------------------
@@ -124,7 +124,7 @@ def test_groups_part_every_pair_of_different_groups_on_both_sides_and_no_other(m
     for here, group in zip(NODES, member_of, strict=True):
         for there, other in zip(NODES, member_of, strict=True):
             for way in WAYS:
-                stopped = tables[here].judge(Traffic(Plane.DATA, way, there), 1.0).mode is not None
+                stopped = tables[here].apply(Traffic(Plane.DATA, way, there), 1.0).mode is not None
                 assert stopped == (group != other)
 
 
@@ -155,8 +155,8 @@ def test_every_fault_ends_by_itself_at_its_end(asked: list[Injection], later: fl
 def test_a_fault_ends_without_anybody_looking() -> None:
     faults = table()
     faults.inject(partition("node-2", duration_s=5.0), 100.0)
-    assert faults.judge(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 104.999).mode is Mode.DROP
-    assert faults.judge(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 105.0).mode is None
+    assert faults.apply(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 104.999).mode is Mode.DROP
+    assert faults.apply(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 105.0).mode is None
     assert faults.empty
 
 
@@ -173,8 +173,8 @@ def test_a_list_tells_what_is_left_and_what_each_fault_has_stopped() -> None:
     faults = table()
     faults.inject(partition("node-2", identity="cut", duration_s=5.0), 0.0)
     for _ in range(3):
-        faults.judge(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 1.0)
-    faults.judge(Traffic(Plane.DATA, Direction.OUTGOING, "node-3"), 1.0)
+        faults.apply(Traffic(Plane.DATA, Direction.OUTGOING, "node-2"), 1.0)
+    faults.apply(Traffic(Plane.DATA, Direction.OUTGOING, "node-3"), 1.0)
     (seen,) = faults.list(2.0)
     assert (seen.fault.id, seen.remaining_s, seen.hits) == ("cut", 3.0, 3)
 

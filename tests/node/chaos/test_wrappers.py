@@ -211,10 +211,10 @@ async def test_announcements_get_through_when_nothing_stops_them(nodes: dict[str
     assert answer == 8
 
 
-# -- late, twice, spoilt --------------------------------------------------------------------------
+# -- late, twice, corrupted --------------------------------------------------------------------------
 
 
-def afflict(node: Node, kind: Any, *peers: str, **scope: Any) -> None:
+def inject_on(node: Node, kind: Any, *peers: str, **scope: Any) -> None:
     node.table.inject(
         Injection(kind, Scope(peers, **{"planes": default_planes(kind), **scope}), 60.0), node.clock.now()
     )
@@ -226,7 +226,7 @@ async def test_a_delayed_datagram_arrives_so_much_later_at_either_end(
 ) -> None:
     for end in ("node-1", "node-2"):
         here = nodes[end]
-        afflict(here, Delay(0.5), direction=Direction.OUTGOING if end == "node-1" else Direction.INCOMING)
+        inject_on(here, Delay(0.5), direction=Direction.OUTGOING if end == "node-1" else Direction.INCOMING)
         before = len(nodes["node-2"].inbox)
         assert nodes["node-1"].send("node-2")
         await here.clock.sleep(0.499)
@@ -238,15 +238,15 @@ async def test_a_delayed_datagram_arrives_so_much_later_at_either_end(
 
 @nodes_on_virtual_time
 async def test_a_doubled_datagram_arrives_twice(nodes: dict[str, Node]) -> None:
-    afflict(nodes["node-1"], Duplicate(1.0))
+    inject_on(nodes["node-1"], Duplicate(1.0))
     nodes["node-1"].send("node-2")
     await nodes["node-1"].clock.sleep(1)
     assert len(nodes["node-2"].inbox) == 2
 
 
 @nodes_on_virtual_time
-async def test_a_spoilt_datagram_differs_in_one_bit_behind_its_header(nodes: dict[str, Node]) -> None:
-    afflict(nodes["node-1"], Corrupt(1.0))
+async def test_a_corrupted_datagram_differs_in_one_bit_behind_its_header(nodes: dict[str, Node]) -> None:
+    inject_on(nodes["node-1"], Corrupt(1.0))
     sent = bytes(range(40))
     nodes["node-1"].underlay.send(Channel.DATA, ADDRESSES["node-2"], 0, sent)
     await nodes["node-1"].clock.sleep(1)
@@ -259,7 +259,7 @@ async def test_a_spoilt_datagram_differs_in_one_bit_behind_its_header(nodes: dic
 async def test_only_conversations_that_stood_before_are_cut(nodes: dict[str, Node]) -> None:
     here, other = nodes["node-1"], ADDRESSES["node-2"]
     here.underlay.send(Channel.DATA, other, 111, b"old flow")
-    afflict(here, Partition(flows=Flows.ESTABLISHED), "node-2")
+    inject_on(here, Partition(flows=Flows.ESTABLISHED), "node-2")
     here.underlay.send(Channel.DATA, other, 111, b"old flow")
     here.underlay.send(Channel.DATA, other, 222, b"new flow")
     await here.clock.sleep(1)
@@ -270,11 +270,11 @@ async def test_only_conversations_that_stood_before_are_cut(nodes: dict[str, Nod
 @nodes_on_virtual_time
 async def test_a_call_that_is_late_takes_longer_or_too_long(nodes: dict[str, Node]) -> None:
     here = nodes["node-1"]
-    afflict(here, Delay(0.1))
+    inject_on(here, Delay(0.1))
     before = here.clock.now()
     await here.probe("node-2")
     assert here.clock.now() - before == pytest.approx(0.2, abs=0.01)
-    afflict(here, Delay(0.6))
+    inject_on(here, Delay(0.6))
     before = here.clock.now()
     with pytest.raises(Unreachable):
         await here.probe("node-2")

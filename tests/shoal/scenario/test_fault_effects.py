@@ -80,7 +80,7 @@ def test_heartbeats_count_only_where_the_swarm_is_tested() -> None:
     assert played(EMPTY_CUT.replace("for:", "planes: [control], for:")).passed
 
 
-def test_chance_does_not_make_a_fault_idle() -> None:
+def test_a_low_probability_does_not_make_a_fault_idle() -> None:
     result = played("{at: 1s, do: loss, rate: 0.000001, planes: [data], for: 2s}")
     assert result.passed
     assert "touched 0 of 20 packets" in str(result.faults[0])

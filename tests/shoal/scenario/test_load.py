@@ -1,4 +1,4 @@
-"""Scenario files: what is right is read, what is wrong is told with its line and column."""
+"""Scenario files: what is right is read, what is wrong is reported with its line and column."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_a_good_file_is_read() -> None:
         ("title: Two hosts part\n", "", (1, 1), "title"),
         ("nodes: 3", "nodes: three", (2, 1), "a whole number is expected"),
         ("nodes: 3", "nodes: 0", (2, 1), "1 to 1000 nodes"),
-        ("nodes: 3", "nodes: 3\nnodes: 4", (3, 1), '"nodes" stands here twice'),
+        ("nodes: 3", "nodes: 3\nnodes: 4", (3, 1), 'duplicate key "nodes"'),
         (
             "driver: overlay",
             "drivers: overlay",
@@ -75,7 +75,7 @@ def test_a_good_file_is_read() -> None:
         ("for: 1m", "for: 2h", (11, 5), "at most 3600 seconds"),
         ("from: probe, to: web, reachable: false", "from: probe, to: web", (16, 5), "expects nothing"),
         ("to: web, reachable", "reachable", (16, 5), "add to"),
-        ("reachable: false}", "reachable: false", (17, 1), "this is no YAML"),
+        ("reachable: false}", "reachable: false", (17, 1), "invalid YAML"),
         ("do: partition", "do: explode", (12, 5), "write one of partition, loss, delay"),
         ("planes: [data]", "between: [data]", (14, 5), "write one of at, for, on, peers"),
         ("planes: [data]", "planes: data", (14, 5), "a list is expected here, as in [one, two]"),
@@ -83,15 +83,17 @@ def test_a_good_file_is_read() -> None:
         ("title: Two", "title: !!python/object:os.system Two", (1, 8), "cannot be read"),
     ],
 )
-def test_a_wrong_file_is_told_with_its_place(old: str, new: str, place: tuple[int, int], reason: str) -> None:
+def test_a_wrong_file_is_reported_with_its_place(
+    old: str, new: str, place: tuple[int, int], reason: str
+) -> None:
     assert old in GOOD
-    with pytest.raises(ScenarioError) as told:
+    with pytest.raises(ScenarioError) as raised:
         parse(GOOD.replace(old, new, 1), "x.yaml")
-    assert reason in str(told.value)
+    assert reason in str(raised.value)
     line, column = place
-    assert str(told.value).startswith(f"x.yaml, line {line}, "), str(told.value)
+    assert str(raised.value).startswith(f"x.yaml, line {line}, "), str(raised.value)
     if column > 1:
-        assert f"column {column}:" in str(told.value), str(told.value)
+        assert f"column {column}:" in str(raised.value), str(raised.value)
 
 
 @pytest.mark.parametrize(
@@ -122,10 +124,10 @@ HUGE = [
 
 @pytest.mark.timeout(30)
 @pytest.mark.parametrize("text", HUGE, ids=lambda text: text[:20])
-def test_a_file_that_is_too_much_is_refused_in_a_sentence(text: str) -> None:
-    with pytest.raises(ScenarioError) as told:
+def test_a_file_that_is_too_much_is_refused_in_a_short_message(text: str) -> None:
+    with pytest.raises(ScenarioError) as raised:
         parse(text)
-    assert len(str(told.value)) < 500
+    assert len(str(raised.value)) < 500
 
 
 @pytest.mark.parametrize(
@@ -204,16 +206,16 @@ def test_there_is_a_json_schema() -> None:
     assert "250ms" in text
 
 
-def test_every_step_and_its_keys_are_told() -> None:
+def test_every_step_and_its_keys_are_listed() -> None:
     shown = CliRunner().invoke(list_steps, env={"COLUMNS": "200"}).stdout
     assert re.search(r"^loss +rate \[burst\] +A fraction", shown, re.MULTILINE), shown
     assert re.search(r"^pause +for \[node\] \[container\] \[optional\] +A node or a", shown, re.MULTILINE), (
         shown
     )
     assert "also need `for`, and can have\non, peers," in shown
-    told = json.loads(CliRunner().invoke(list_steps, ["--json"]).stdout)
-    assert {step["name"] for step in told} >= {"partition", "kill", "run", "expect"}
-    assert not [step["name"] for step in told if not step["sentence"].endswith(".")]
+    listed = json.loads(CliRunner().invoke(list_steps, ["--json"]).stdout)
+    assert {step["name"] for step in listed} >= {"partition", "kill", "run", "expect"}
+    assert not [step["name"] for step in listed if not step["sentence"].endswith(".")]
 
 
 def test_a_compose_file_is_not_taken_for_a_wrong_scenario() -> None:
