@@ -15,8 +15,9 @@ silent: A node does not answer, or says "not now", although it could. So this ru
 runs:
   # -- elections
   votes:
-    script:
-      - &alone {do: kill, nodes: [<<one>>, <<other>>]}
+    script: &votes
+      - &choose {do: find, name: voter, nodes: [<<voter>>], body: &status {type: status}, answer: {}, within: 3s, why: A node must answer status with status_ok.}
+      - &alone {do: kill, nodes: [not-voter]}
       - &granted
         do: ask
         nodes: [<<voter>>]
@@ -66,11 +67,12 @@ runs:
         for: 2.5s
         why: A node begins an election just after it has given its vote. A vote restarts its election timer.
       - do: ask
-        body: &status {type: status}
+        body: *status
         answer: &leads {role: leader}
         fails: true
         for: 3s
         why: &lonely A node that is alone becomes leader. It needs the votes of a majority.
+  votes-of-five: {nodes: 5, script: *votes}
   election:
     one_sender: &leaders {append_entries: term}
     script: &election
@@ -126,8 +128,16 @@ runs:
         answer: *leads
         within: 15s
         why: Three of five nodes elect no leader after elections without a winner. Three are a majority, and a candidate must try again.
+  retry:
+    script:
+      - *apart
+      - {do: wait, for: 3s}
+      - {do: kill, nodes: [<<one>>]}
+      - *heal
+      - {do: find, name: leader, body: *status, answer: *leads, within: 15s}
   late-votes:
     script:
+      - *choose
       - *alone
       - *granted
       - {do: partition, nodes: [<<one>>], to: [<<voter>>], one_way: true}
@@ -140,8 +150,26 @@ runs:
       - {do: wait, for: 1.5s}
       - {do: repeat, nodes: [<<one>>]}
       - {do: ask, body: *status, answer: *leads, fails: true, for: 1s}
-  campaign:
+  late-votes-of-five:
+    nodes: 5
     script:
+      - *choose
+      - *alone
+      - *granted
+      - {do: partition, nodes: [<<one>>, <<other>>], to: [<<voter>>], one_way: true}
+      - {do: partition, nodes: [<<one>>], to: [<<other>>]}
+      - {do: start, nodes: [<<one>>, <<other>>]}
+      - {do: wait, for: 3s}
+      - *alone
+      - *moment
+      - *heal
+      - *granted-later
+      - {do: wait, for: 1.5s}
+      - {do: repeat, nodes: [<<one>>, <<other>>]}
+      - {do: ask, body: *status, answer: *leads, fails: true, for: 1s}
+  campaign:
+    script: &campaign
+      - *choose
       - *alone
       - *granted
       - {do: wait, for: 2.5s}
@@ -183,10 +211,12 @@ runs:
         body: {type: request_vote, term: <<term>>399, candidate_id: <<other>>, last_log_index: 0, last_log_term: 0}
         answer: *yes
         fails: true
+  campaign-of-five: {nodes: 5, script: *campaign}
   same-term:
     one_sender: *leaders
     script:
       # The first node has a head start, so it wins the next term.
+      - *choose
       - *alone
       - *granted
       - {do: wait, for: 0.58s}
@@ -200,7 +230,8 @@ runs:
         within: 15s
         why: Two of three nodes do not elect exactly one leader. After a timeout, a node begins a new term, asks all others, and counts its own vote.
       - {do: kill, nodes: [b]}
-      - do: ask
+      - &voted-for-itself
+        do: ask
         nodes: [leader]
         from: b
         body: {type: request_vote, term: <<term>>101, candidate_id: b, last_log_index: 1000, last_log_term: <<term>>100}
@@ -210,16 +241,43 @@ runs:
       # The third node becomes a candidate in that term, too.
       - {do: partition, nodes: [leader], to: [<<other>>], type: append_entries}
       - {do: start, nodes: [<<other>>]}
-      - do: ask
+      - &term-before
+        do: ask
         nodes: [<<other>>]
         from: b
         body: {type: request_vote, term: <<term>>100, candidate_id: b, last_log_index: 0, last_log_term: 0}
         answer: *yes
         or_end: true
-      - {do: ask, nodes: [<<other>>], body: *status, answer: &campaigns {role: candidate}, every: 0.1s, within: 3s, or_end: true}
+      - &is-candidate {do: ask, nodes: [<<other>>], body: *status, answer: &campaigns {role: candidate}, every: 0.1s, within: 3s, or_end: true}
       - *moment
       - *heal
-      - {do: ask, nodes: [<<other>>], body: *status, answer: *campaigns, fails: true, within: 10s}
+      - &yields {do: ask, nodes: [<<other>>], body: *status, answer: *campaigns, fails: true, within: 10s}
+  same-term-of-five:
+    nodes: 5
+    one_sender: *leaders
+    script:
+      - *choose
+      - *alone
+      - *granted
+      - {do: wait, for: 0.58s}
+      - {do: start, nodes: [<<one>>, n4]}
+      - do: find
+        name: leader
+        others: [b, c]
+        body: *status
+        answer: *leads
+        every: 0.2s
+        within: 15s
+        why: Three of five nodes do not elect exactly one leader. After a timeout, a node begins a new term, asks all others, and counts its own vote.
+      - {do: kill, nodes: [b]}
+      - *voted-for-itself
+      - {do: partition, nodes: [leader], to: [<<other>>], type: append_entries}
+      - {do: start, nodes: [<<other>>]}
+      - *term-before
+      - *is-candidate
+      - *moment
+      - *heal
+      - *yields
   step-down:
     nodes: 5
     script:
@@ -239,7 +297,7 @@ runs:
         answer: *leads
         every: 0.2s
         within: 15s
-        why: Heartbeats of an old term keep a majority from electing a leader. A node must refuse them, and not restart its timer.
+        why: &old-heartbeats Heartbeats of an old term keep a majority from electing a leader. A node must refuse them, and not restart its timer.
       - *heard
       # One old leader hears only a new one. The other hears only answers.
       - *heal
@@ -248,7 +306,8 @@ runs:
       - {do: partition, nodes: [next], to: [third]}
       - {do: partition, nodes: [next], type: request_vote}
       - {do: partition, nodes: [leader], type: request_vote}
-      - do: ask
+      - &steps-down
+        do: ask
         nodes: [leader]
         body: *status
         answer: *leads
@@ -256,7 +315,8 @@ runs:
         every: 0.1s
         within: 3s
         why: &deaf A leader gets append_entries of a higher term, and does not become a follower in that term.
-      - do: ask
+      - &learns-from-answers
+        do: ask
         nodes: [next]
         body: *status
         answer: *leads
@@ -277,13 +337,45 @@ runs:
         fails: true
         why: *deaf
       # A leader may ignore candidates.
-      - do: ask
+      - &leader-votes
+        do: ask
         nodes: [third]
         from: rest
         body: {type: request_vote, term: <<term>>100, candidate_id: rest, last_log_index: 1000, last_log_term: <<term>>099}
         answer: *yes
         or_end: true
-      - {do: ask, nodes: [third], body: *status, answer: *leads, fails: true}
+      - &follows {do: ask, nodes: [third], body: *status, answer: *leads, fails: true}
+  step-down-of-three:
+    script:
+      # The old leader is heard, but hears nothing.
+      - *elect
+      - *cut
+      - *replace
+      - *heard
+      - *heal
+      - {do: partition, nodes: [not-leader], one_way: true}
+      - {do: kill, nodes: [next]}
+      - {do: start}
+      - {do: find, name: next, nodes: [not-leader], others: [rest], body: *status, answer: *leads, every: 0.2s, within: 15s, why: *old-heartbeats}
+      - *heard
+      # Now it hears only the new leader.
+      - *heal
+      - {do: partition, nodes: [leader], one_way: true}
+      - {do: partition, nodes: [leader], to: [rest]}
+      - {do: partition, nodes: [leader], type: request_vote}
+      - *steps-down
+      # The new leader is replaced in turn, and hears only answers.
+      - *heal
+      - {do: partition, nodes: [next]}
+      - {do: find, name: third, nodes: [not-next], others: [rest], body: *status, answer: *leads, every: 0.2s, within: 15s, why: *no-successor}
+      - *heard
+      - *heal
+      - {do: partition, nodes: [next], to: [third]}
+      - {do: partition, nodes: [next], type: request_vote}
+      - *learns-from-answers
+      - {do: kill, nodes: [rest]}
+      - *leader-votes
+      - *follows
 
   # -- replication
   replication:
@@ -350,7 +442,7 @@ runs:
       - *heard
   minority-of-five: {nodes: 5, script: *minority}
   long-log:
-    script:
+    script: &long-log
       - *elect
       - {do: partition, nodes: [c]}
       - *write
@@ -377,6 +469,7 @@ runs:
         answer: *yes
         within: 3s
         why: A node refuses a log that is shorter but newer. The index counts only if the last terms are equal.
+  long-log-of-five: {nodes: 5, script: *long-log}
   old-log:
     script: &old-log
       - *elect
@@ -425,7 +518,8 @@ runs:
 
   # -- persistence
   kept-vote:
-    script:
+    script: &kept-vote
+      - *choose
       - *alone
       - *granted
       - &crash {do: kill}
@@ -442,6 +536,7 @@ runs:
         answer: *yes
         fails: true
         why: A candidate forgets in a crash that it has voted for itself. Save term and vote before you ask for votes.
+  kept-vote-of-five: {nodes: 5, script: *kept-vote}
   kept-log:
     script: &kept-log
       - *elect
@@ -544,7 +639,7 @@ runs:
       - *read-new
   old-leader-of-five: {nodes: 5, script: *old-leader}
   own-entries:
-    script:
+    script: &own-entries
       - *elect
       - *write
       - *cut
@@ -557,9 +652,10 @@ runs:
       - *heal
       - *without-spare
       - *repair
-      - {do: kill, nodes: [next]}
+      - {do: kill, nodes: [next, helper]}
       - *heal
       - *read-new
+  own-entries-of-five: {nodes: 5, script: *own-entries}
   late-entries:
     script: &late-entries
       - *elect
@@ -575,7 +671,7 @@ runs:
       - *read-new
   late-entries-of-five: {nodes: 5, script: *late-entries}
   late-request:
-    script:
+    script: &late-request
       - *elect
       - {do: ask, nodes: [not-leader], body: *put, within: 5s, why: *no-forward, silent: *no-forward}
       - *overwrite
@@ -597,8 +693,9 @@ runs:
       - {do: ask, nodes: [next], body: *get, answer: *is-old, within: 5s, final: true, or_end: true}
       - *heal
       - *second-passes
+  late-request-of-five: {nodes: 5, script: *late-request}
   request-after-crash:
-    script:
+    script: &request-after-crash
       - *elect
       - {do: ask, nodes: [c], body: *put, within: 5s, why: *no-forward, silent: *no-forward}
       # That follower misses the second write. So only the old leader can win after its crash.
@@ -618,10 +715,11 @@ runs:
       - {do: repeat, nodes: [c]}
       - {do: wait, for: 0.5s}
       - *read-new
+  request-after-crash-of-five: {nodes: 5, script: *request-after-crash}
   figure-8:
     # The comments tell what happens if a new leader appends nothing by itself. If it does, other nodes win,
-    # and no step minds.
-    script:
+    # and no step minds. With three nodes, `helper` is nobody.
+    script: &figure-8
       # Two leaders get entries that nobody else has.
       - *elect
       - *write
@@ -633,13 +731,15 @@ runs:
       - *heard
       # The first one wins again, and a majority gets its old entries.
       - *heal
-      - {do: partition, nodes: [next]}
+      - {do: partition, nodes: [next, helper]}
       - *second-passes
       - {do: find, name: third, nodes: [not-next], body: *status, answer: *leads, within: 30s, why: *no-successor}
       - *second-passes
+      - {do: partition, nodes: [spare], to: [leader], one_way: true}
+      - *heard
       # The second one wins again. A confirmed write takes the place of one of those entries.
       - *heal
-      - *cut
+      - {do: partition, nodes: [leader, helper]}
       - *second-passes
       - {do: find, name: fourth, nodes: [not-leader], body: *status, answer: *leads, within: 30s, why: *no-successor}
       - {do: ask, nodes: [fourth], body: *change, within: 20s, why: *no-repair, silent: *no-repair}
@@ -647,9 +747,25 @@ runs:
       - *heal
       - *without-spare
       - {do: ask, nodes: [next], body: *put-second, within: 30s, why: *no-repair, silent: *no-repair}
-      - {do: kill, nodes: [next]}
+      - {do: kill, nodes: [next, helper]}
       - *heal
       - *read-new
+      # It is heard no more, and gets the answers that were lost in its second term.
+      - {do: partition, nodes: [leader], one_way: true}
+      - do: ask
+        nodes: [leader, leader, leader, leader, leader, leader, leader, leader, leader, leader]
+        body: *change
+        fails: true
+        background: true
+        why: A leader counts an answer to append_entries of an earlier term, and confirms a write that no other node has.
+      - *moment
+      - {do: repeat, nodes: [spare]}
+      - *moment
+      # A follower that had the old entries wins.
+      - {do: kill, nodes: [leader]}
+      - {do: start, nodes: [next]}
+      - {do: ask, body: *get, answer: *is-new, within: 30s, final: true, silent: *stuck, why: &too-early A follower applies entries before the leader says that they are committed.}
+  figure-8-of-five: {nodes: 5, script: *figure-8}
   early-apply:
     nodes: 5
     script:
@@ -713,6 +829,40 @@ runs:
       - *heard
       - {do: repeat, nodes: [b]}
       - *heard
+  new-matches:
+    nodes: 5
+    script:
+      # Two of five nodes get entries that are never committed.
+      - *elect-of-five
+      - *write
+      - *heard
+      - {do: kill, nodes: [c, d, e]}
+      - *scratch
+      - *heard
+      # One of them wins the next term, but only the other gets its append_entries.
+      - {do: kill, nodes: [leader]}
+      - {do: start, nodes: [leader]}
+      - {do: partition, nodes: [leader, b], one_way: true, type: append_entries}
+      - {do: partition, nodes: [c], one_way: true, type: request_vote}
+      - {do: partition, nodes: [d], one_way: true, type: request_vote}
+      - {do: partition, nodes: [e], one_way: true, type: request_vote}
+      - {do: start}
+      - {do: find, name: second, nodes: [leader, b], body: *status, answer: *leads, every: 0.2s, within: 10s, or_end: true}
+      - *heard
+      # The others replace those entries. Then one of the two gets the longest log, and wins.
+      - *heal
+      - *cut-two
+      - *replace-of-five
+      - *overwrite-next
+      - {do: kill, nodes: [leader]}
+      - *heal
+      - *second-passes
+      - {do: partition, nodes: [next, b]}
+      - *scratch-next
+      - *heard
+      - {do: kill, nodes: [next]}
+      - *heal
+      - *read-new
   everything:
     nodes: 5
     workload: lin-kv
@@ -736,16 +886,16 @@ checks:
     points: 5
     conditions:
       - {why: *one-vote, run: votes}
-      - {why: A candidate leads in a term that another has won. A refusal is no vote., run: same-term, without: [two senders]}
-      - {why: A candidate hears the leader of its own term and does not become a follower., run: same-term}
+      - {why: &same-term-senders-why A candidate leads in a term that another has won. A refusal is no vote., run: same-term, without: [two senders]}
+      - {why: &same-term-why A candidate hears the leader of its own term and does not become a follower., run: same-term}
       - {why: &two Two nodes lead in the same term. Each election needs a new term and a majority., run: election, without: [two senders]}
       - {why: *lonely, run: election}
       - {why: *two, run: election-of-five, without: [two senders]}
       - {why: "Two of five nodes elect a leader. A majority is more than half of all nodes, and each voter counts once.", run: election-of-five}
       - {why: A node wins with votes of different terms. Each election counts its votes anew., run: pairs}
-      - {why: A vote of an earlier term arrives late and makes a leader. It counts only in its own term., run: late-votes}
-      - {why: A candidate does not take over the higher term in an answer to request_vote., run: campaign}
-      - {why: A leader votes for a candidate of a higher term and still leads., run: step-down}
+      - {why: &late-votes-why A vote of an earlier term arrives late and makes a leader. It counts only in its own term., run: late-votes}
+      - {why: &campaign-why A candidate does not take over the higher term in an answer to request_vote., run: campaign}
+      - {why: &step-down-why A leader votes for a candidate of a higher term and still leads., run: step-down}
   - name: Replication
     points: 6
     needs: [One leader a term]
@@ -754,14 +904,14 @@ checks:
       - {why: A leader confirms a write that only two of five nodes have., run: minority-of-five}
       - {why: &replication-why "A confirmed value is gone with its leader. Followers must append all entries, and a new leader must apply them all before it answers.", run: replication}
       - {why: *replication-why, run: replication-of-five}
-      - {why: A node votes for a log that is longer but older. The term of the last entry counts first., run: long-log}
+      - {why: &long-log-why A node votes for a log that is longer but older. The term of the last entry counts first., run: long-log}
       - {why: &gap "A follower that was behind lacks confirmed values. It must refuse entries that leave a gap, and its refusal confirms nothing.", run: old-log}
       - {why: *gap, run: old-log-of-five}
   - name: Persistence
     points: 5
     needs: [Replication]
     conditions:
-      - {why: A node forgets its vote in a crash. Then one term can have two leaders., run: kept-vote}
+      - {why: &kept-vote-why A node forgets its vote in a crash. Then one term can have two leaders., run: kept-vote}
       - {why: &kept-log-why "A confirmed value is gone after all nodes have crashed. A follower must save its log before it answers, and apply it anew after a start.", run: kept-log}
       - {why: *kept-log-why, run: kept-log-of-five}
   - name: Linearizable
@@ -772,14 +922,29 @@ checks:
       - {why: *other-entries-why, run: other-entries-of-five}
       - {why: &old-leader-why A follower obeys the leader of an older term and loses a confirmed write. It must refuse that append_entries., run: old-leader}
       - {why: *old-leader-why, run: old-leader-of-five}
-      - {why: "A node applies entries that are not committed. After a start it knows of no commit, and that of the leader counts only up to the last entry of the message.", run: own-entries}
+      - {why: &own-entries-why "A node applies entries that are not committed. After a start it knows of no commit, and that of the leader counts only up to the last entry of the message.", run: own-entries}
       - {why: &late-entries-why "A late append_entries makes a follower lose a confirmed write. It may delete only entries that differ, and append only those that it lacks.", run: late-entries}
       - {why: *late-entries-why, run: late-entries-of-five}
-      - {why: "A request that a follower passes on must happen exactly once, also if it arrives again later.", run: late-request}
-      - {why: "A request that a follower has passed on happens again when a copy reaches the leader after its crash, in a later term. What finds copies must outlive both, as the log does.", run: request-after-crash}
-      - {why: A leader commits entries of an earlier term because a majority has them. See figure 8 of the paper., run: figure-8}
-      - {why: A follower applies entries before the leader says that they are committed., run: early-apply}
+      - {why: &late-request-why "A request that a follower passes on must happen exactly once, also if it arrives again later.", run: late-request}
+      - {why: &request-after-crash-why "A request that a follower has passed on happens again when a copy reaches the leader after its crash, in a later term. What finds copies must outlive both, as the log does.", run: request-after-crash}
+      - {why: &figure-8-why A leader commits entries of an earlier term because a majority has them. See figure 8 of the paper., run: figure-8}
+      - {why: *too-early, run: early-apply}
       - {why: A node that leads again counts what its followers had in its earlier term. Set matchIndex to 0 after each election., run: old-matches}
       - {why: *two, run: everything, without: [two senders]}
       - {why: The answers do not fit a single store., run: everything}
       - {why: The nodes refuse too many requests. Followers must pass them to the leader., run: everything, at_least: {answered: 0.3}}
+      - {why: "A new leader commits entries that only two of five nodes have. It knows nothing of its followers yet, so matchIndex begins at 0.", run: new-matches}
+      # The cases above in a cluster of the other size.
+      - {why: "Two of three nodes elect no leader after elections without a winner. Two are a majority, and a candidate must try again.", run: retry}
+      - {why: *one-vote, run: votes-of-five}
+      - {why: *same-term-senders-why, run: same-term-of-five, without: [two senders]}
+      - {why: *same-term-why, run: same-term-of-five}
+      - {why: *late-votes-why, run: late-votes-of-five}
+      - {why: *campaign-why, run: campaign-of-five}
+      - {why: *step-down-why, run: step-down-of-three}
+      - {why: *long-log-why, run: long-log-of-five}
+      - {why: *kept-vote-why, run: kept-vote-of-five}
+      - {why: *own-entries-why, run: own-entries-of-five}
+      - {why: *late-request-why, run: late-request-of-five}
+      - {why: *request-after-crash-why, run: request-after-crash-of-five}
+      - {why: *figure-8-why, run: figure-8-of-five}

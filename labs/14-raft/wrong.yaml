@@ -43,6 +43,12 @@ matchIndex outlives an election:
   replace: [["= len(log), 0", "= len(log), match_index.get(other, 0)"], ["= match_index[other] + 1", "= last + 1"]]
   loses: [Linearizable]
   says: Set matchIndex to 0
+matchIndex begins at the empty entry of a new leader:
+  replace:
+    - - "= len(log), 0"
+      - "= len(log), len(log)\n            log.append([term, {\"type\": \"read\", \"key\": None}])\n            keep()"
+  loses: [Linearizable]
+  says: knows nothing of its followers
 
 # -- AppendEntries
 entries of an older term are accepted:
