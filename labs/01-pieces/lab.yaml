@@ -5,6 +5,7 @@ vary:
   box, alone: [otter, heron, badger, lynx, marten, beaver, falcon]
   second, third: 20-98
   gateway, host: 10-250
+  driver: [bridge, macvlan, overlay]
 hints:
   - The facts are in the output of docker network ls and of docker network inspect <<net>>.
   - Subnet and gateway stand under IPAM, the addresses of endpoints under Containers. Each host has a network that gives no endpoint.
@@ -13,6 +14,7 @@ cluster:
   nodes: 1
   networks:
     <<net>>: {driver: bridge, subnet: 10.<<second>>.<<third>>.0/24, gateway: 10.<<second>>.<<third>>.<<gateway>>}
+    annex: {driver: <<driver>>, subnet: 10.99.0.0/24}
   containers:
     <<box>>: {on: node-1, network: <<net>>, address: 10.<<second>>.<<third>>.<<host>>}
 facts:
@@ -21,12 +23,14 @@ facts:
   subnet: Which subnet does it have? Write it as in 192.168.1.0/24.
   gateway: Which address does its gateway have?
   address: Which address does <<box>> have? Write it without /24.
+  annex: Which driver does the network annex have?
 checks:
   - name: The driver
     points: 1
     conditions:
       - {why: This is not the driver of <<net>>. Look at docker network ls., fact: driver, is: bridge}
       - {why: "This is not the scope of <<net>>: does one host know it, or the whole swarm?", fact: scope, is: local}
+      - {why: This is not the driver of annex. It differs from student to student., fact: annex, is: <<driver>>}
   - name: The network
     points: 1
     conditions:

@@ -3,16 +3,17 @@ aim: let other machines in, with -p or the host's network
 vary:
   web, direct, late: [shop, blog, wiki, news, forum, atlas, radio]
   port: 8100-8999
+  asker: [node-1, node-3]
 hints:
   - docker ps shows which port of the host leads where. docker ps -a and docker logs tell about a container that has ended.
   - In -p A:B, A is the port of the host. nginx listens on port 80.
   - With --network host there is nothing to translate, so -p means nothing. A port has one owner, and that is who came first.
 cluster:
-  nodes: 2
+  nodes: 3
   containers:
     mirror: {on: node-2, image: nginx, network: host}
 facts:
-  source: Which client address does mirror see, if a container on a bridge of node-1 asks? Leave out the port.
+  source: Which client address does mirror see, if a container on a bridge of <<asker>> asks? Leave out the port.
   survivor: You start <<direct>> and then <<late>> in the host's network. Which of them runs a minute later?
 checks:
   - name: A published port
@@ -34,7 +35,8 @@ checks:
   - name: The way out
     points: 1
     conditions:
-      - {why: "mirror sees another address. That of a container means nothing outside its host.", fact: source, is: 192.168.65.2}
+      - {only: node-1, why: &source mirror sees another address. That of a container means nothing outside its host., fact: source, is: 192.168.65.2}
+      - {only: node-3, why: *source, fact: source, is: 192.168.65.4}
   - name: The network of the host
     points: 1
     conditions:

@@ -11,7 +11,7 @@ a port together with host:
   loses: [The network of the host]
   says: does nothing together
 the address of the container:
-  replace: [[192.168.65.2, 172.17.0.2]]
+  replace: [[192.168.65., 172.17.0.]]
   loses: [The way out]
   says: means nothing outside its host
 the later one wins:

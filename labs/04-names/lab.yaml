@@ -5,6 +5,7 @@ vary:
   alias: [shop, blog, wiki, news, forum, atlas]
   net: [harbor, garden, market, studio, campus]
   octet: 20-98
+  host: 100-250
 hints:
   - Ask as the client does, with docker exec <<client>> nslookup <<alias>>. You need two addresses.
   - An alias belongs to an endpoint. Only containers in that same network can ask for it.
@@ -14,13 +15,17 @@ cluster:
   networks:
     <<net>>: {driver: bridge, subnet: 10.<<octet>>.0.0/24}
     trial: {driver: bridge}
+  containers:
+    archive: {on: node-1, network: <<net>>, address: 10.<<octet>>.0.<<host>>}
 facts:
   name_server: Which address does the name server of a container in <<net>> have?
+  archive: Which address does it give for the name archive?
 checks:
   - name: The name server
     points: 1
     conditions:
       - {why: This is not the name server. Look at /etc/resolv.conf in a container., fact: name_server, is: 127.0.0.11}
+      - {why: This is not the address of archive. Ask with nslookup in a container in <<net>>., fact: archive, is: 10.<<octet>>.0.<<host>>}
   - name: One name for two servers
     points: 2
     conditions:

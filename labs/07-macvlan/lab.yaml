@@ -5,6 +5,7 @@ vary:
   octet: 100-200
   one, two: [otter, heron, badger, lynx, marten, beaver, falcon]
   net: [harbor, garden, market, studio, campus]
+  host: [node-1, node-2, node-3]
 hints:
   - Compare the addresses of your containers in shoal ps. Then compare your network with that of the printer on node-3.
   - A macvlan network is local. You create it on each host, and no host knows which addresses the other has given out.
@@ -15,7 +16,7 @@ cluster:
   containers:
     printer: {on: node-3, network: office, address: 192.168.<<octet>>.250}
 facts:
-  own_host: Does a macvlan container reach its own host? Write yes or no.
+  own_host: A macvlan container runs on <<host>>, with the parent eth0. Which host can it not reach? Write its address.
 checks:
   - name: Both are in the VLAN
     points: 2
@@ -48,4 +49,9 @@ checks:
   - name: The own host
     points: 1
     conditions:
-      - {why: "Try it again. The frame leaves through the cable, and a switch sends nothing back the way it came.", fact: own_host, is: "no"}
+      - only: node-1
+        why: &own Try it again. The frame leaves through the cable, and a switch sends nothing back the way it came.
+        fact: own_host
+        is: 192.168.65.2
+      - {only: node-2, why: *own, fact: own_host, is: 192.168.65.3}
+      - {only: node-3, why: *own, fact: own_host, is: 192.168.65.4}

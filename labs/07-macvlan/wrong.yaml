@@ -11,7 +11,7 @@ the network on one host only:
   loses: [Both are in the VLAN]
   says: Each host needs its own
 the host is near:
-  replace: [["own_host: no", "own_host: yes"]]
+  replace: [["own_host: 192.168.65.", "own_host: 192.168.65.1"]]
   loses: [The own host]
   says: sends nothing back
 a range on one host only:

@@ -45,9 +45,10 @@ def test_a_class_gets_points_reasons_and_the_same_bytes_twice(tmp_path: Path, do
         "Lovelace, Ada": "4",
         "bob": "3",
         "cy": "3",
-        "eve": "1",
+        "eve": "0",
     }
-    assert "eve: the answers for address, gateway, subnet are those of Lovelace, Ada." in found["remarks"]
+    copied = "eve: the answers for address, annex, gateway, subnet are those of Lovelace, Ada."
+    assert copied in found["remarks"]
     assert "2 of 4 in &quot;A sandbox without a network" in (out / "index.html").read_text()
     results = json.loads((out / "bob" / "results.json").read_text())
     assert [test["score"] for test in results["tests"]] == [1, 1, 1, 0]
