@@ -45,6 +45,17 @@ def test_each_broken_rule_of_raft_gets_its_reason(name: str, tmp_path: Path) -> 
     assert wrong.says in mark.why
 
 
+def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
+    """Three nodes cannot build the cases of the others: see notes.md."""
+    lab, sizes = load(RAFT).lab(0), dict[str, set[int]]()
+    for one in lab.conditions():
+        sizes.setdefault(one.run.partition("-of-")[0], set()).add(lab.runs[one.run].nodes)
+    assert {name: found for name, found in sizes.items() if found != {3, 5}} == {
+        "retry": {3},
+        **{name: {5} for name in ("pairs", "early-apply", "old-matches", "new-matches", "everything")},
+    }
+
+
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("seed", range(2))
 def test_the_solution_of_raft_gets_full_points(seed: int) -> None:
