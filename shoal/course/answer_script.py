@@ -23,6 +23,7 @@ from shoal.course.students import text_of
 from shoal.course.submissions import write_files
 from shoal.maelstrom.programs.jails import ENVIRONMENT
 from shoal.node.edge.http.engine_server import HttpServer
+from shoal.node.model.times import parse_duration
 from shoal.packages import install_command
 from shoal.simulator.kernel.folders import give_to_programs, make_root, remove
 from shoal.simulator.kernel.fork_server import Execution, fork_server
@@ -36,8 +37,7 @@ ERROR_LINES, ERROR_LINE_CHARACTERS = 5, 300
 LIMITS = {"memory_bytes": 512 << 20, "processes": 128, "file_bytes": 64 << 20, "counts_addresses": False}
 NO_ERRORS = ("WARNING: ", "Run 'docker", NO_BROWSER)
 """Lines that begin so are no notes for the student. `docker service` prints warnings without the word."""
-_TIME = re.compile(rb"(\d{0,9}\.?\d{1,9})(ms|s|m|h|)\n")
-_UNITS = {b"ms": 0.001, b"s": 1.0, b"": 1.0, b"m": 60.0, b"h": 3600.0}
+_TIME = re.compile(rb"(\d{0,9}\.?\d{1,9}(?:ms|s|m|h|))\n")
 
 
 def find_docker() -> Path:
@@ -147,7 +147,7 @@ class AnswerScript:
     async def _let_sleep(self, end: socket.socket) -> None:
         loop = asyncio.get_running_loop()
         while found := _TIME.fullmatch(await loop.sock_recv(end, 64)):
-            seconds = float(found[1]) * _UNITS[found[2]]
+            seconds = parse_duration(f"0{found[1].decode()}", ("", "ms", "s", "m", "h"))  # the 0 is for ".5"
             if self._driver.simulation.now + seconds > VIRTUAL_S_MAX:
                 break
             await self._driver.wait(seconds)

@@ -14,13 +14,13 @@ from shoal.cluster.simulated.recording import Beginning
 from shoal.course.grade import Outcome, fits, shown, unmet
 from shoal.course.lab import Condition, Inspection, Lab
 from shoal.judge.verdict import Verdict
-from shoal.scenario.checker_runner import needs_events
-from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.docker_client import error_message
+from shoal.scenario.invariant_runner import needs_events
+from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.load import written
-from shoal.scenario.model import FaultStep
 from shoal.scenario.sequence import do_steps, find_containers
+from shoal.scenario.step import FaultStep
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.user import complaint
 
 VALUE_CHARACTERS_MAX = 200
 
@@ -35,11 +35,21 @@ def beginning_of(lab: Lab, seed: int) -> Beginning:
 
 
 async def examine(condition: Condition, testbed: Testbed) -> Outcome:
-    """Decide whether a condition is true in a cluster. Its faults end with it."""
+    """Decide whether a condition is true in a cluster. Its faults end with it.
+
+    A crash in a node is a bug of Shoal, not of the student, so it leaves the condition undecided.
+    """
+    verdict = await _decide(condition, testbed)
+    crashes = testbed.take_crashes()
+    reasons = (*(one.sentence for one in crashes.findings), *crashes.undecided)
+    return Outcome(Verdict(undecided=reasons) if reasons else verdict)
+
+
+async def _decide(condition: Condition, testbed: Testbed) -> Verdict:
     if condition.inspect is not None:
-        return Outcome(await _inspect(condition, condition.inspect, testbed))
+        return await _inspect(condition, condition.inspect, testbed)
     if condition.invariants:
-        return Outcome(await _invariants(condition.invariants, testbed))
+        return await _invariants(condition.invariants, testbed)
     steps = [
         replace(step, id=step.id or f"check-{number}") if isinstance(step, FaultStep) else step
         for number, step in enumerate(condition.steps)
@@ -47,7 +57,7 @@ async def examine(condition: Condition, testbed: Testbed) -> Outcome:
     verdict = await do_steps(steps, testbed, condition.traffic)
     if faults := tuple(step.id for step in steps if isinstance(step, FaultStep)):
         await testbed.heal(faults)
-    return Outcome(verdict)
+    return verdict
 
 
 async def _inspect(condition: Condition, what: Inspection, testbed: Testbed) -> Verdict:
@@ -80,7 +90,7 @@ async def _value(what: Inspection, testbed: Testbed) -> Any:
             node = placed.node
     outcome = await testbed.request(node, "GET", path)
     if outcome.code != 200:
-        return unmet(f"{node}: {complaint(outcome)}")
+        return unmet(f"{node}: {error_message(outcome)}")
     return _field(json.loads(outcome.text), what.field.removeprefix("."))
 
 
@@ -96,12 +106,12 @@ def _field(value: Any, path: str) -> Any:
 
 async def _invariants(names: Sequence[str], testbed: Testbed) -> Verdict:
     """Look twice, because some problems count only if they last."""
-    chosen = checkers(names)
-    for wait_s in (0.0, max(checker.within_s for checker in chosen) + 0.01):
+    chosen = create_invariants(names)
+    for wait_s in (0.0, max(invariant.within_s for invariant in chosen) + 0.01):
         await testbed.sleep_until(testbed.now() + wait_s)
         snapshot = await testbed.snapshot()
-        for checker in chosen:
-            if findings := tuple(checker.check(snapshot)):
+        for invariant in chosen:
+            if findings := tuple(invariant.check(snapshot)):
                 return Verdict(findings)
     undecided = [
         f'the invariant "{one.name}" needs frames or transactions, and a lab shows it only the state'

@@ -138,7 +138,7 @@ class Workplace:
 
 
 async def _live_testbed(name: str) -> LiveTestbed:
-    return LiveTestbed(name, observes=False, follows=False)
+    return LiveTestbed(name, observes=False, follows=False, is_new=True)
 
 
 async def _prepare_live(name: str, lab: Lab) -> str:

@@ -160,9 +160,10 @@ async def _play(settings: Settings, choice: Choice, seed: int, watch: Watch) -> 
             containers = containers_of(settings.cluster, settings.options.nodes, choice, root)
             launcher = await opened.enter_async_context(containers)
             place = Place(ClockFromZero(), launcher, launcher.command, IN_CONTAINERS, launcher.faults)
-        else:
-            place = _place(choice, jails)
-            opened.callback(place.launcher.close)
+            result = await Run(settings, seed, place, watch).play(root)
+            return msgspec.structs.replace(result, verdict=result.verdict + launcher.testbed.take_crashes())
+        place = _place(choice, jails)
+        opened.callback(place.launcher.close)
         return await Run(settings, seed, place, watch).play(root)
 
 

@@ -9,6 +9,9 @@ from shoal.maelstrom.steps import AnyStep
 from shoal.maelstrom.workloads.workload import Options
 
 NODES_MAX = 100
+CLIENTS_MAX = 9_999
+"""The largest number in --concurrency."""
+TIME_LIMIT_S_MAX = 86_400
 REST_S = 10.0
 """After the last fault, before the last reads."""
 

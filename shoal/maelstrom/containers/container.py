@@ -11,8 +11,8 @@ from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.container_body import container_body
 from shoal.scenario.containers import ScenarioContainer
+from shoal.scenario.docker_client import error_message, ok
 from shoal.scenario.testbed import Outcome
-from shoal.scenario.user import complaint, ok
 
 NETWORK = "maelstrom"
 CARRIER_AT = "/carrier"
@@ -73,13 +73,13 @@ class Container:
         path = f"/containers/create?name={quote(self._name)}"
         outcome = await self._requests.send(self.host, "POST", path, body)
         if not ok(outcome):
-            raise ClusterError(f"{self.host} cannot create container {self._name}: {complaint(outcome)}")
+            raise ClusterError(f"{self.host} cannot create container {self._name}: {error_message(outcome)}")
 
     async def do(self, verb: str) -> None:
         """Start, pause or unpause it. Raises ClusterError."""
         outcome = await self._ask(verb)
         if not ok(outcome):
-            raise ClusterError(f"docker {verb} {self._name} has failed: {complaint(outcome)}")
+            raise ClusterError(f"docker {verb} {self._name} has failed: {error_message(outcome)}")
 
     async def kill(self) -> None:
         """End it, if it runs."""

@@ -25,7 +25,7 @@ from shoal.maelstrom.containers.packet_faults import PacketFaults
 from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.programs.launcher import Lines, NoStart, Output, Program, Start, ending
 from shoal.scenario.container_body import FILES_AT
-from shoal.scenario.user import complaint, ok
+from shoal.scenario.docker_client import error_message, ok
 from shoal.suggestions import suggested
 
 START_S = 60.0
@@ -104,6 +104,7 @@ class ContainerLauncher:
     ) -> None:
         """``hosts`` has the host of each node, and of the clients. ``root`` is an empty folder."""
         self.command = command_in_container(choice)
+        self.testbed = testbed
         self._requests = Requests(testbed)
         self._cluster = cluster
         self._files = str(Path(choice.command[0]).resolve().parent)
@@ -123,8 +124,8 @@ class ContainerLauncher:
         outcome = await self._requests.send(next(iter(hosts)), "POST", "/networks/create", network)
         if not ok(outcome):
             raise ClusterError(
-                f"the nodes get no network: {complaint(outcome)}. Wait for the end of the run that uses it. "
-                "If there is none, remove the containers n0, n1 ... and then this network"
+                f"the nodes get no network: {error_message(outcome)}. Wait for the end of the run that "
+                "uses it. If there is none, remove the containers n0, n1 ... and then this network"
             )
         for host in hosts:
             await self._requests.wait_for_network(host)

@@ -15,6 +15,7 @@ from shoal.course.submissions import write_files
 from shoal.course.verify import answer_of, verify, wrong_answers
 from tests.support.choice import sampled
 from tests.support.terminal import terminal
+from tests.verdicts.ways import crash
 
 NAMES = [folder.name for folder in built_in()]
 SEEDS = range(5)
@@ -145,3 +146,21 @@ def test_a_misspelt_kind_of_mistake_gives_no_free_points() -> None:
     text = load(LABS / "13-log").text.replace("[lost message,", "[lost mesage,")
     with pytest.raises(LabError, match='did you mean "lost message"'):
         LabFile("mine", text).lab(0)
+
+
+@pytest.mark.parametrize("name", NAMES[:8])
+def test_no_check_gives_points_for_facts_that_all_students_share(name: str) -> None:
+    labs = [load(find(name)).lab(seed) for seed in SEEDS]
+    for check in labs[0].checks:
+        if all(one.fact for one in check.conditions):
+            answers = {tuple(lab.answers[one.fact] for one in check.conditions) for lab in labs}
+            assert len(answers) > 1, check.name
+
+
+def test_a_crash_in_a_node_makes_the_grade_undecided(
+    monkeypatch: pytest.MonkeyPatch, docker_cli: str
+) -> None:
+    monkeypatch.setattr("shoal.node.networks.name_server.NameServer._accept", crash)
+    (problem,) = verify(find("1"), 0, only_solution=True)
+    assert "it is undecided" in problem
+    assert "a bug of Shoal in node-1" in problem

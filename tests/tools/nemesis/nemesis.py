@@ -9,10 +9,27 @@ import msgspec
 
 from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.node.errors import NodeError, Unavailable
-from shoal.scenario import model
 from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
+from shoal.scenario.fault_steps import (
+    ClockSkewStep,
+    CorruptStep,
+    DelayStep,
+    DuplicateStep,
+    FlowsKeptStep,
+    LossStep,
+    MtuStep,
+    NameServerSilentStep,
+    PartitionStep,
+    PortDeadStep,
+    ReorderStep,
+    SlowNodeStep,
+    StoreSlowStep,
+    StoreUnavailableStep,
+    WatchStalledStep,
+)
 from shoal.scenario.faults import injections
+from shoal.scenario.step import FaultStep
 from shoal.scenario.testbed import Testbed
 from tests.tools.nemesis.history import Absences, History
 
@@ -101,34 +118,34 @@ class Nemesis:
         return await self._testbed.lose_store_member(member, lasts)
 
 
-def fault(rng: random.Random, nodes: Sequence[str], identity: str) -> model.FaultStep:
+def fault(rng: random.Random, nodes: Sequence[str], identity: str) -> FaultStep:
     """Choose a random fault of any kind."""
     on = (rng.choice(nodes),)
     shuffled = rng.sample(nodes, len(nodes))
     cut = rng.randint(1, len(nodes) - 1)
     groups = (tuple(shuffled[:cut]), tuple(shuffled[cut:]))
-    steps: tuple[model.FaultStep, ...] = (
-        *(model.PartitionStep(at=0, lasts=1, groups=groups) for _ in range(4)),
-        model.PartitionStep(at=0, lasts=1, groups=groups, one_way=True),
-        model.PartitionStep(at=0, lasts=1, groups=groups, mode=Mode.REJECT),
-        model.PartitionStep(at=0, lasts=1, groups=groups, flap=1.0),
-        model.PartitionStep(at=0, lasts=1, groups=groups, planes=(Plane.DATA,)),
-        model.PartitionStep(at=0, lasts=1, groups=groups, planes=(Plane.CONTROL,)),
-        model.PartitionStep(at=0, lasts=1, groups=groups, flows=Flows.ESTABLISHED),
-        model.LossStep(at=0, lasts=1, on=on, rate=0.2),
-        model.DelayStep(at=0, lasts=1, on=on, delay=0.1),
-        model.ReorderStep(at=0, lasts=1, on=on, rate=0.2),
-        model.DuplicateStep(at=0, lasts=1, on=on, rate=0.2),
-        model.CorruptStep(at=0, lasts=1, on=on, rate=0.05),
-        model.MtuStep(at=0, lasts=1, on=on, mtu=600),
-        model.SlowNodeStep(at=0, lasts=1, on=on, delay=0.3),
-        model.ClockSkewStep(at=0, lasts=1, on=on, rate=rng.choice((0.2, 3.0))),
-        *(model.StoreUnavailableStep(at=0, lasts=1, on=on) for _ in range(2)),
-        model.StoreSlowStep(at=0, lasts=1, on=on, delay=0.5),
-        model.WatchStalledStep(at=0, lasts=1, on=on),
-        model.NameServerSilentStep(at=0, lasts=1, on=on),
-        model.PortDeadStep(at=0, lasts=1, on=on),
-        model.FlowsKeptStep(at=0, lasts=1, on=on),
+    steps: tuple[FaultStep, ...] = (
+        *(PartitionStep(at=0, lasts=1, groups=groups) for _ in range(4)),
+        PartitionStep(at=0, lasts=1, groups=groups, one_way=True),
+        PartitionStep(at=0, lasts=1, groups=groups, mode=Mode.REJECT),
+        PartitionStep(at=0, lasts=1, groups=groups, flap=1.0),
+        PartitionStep(at=0, lasts=1, groups=groups, planes=(Plane.DATA,)),
+        PartitionStep(at=0, lasts=1, groups=groups, planes=(Plane.CONTROL,)),
+        PartitionStep(at=0, lasts=1, groups=groups, flows=Flows.ESTABLISHED),
+        LossStep(at=0, lasts=1, on=on, rate=0.2),
+        DelayStep(at=0, lasts=1, on=on, delay=0.1),
+        ReorderStep(at=0, lasts=1, on=on, rate=0.2),
+        DuplicateStep(at=0, lasts=1, on=on, rate=0.2),
+        CorruptStep(at=0, lasts=1, on=on, rate=0.05),
+        MtuStep(at=0, lasts=1, on=on, mtu=600),
+        SlowNodeStep(at=0, lasts=1, on=on, delay=0.3),
+        ClockSkewStep(at=0, lasts=1, on=on, rate=rng.choice((0.2, 3.0))),
+        *(StoreUnavailableStep(at=0, lasts=1, on=on) for _ in range(2)),
+        StoreSlowStep(at=0, lasts=1, on=on, delay=0.5),
+        WatchStalledStep(at=0, lasts=1, on=on),
+        NameServerSilentStep(at=0, lasts=1, on=on),
+        PortDeadStep(at=0, lasts=1, on=on),
+        FlowsKeptStep(at=0, lasts=1, on=on),
     )
     lasts = Seconds(rng.choice(LASTS_S))
     return msgspec.structs.replace(rng.choice(steps), lasts=lasts, id=identity)

@@ -12,15 +12,14 @@ from dataclasses import dataclass
 
 from shoal.node.networks.bootstrap import INGRESS
 from shoal.node.state import keys
-from shoal.scenario.checker_runner import CheckerRunner
 from shoal.scenario.commands import PlacedContainer
 from shoal.scenario.containers import ScenarioContainer
-from shoal.scenario.invariants.catalogue import checkers
+from shoal.scenario.docker_client import DockerClient, error_message
+from shoal.scenario.invariant_runner import InvariantRunner
+from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.recovery import Recovery
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.user import User as Owner
-from shoal.scenario.user import complaint
 from tests.tools.nemesis.history import Absences, History
 from tests.tools.nemesis.nemesis import Nemesis
 from tests.tools.nemesis.users import PREFIX, User
@@ -54,8 +53,8 @@ async def run_stress(testbed: Testbed, history: History, seed: int, plan: Stress
         )
         assert made.code == 201, made.text
     testbed.begin()
-    inspector = CheckerRunner(
-        checkers(), lambda broken: history.find(f"{broken.checker}: {broken.text}"), testbed.now
+    inspector = InvariantRunner(
+        create_invariants(), lambda broken: history.find(f"{broken.checker}: {broken.text}"), testbed.now
     )
     testbed.watch(inspector, closely=testbed.world == "simulated")
     looking = asyncio.create_task(inspector.run_regularly(testbed))
@@ -88,7 +87,7 @@ async def _keys(testbed: Testbed) -> set[str]:
 
 async def _reach(testbed: Testbed, history: History) -> None:
     """Check that the swarm recovers, and that containers in the same network reach each other."""
-    owner = Owner(testbed)
+    owner = DockerClient(testbed)
     for node, name, runs in await _containers(testbed):
         owner.containers[name] = PlacedContainer(node, ScenarioContainer(on=node), [PREFIX], expected=runs)
     times = await Recovery(testbed, owner, testbed.nodes()).wait(testbed.now() + RECOVERY_S)
@@ -117,7 +116,7 @@ async def _remove_all(testbed: Testbed, history: History, before: set[str]) -> N
     for node, name, _ in await _containers(testbed):
         removed = await testbed.request(node, "DELETE", f"/containers/{name}?force=1")
         if removed.code != 204:
-            history.find(f"{name} on {node} cannot be removed: {complaint(removed)}")
+            history.find(f"{name} on {node} cannot be removed: {error_message(removed)}")
     deadline = testbed.now() + CLEAN_S
     while problem := await _left(testbed, before):
         if testbed.now() > deadline:
@@ -133,7 +132,7 @@ async def _left(testbed: Testbed, before: set[str]) -> str:
         if network.name.startswith(PREFIX):
             removed = await testbed.request(testbed.nodes()[0], "DELETE", f"/networks/{network.id}")
             if removed.code != 204:
-                return f"network {network.name} cannot be removed: {complaint(removed)}"
+                return f"network {network.name} cannot be removed: {error_message(removed)}"
     left = await _keys(testbed) - before
     return f"{len(left)} keys are left in the store, such as {min(left)}" if left else _ports(seen)
 

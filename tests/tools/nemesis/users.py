@@ -12,8 +12,8 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Any
 
+from shoal.scenario.docker_client import error_message
 from shoal.scenario.testbed import Outcome, Testbed
-from shoal.scenario.user import complaint
 from tests.tools.nemesis.history import Absences, History
 
 NETWORKS_MAX = 8
@@ -63,7 +63,7 @@ class Client:
 
     def _check(self, node: str, asked: str, began: float, outcome: Outcome) -> None:
         took = self.testbed.now() - began
-        said = "" if 0 <= outcome.code < 400 else f" {complaint(outcome)}"
+        said = "" if 0 <= outcome.code < 400 else f" {error_message(outcome)}"
         self._story.add(self.name, f"{node} {asked}: {outcome.code}{said} ({took:.3f} s)")
         if BUG in outcome.text:
             self._story.find(f"{node} {asked}: {outcome.text}")

@@ -11,29 +11,25 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.simulator import loop
-from shoal.simulator.latencies import timing_of
-from shoal.simulator.testbed import SimulatedTestbed
-from shoal.simulator.world import World
+from shoal.simulator.testbed import open_world
 from tests.tools.nemesis.history import History
 from tests.tools.nemesis.nemesis import MEMBERS
 from tests.tools.nemesis.stress import StressPlan, run_stress
 
-FORM_S = 1.0
 BUG = "node.bug"
 
 
 def simulated(
     seed: int, nodes: int, plan: StressPlan, emit: Callable[[str], object] = lambda _: None
 ) -> History:
-    """Play it on virtual time: the same seed gives the same story."""
+    """Play it on virtual time: the same seed gives the same history."""
 
     async def play() -> History:
-        world = World(seed, nodes, timing=timing_of(seed))
-        testbed = SimulatedTestbed(world)
+        world, testbed = await open_world(seed, nodes)
         history = History(testbed.now, emit)
-        async with world:
-            await world.clock.sleep(FORM_S)
+        try:
             await run_stress(testbed, history, seed, plan)
+        finally:
             await world.end()
         for happening in world.log.events:
             if happening.event == BUG:

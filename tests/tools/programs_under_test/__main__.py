@@ -12,6 +12,7 @@ import argparse
 import sys
 import time
 
+from shoal.cli.seed_ranges import parse_seeds
 from tests.tools.programs_under_test.explore import NAMES, explore, played
 from tests.tools.programs_under_test.libraries import LIBRARIES
 from tests.tools.programs_under_test.planted import BUGS
@@ -20,8 +21,7 @@ from tests.tools.programs_under_test.planted import BUGS
 def main(arguments: list[str]) -> int:
     """Exit code 1 if a library does something new, a bug is not found, or a right program fails."""
     options = _options(arguments)
-    first, _, last = options.seeds.partition("-")
-    seeds = range(int(first), int(last or first) + 1)
+    seeds = options.seeds
     is_good = True
     for name in options.names or NAMES:
         if options.story:
@@ -54,10 +54,14 @@ def main(arguments: list[str]) -> int:
 def _options(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="make explore", description=str(__doc__).partition("\n")[0])
     parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(NAMES))
-    parser.add_argument("--seeds", default="1-200", help="one seed, or the first and the last")
+    parser.add_argument("--seeds", default="1-200", help="one seed, or ranges: 1-100 or 3,7,20-25")
     parser.add_argument("--processes", type=int, default=2)
     parser.add_argument("--story", action="store_true", help="tell all that happens")
     options = parser.parse_args(arguments)
+    try:
+        options.seeds = parse_seeds(options.seeds)
+    except ValueError as error:
+        parser.error(f"--seeds: {error}")
     if unknown := set(options.names) - set(NAMES):
         parser.error(f"there is no program {min(unknown)}: choose from {', '.join(NAMES)}")
     return options

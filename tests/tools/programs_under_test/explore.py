@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import partial
 
 from shoal.process_pool import play_seeds
@@ -29,6 +29,6 @@ def _findings(name: str, seed: int) -> dict[str, str]:
     return played(name, seed)[0]
 
 
-def explore(name: str, seeds: range, processes: int) -> Iterator[tuple[int, dict[str, str]]]:
+def explore(name: str, seeds: Sequence[int], processes: int) -> Iterator[tuple[int, dict[str, str]]]:
     """Yield what each seed shows, in the order of the seeds."""
     return zip(seeds, play_seeds(partial(_findings, name), seeds, processes), strict=True)
