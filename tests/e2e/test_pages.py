@@ -30,12 +30,13 @@ from tests.support.session import NEEDS_ROOT, need_command
 
 ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
-SEEDS = re.compile(r"--seeds \d+")
+SEEDS = re.compile(r"--seeds \d[\d,-]*")
 SEEDS_PLAYED = 2
 PAGE_S = 240.0
 TOUR = "shoal demo --step"
 COLUMNS, ROWS = 80, 24
-FIRST_STEPS = (TOUR, "README.md")
+README = "README.md docs/services.md#update-without-losing-a-request docs/teaching.md#grade-a-class"
+FIRST_STEPS = (TOUR, README)
 """They must work for an ordinary user, with only the README's packages."""
 ALONE = ("bash", "-ec") if os.geteuid() else ("unshare", "--net", "bash", "-ec")
 LOOPBACK_UP = ":" if os.geteuid() else "ip link set lo up"
@@ -52,7 +53,7 @@ SEEN = {
         "checks passed",
         "$ shoal up -d",
     ),
-    "README.md": (
+    README: (
         "stored\nred\n",
         "Cut node-1 | node-2",
         "stored\nblue\nred\n",
@@ -66,7 +67,7 @@ SEEN = {
     ),
     "docs/simulation.md": ("2 packets received", "10.0 ", "No fault is active", "old again", "node-1  web"),
     "docs/labs.md": ("# Lab 1: Pieces", "Pieces: 0 of 4 points", "The facts are in"),
-    "docs/teaching.md": (
+    "docs/teaching.md#submissions docs/teaching.md#gradescope docs/teaching.md#write-a-lab": (
         "0 of 1 submissions have all 4 points",
         "Upload autograder.zip",
         "get their grades with 2 of 2 seeds",
@@ -116,7 +117,7 @@ SEEN = {
         "no store",
         "visit 1, ",
     ),
-    "docs/networks.md": (
+    "docs/networks.md#bridge-and-macvlan": (
         "1 packets transmitted, 1 packets received",
         "receiver",
         "traceroute to 192.168.80.32",
@@ -130,8 +131,8 @@ def typed(page: str, environment: Environment) -> str:
     """What a terminal says; no command may fail."""
     if os.geteuid() and page not in FIRST_STEPS:
         pytest.skip(f"pages that use the same ports need network namespaces: {NEEDS_ROOT}")
-    if os.geteuid() and page == "README.md" and port_problem("127.0.0.1", 8080):
-        pytest.skip("the README publishes port 8080, which another program of this machine uses")
+    if os.geteuid() and page == README and port_problem("127.0.0.1", 8080):
+        pytest.skip("the first steps publish port 8080, which another program of this machine uses")
     home = Path(environment["SHOAL_HOME"]) / f"page-{list(SEEN).index(page)}"
     home.mkdir()
     (home / ".cache").symlink_to(Path.home() / ".cache")  # it has the images
@@ -204,8 +205,8 @@ def pages(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl:
         item.module is request.module and item.get_closest_marker("exhaustive")
         for item in request.session.items
     )
-    if others and (lacking := prepare_all(IMAGES_CACHE)):  # pages have no network to get programs from
-        pytest.skip("; ".join(lacking))
+    if others and (missing := prepare_all(IMAGES_CACHE)):  # pages have no network to get programs from
+        pytest.skip("; ".join(missing))
     if os.geteuid() == 0:
         request.getfixturevalue("needs_root")
     for name, package in (("busybox", "busybox-static"), ("crun", "crun"), ("nginx", "nginx")):

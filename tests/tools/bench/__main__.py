@@ -16,6 +16,7 @@ import argparse
 import importlib
 import os
 import platform
+import re
 import subprocess
 import sys
 import tempfile
@@ -27,10 +28,11 @@ from rich.console import Console
 from rich.table import Table
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
+ROOT = HERE.parents[2]
 RESULTS = ROOT / "bench-results" / "latest.json"
 DOCUMENT = ROOT / "docs" / "benchmarks.md"
 MEASUREMENT_S_MAX = 600
+COMMAND = re.compile(r"`make bench ONLY=(\w+)`")
 COLUMNS = ("", "value", "target", "", "compared with", "ratio")
 
 
@@ -128,27 +130,17 @@ def table_line(cells: tuple[str, ...]) -> str:
     return f"| {' | '.join(cell.replace('|', '/') for cell in cells)} |"
 
 
-def as_markdown(report: Report) -> str:
-    """The same, as a page of documentation."""
-    lines = [
-        "# Benchmarks",
-        "",
-        "`make bench DOCS=1` writes this page. All figures are from this machine:",
-        "",
-    ]
-    lines += [f"- {key}: {value}" for key, value in report.machine.items()]
-    for measurement in report.measurements.values():
-        lines += ["", f"## {measurement.title}", "", table_line(COLUMNS), "|---|--:|---|---|--:|--:|"]
-        lines += [table_line(row.cells()) for row in measurement.rows]
-    return "\n".join(lines) + "\n"
-
-
 def with_tables(page: str, report: Report) -> str:
-    """The page with only these measurements renewed. Each says where and when it was made."""
+    """Replace the tables of these measurements in the page. Each names its command and its machine."""
     head, *old = page.split("\n## ")
-    made = ", ".join(f"{key} {value}" for key, value in report.machine.items())
-    new = [f"{part}\nMeasured apart: {made}.\n" for part in as_markdown(report).split("\n## ")[1:]]
-    return "\n## ".join([head, *{part.partition("\n")[0]: part for part in (*old, *new)}.values()])
+    sections = {COMMAND.findall(section)[0]: section for section in old}
+    where = "{processor}, {cores} cores, Python {Python}, Linux {kernel}".format_map(report.machine)
+    for name, measurement in report.measurements.items():
+        lines = [measurement.title, "", f"`make bench ONLY={name}` on {where}:", ""]
+        lines += [table_line(COLUMNS), "|---|--:|---|---|--:|--:|"]
+        lines += [table_line(row.cells()) for row in measurement.rows]
+        sections[name] = "\n".join(lines) + "\n"
+    return "\n## ".join([head, *(section for name, section in sections.items() if name in available())])
 
 
 def main() -> int:
@@ -179,8 +171,7 @@ def main() -> int:
     RESULTS.parent.mkdir(exist_ok=True)
     RESULTS.write_bytes(msgspec.json.format(msgspec.json.encode(report)) + b"\n")
     if chosen.docs:
-        DOCUMENT.parent.mkdir(exist_ok=True)
-        DOCUMENT.write_text(with_tables(DOCUMENT.read_text(), report) if chosen.only else as_markdown(report))
+        DOCUMENT.write_text(with_tables(DOCUMENT.read_text(), report))
     missed = [row for result in report.measurements.values() for row in result.rows if row.ok is False]
     return 1 if missed or report.failed else 0
 

@@ -9,6 +9,7 @@ import argparse
 import inspect
 import json
 import sys
+from collections.abc import Iterable
 from dataclasses import asdict
 from pathlib import Path
 
@@ -20,17 +21,33 @@ from tests.tools.defects.explore import NAMES, ORDINARY, Find, alone, explore, o
 DOCUMENT = Path(__file__).parents[3] / "docs" / "invariants.md"
 HEAD = """# Invariants
 
-An invariant is a rule that must always be true in a swarm. Shoal checks all invariants in every run of a
-scenario, in simulated time after every change. If one is violated, the run fails.
-If one gives up, or no snapshot was consistent, the run is undecided. `linear`, `led`, `apart` and `cuts`
-need a simulation: a live run that names one of them under `invariants` is undecided, too.
+An invariant is a rule that must always hold in Shoal's swarm. Every run of a scenario checks all of them, in
+a simulation after every change. A violation fails the run. If an invariant gives up, or no snapshot was
+consistent, the run is undecided. So is a live run that names `linear`, `led`, `apart` or `cuts` under
+`invariants`: these need a simulation.
 
-How do we know that an invariant finds mistakes? We plant bugs on purpose. `make explore` plants one bug after
-the other, and plays a scenario with different seeds until an invariant finds the bug.
+`shoal scenario list-invariants` lists them, and their code is in `shoal/scenario/invariants/`.
+`make explore ARGS=--docs` writes this page.
 
-The invariants are in `shoal/scenario/invariants/`, the bugs in `tests/tools/defects/`. This page is
-written by `make explore ARGS=--docs`.
+| invariant | rule | notes |
+|---|---|---|
+"""
+BUGS = """
+## Planted bugs
 
+`make explore` tests the invariants. It plants each bug of `tests/tools/defects/` in turn, and plays scenarios
+with one seed after another until the bug is found. Without a planted bug, {healthy} seeds of each
+scenario gave no false alarm.
+
+* "Found first by" can also be *crash*: an assertion in a node failed; or *step*: a user's action failed.
+  "Found by" lists each invariant that finds the bug without the others.
+* The number after a scenario is the first seed that shows the bug, or `-` for none. The busy scenarios do
+  many things at once, so almost every seed does.
+* The ordinary scenarios resemble those that users write. The last column counts their seeds that show the
+  bug: only some for a race, and none for something that the scenario never does.
+
+| bug | what is wrong | found first by | found by | busy scenario | ordinary scenario | seeds |
+|---|---|---|---|--:|--:|--:|
 """
 
 
@@ -47,8 +64,8 @@ def main(arguments: list[str]) -> int:
         for failure in play(scenario(name), seed).result.failures
     ]
     if options.json:
-        told = [{**asdict(find), "ordinary_seeds": shown[find.defect]} for find in finds]
-        print(json.dumps({"finds": told, "false_alarms": false_alarms}, indent=1))
+        reports = [{**asdict(find), "ordinary_seeds": shown[find.defect]} for find in finds]
+        print(json.dumps({"finds": reports, "false_alarms": false_alarms}, indent=1))
     else:
         print("\n".join(_lines(finds, shown, options.seeds)))
         print(
@@ -56,8 +73,8 @@ def main(arguments: list[str]) -> int:
         )
         print("\n".join(false_alarms))
     if options.docs:
-        table = _table(finds, shown, options.seeds)
-        DOCUMENT.write_text(_document(_matrix(finds), table, options.healthy))
+        rows = [_row(find, shown[find.defect], options.seeds) for find in finds]
+        DOCUMENT.write_text(_document(rows, options.healthy))
     return 0 if all(find.by for find in finds) and not false_alarms else 1
 
 
@@ -84,60 +101,27 @@ def _first(seeds: list[int]) -> str:
     return str(seeds[0]) if seeds else "-"
 
 
-def _matrix(finds: list[Find]) -> dict[str, list[str]]:
-    """Each invariant, and the defects that it finds by itself in the seed in which they were found."""
-    return {
-        kind.name: [
-            find.defect for find in finds if find.by and alone(DEFECTS[find.defect], find.seeds, kind.name)
-        ]
-        for kind in KINDS
-    }
+def _document(rows: list[tuple[str, ...]], healthy: int) -> str:
+    rules = [(f"`{kind.name}`", kind.description, inspect.getdoc(kind) or "") for kind in KINDS]
+    return HEAD + _table(rules) + BUGS.format(healthy=healthy) + _table(rows)
 
 
-def _document(matrix: dict[str, list[str]], table: str, healthy: int) -> str:
-    parts = [HEAD]
-    for kind in KINDS:
-        caught = [f"`{name}`" for name in matrix[kind.name]]
-        about = inspect.getdoc(kind) or ""
-        module = kind.__module__.replace(".", "/")
-        parts.append(
-            f"## {kind.name}\n\n**{kind.sentence}**\n\n{about} (`{module}.py`)\n\n"
-            f"Finds these planted bugs alone: {', '.join(caught) or 'nothing yet'}.\n\n"
-        )
-    parts.append(f"## The planted bugs\n\n{table}\n{_legend(healthy)}")
-    return "".join(parts)
+def _table(rows: Iterable[tuple[str, ...]]) -> str:
+    return "".join(f"| {' | '.join(row)} |".replace("\n", " ") + "\n" for row in rows)
 
 
-def _table(finds: list[Find], shown: dict[str, list[int]], seeds: int) -> str:
-    rows = [
-        "| bug | what is wrong | found first by | busy scenario | ordinary scenario | seeds that show it |",
-        "|---|---|---|--:|--:|--:|",
-    ]
-    for find in finds:
-        defect, often = DEFECTS[find.defect], shown[find.defect]
-        dense = f"{find.scenario}: {find.seeds if find.by else '-'}"
-        usual = f"{ORDINARY[find.scenario]}: {_first(often)}"
-        by = find.by or "not found"
-        rows.append(
-            f"| `{defect.name}` | {defect.sentence} | {by} | {dense} | {usual} | {len(often)}/{seeds} |"
-        )
-    return "".join(f"{row}\n" for row in rows)
-
-
-def _legend(healthy: int) -> str:
-    return f"""The number behind a scenario says how many seeds it took to find the bug. `-`
-means that none of them showed it.
-
-* In the busy scenarios (`churn`, `outages`, `services`), many things happen at the same time, so almost every
-  seed shows the bug.
-* The ordinary scenarios (`rollout`, `bad-night`) are like those that users write. A race condition shows only
-  with some seeds. A bug in something that the scenario never does is not found.
-
-"Found first by" can also be *crash* (an assertion in a node failed before an invariant was checked) or *step*
-(an action of a user failed).
-
-Without a planted bug, {healthy} seeds of each scenario gave no false alarm.
-"""
+def _row(find: Find, shown: list[int], seeds: int) -> tuple[str, ...]:
+    defect = DEFECTS[find.defect]
+    finders = [kind.name for kind in KINDS if find.by and alone(defect, find.seeds, kind.name)]
+    return (
+        f"`{defect.name}`",
+        defect.sentence,
+        find.by or "not found",
+        ", ".join(finders),
+        f"{find.scenario}: {find.seeds if find.by else '-'}",
+        f"{ORDINARY[find.scenario]}: {_first(shown)}",
+        f"{len(shown)}/{seeds}",
+    )
 
 
 if __name__ == "__main__":
