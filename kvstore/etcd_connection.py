@@ -134,15 +134,15 @@ class EtcdConnection:
     def _failure(self, error: Exception, lost: type[StoreError]) -> StoreError:
         code = error.code() if isinstance(error, grpc.aio.AioRpcError) else None
         if code in REFUSALS:
-            return Refused(code, f"{self._name} refused: {told(error)}")
+            return Refused(code, f"{self._name} refused: {error_text(error)}")
         if code is grpc.StatusCode.RESOURCE_EXHAUSTED:
             # etcd can apply a write and then answer that it has no space (op-guide/maintenance). gRPC has
             # the same code for an answer that is too long. So this is no refusal.
-            remedy = f"; {MAKE_SPACE}" if NO_SPACE in told(error) else ""
-            return lost(f"{self._name} is full: {told(error)}{remedy}")
+            remedy = f"; {MAKE_SPACE}" if NO_SPACE in error_text(error) else ""
+            return lost(f"{self._name} is full: {error_text(error)}{remedy}")
         if code is grpc.StatusCode.DEADLINE_EXCEEDED:
             return lost(f"{self._name} did not answer within {self._timeout_s:g} s")
-        return lost(f"{self._name} cannot be reached: {told(error)}")
+        return lost(f"{self._name} cannot be reached: {error_text(error)}")
 
 
 def _channel(target: str, credentials: Any) -> Any:
@@ -152,6 +152,6 @@ def _channel(target: str, credentials: Any) -> Any:
     return grpc.aio.secure_channel(target, credentials, options=(*CHANNEL_OPTIONS, expected))
 
 
-def told(error: Exception) -> str:
+def error_text(error: Exception) -> str:
     """Return gRPC's description of a failure."""
     return str(error.details() if isinstance(error, grpc.aio.AioRpcError) else error)

@@ -18,7 +18,7 @@ import grpc.aio
 from aetcd import rpc
 
 from .errors import Compacted, Rewound, StoreError, StoreUnavailable
-from .etcd_connection import BROKEN, told
+from .etcd_connection import BROKEN, error_text
 from .etcd_messages import event, prefix_range
 from .store import Batch
 
@@ -99,7 +99,7 @@ class EtcdWatch(AsyncIterator[Batch]):
         except TimeoutError as error:
             raise StoreUnavailable("etcd did not open a watch in time") from error
         except BROKEN as error:
-            raise StoreUnavailable(f"etcd did not open a watch: {told(error)}") from error
+            raise StoreUnavailable(f"etcd did not open a watch: {error_text(error)}") from error
         if created is grpc.aio.EOF or created.canceled:
             raise ended(created)
         return int(created.header.revision)
@@ -120,7 +120,7 @@ class EtcdWatch(AsyncIterator[Batch]):
             self._ended = StoreUnavailable("etcd has gone silent")
             raise self._ended from error
         except BROKEN as error:
-            self._ended = StoreUnavailable(f"the watch on etcd broke off: {told(error)}")
+            self._ended = StoreUnavailable(f"the watch on etcd broke off: {error_text(error)}")
             raise self._ended from error
         self._reading = None
         return response

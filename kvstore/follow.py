@@ -27,7 +27,7 @@ class Snapshot:
     items: tuple[KeyValue, ...]
 
 
-def unheard(connected: bool, reason: str) -> None:
+def ignore_state(connected: bool, reason: str) -> None:
     """Ignore changes of the connection: the default for ``on_state``."""
 
 
@@ -37,7 +37,7 @@ async def follow(
     *,
     sleep: Callable[[float], Awaitable[None]],
     random: Random,
-    on_state: Callable[[bool, str], None] = unheard,
+    on_state: Callable[[bool, str], None] = ignore_state,
 ) -> AsyncGenerator[Snapshot | Batch, None]:
     """Yield a Snapshot, then every later Batch, once and in order, without a gap, until closed.
 

@@ -24,7 +24,7 @@ class Watch(AsyncIterator[Batch]):
         self.prefix = prefix
         self._waiting = deque(backlog)
         self._ended: StoreError | None = None
-        self._news = asyncio.Event()
+        self._updated = asyncio.Event()
 
     def emit(self, batch: Batch) -> None:
         """Queue a batch. All its changes must be below the prefix."""
@@ -35,12 +35,12 @@ class Watch(AsyncIterator[Batch]):
             self.end(StoreUnavailable(behind))
             return
         self._waiting.append(batch)
-        self._news.set()
+        self._updated.set()
 
     def end(self, error: StoreError) -> None:
         """Raise this error after all queued batches have been read. Only the first call counts."""
         self._ended = self._ended or error
-        self._news.set()
+        self._updated.set()
 
     def waiting(self) -> list[Batch]:
         """Return and remove all queued batches."""
@@ -52,8 +52,8 @@ class Watch(AsyncIterator[Batch]):
         while not self._waiting:
             if self._ended is not None:
                 raise self._ended
-            self._news.clear()
-            await self._news.wait()
+            self._updated.clear()
+            await self._updated.wait()
         return self._waiting.popleft()
 
 

@@ -103,7 +103,7 @@ async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
         log = LogTelemetry(config.name, output, clock, config.log_level, config.log_format)
         opened.callback(log.close)
         telemetry = Watchers(config, clock, log, output)
-        asyncio.get_running_loop().set_exception_handler(_bugs_told(telemetry))
+        asyncio.get_running_loop().set_exception_handler(_bug_handler(telemetry))
         parts = AsyncExitStack()
         opened.push_async_callback(_close_in_time, parts, telemetry)
         try:
@@ -164,7 +164,7 @@ async def _start(
     underlay.refused_late = lambda: agent.counters.count(Drop.UNDERLAY_FULL)
     parts.push_async_callback(telemetry.close)
     parts.push_async_callback(agent.stop)
-    _tell_more(agent)
+    _emit_diagnostics(agent)
     journals.follow(agent)
     await agent.start()
     if config.store and not agent.membership.joined:
@@ -182,9 +182,9 @@ async def _start(
     if config.authority is not None:
         from .http.join_server import JoinServer  # slow to import, and needed only to sign
 
-        doorway = JoinServer(config, agent.swarm, clock, agent.telemetry)
-        await doorway.start()
-        parts.push_async_callback(doorway.stop)
+        joins = JoinServer(config, agent.swarm, clock, agent.telemetry)
+        await joins.start()
+        parts.push_async_callback(joins.stop)
     engine = HttpServer(agent.app, config.socket_path, config.engine_address, config.certificates)
     parts.push_async_callback(engine.stop)
     await engine.start()
@@ -232,7 +232,7 @@ def _runtime(config: NodeConfig, telemetry: Telemetry) -> CrunRuntime:
     return runtime
 
 
-def _tell_more(agent: Agent) -> None:
+def _emit_diagnostics(agent: Agent) -> None:
     """Emit more events, which help to diagnose a real swarm."""
     SwarmEvents(agent.config.name, agent.swarm_cache, agent.telemetry)
     agent.counters.first_drop_listeners.append(
@@ -271,7 +271,7 @@ async def _close_in_time(parts: AsyncExitStack, telemetry: Telemetry) -> None:
         telemetry.emit("node.stopped_late", after_s=STOP_S)
 
 
-def _bugs_told(telemetry: Telemetry) -> Callable[[asyncio.AbstractEventLoop, dict[str, Any]], None]:
+def _bug_handler(telemetry: Telemetry) -> Callable[[asyncio.AbstractEventLoop, dict[str, Any]], None]:
     """Return a handler for unhandled exceptions: it emits an event, and prints them to stderr."""
 
     def emit(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

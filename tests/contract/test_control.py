@@ -1,4 +1,4 @@
-"""What every Control promises: gRPC between processes, and calls on the simulated fabric."""
+"""What every Control promises: gRPC between processes, and calls on the simulated transport."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ class Pair:
 
 @asynccontextmanager
 async def transport_pair() -> AsyncIterator[Pair]:
-    """Two nodes on the simulated fabric."""
+    """Two nodes on the simulated transport."""
     transport = Transport(SystemClock(), random.Random(1))
 
     async def stop() -> None:
@@ -89,7 +89,7 @@ async def grpc_pair() -> AsyncIterator[Pair]:
         await asking.close()
 
 
-@pytest.fixture(params=[transport_pair, grpc_pair], ids=["fabric", "grpc"])
+@pytest.fixture(params=[transport_pair, grpc_pair], ids=["simulated", "grpc"])
 async def pair(request: pytest.FixtureRequest) -> AsyncIterator[Pair]:
     """A pair of each kind."""
     opened: AbstractAsyncContextManager[Pair] = request.param()

@@ -1,4 +1,4 @@
-"""What every Underlay promises: UDP sockets, and the simulated fabric."""
+"""What every Underlay promises: UDP sockets, and the simulated transport."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Inbox:
 
 
 def transport_nodes() -> list[Node]:
-    """Two nodes on the simulated fabric."""
+    """Two nodes on the simulated transport."""
     transport = Transport(SystemClock(), random.Random(1))
     return [
         Node(address, transport.underlay(address), lambda address=address: transport.disconnect(address))  # type: ignore[misc]
@@ -67,7 +67,7 @@ def udp_nodes() -> list[Node]:
     return nodes
 
 
-@pytest.fixture(params=[transport_nodes, udp_nodes], ids=["fabric", "udp"])
+@pytest.fixture(params=[transport_nodes, udp_nodes], ids=["simulated", "udp"])
 async def nodes(request: pytest.FixtureRequest) -> Iterator[list[Node]]:
     """Two nodes of each kind."""
     opened = request.param()

@@ -123,8 +123,8 @@ def _libraries(program: Program) -> Sequence[Path]:
             return ()
         raise
     libraries = LIBRARY.findall(listed)
-    if lacking := [name for name, path in libraries if path == "not found"]:
-        raise Unavailable(f"{program.path.name} needs the library {lacking[0]}, which this machine lacks")
+    if missing := [name for name, path in libraries if path == "not found"]:
+        raise Unavailable(f"{program.path.name} needs the library {missing[0]}, which this machine lacks")
     return [Path(path) for _, path in libraries]
 
 

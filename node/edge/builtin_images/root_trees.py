@@ -118,13 +118,13 @@ def prepare_all(cache: Path, *, downloads: bool = True) -> list[str]:
     }
     parts["network tools"] = partial(network_packages, packages)
     parts["docker run --init"] = partial(find_init, cache, downloads=downloads)
-    lacking = []
+    missing = []
     for name, prepare in parts.items():
         try:
             prepare()
         except (NodeError, OSError) as error:
-            lacking.append(f"{name}: {error}")
-    return lacking
+            missing.append(f"{name}: {error}")
+    return missing
 
 
 def _root_tree(image: Image, packages: Packages, python: Path | None) -> RootTree:

@@ -112,8 +112,8 @@ def write_busybox(image: Image, packages: Packages, folder: Path) -> None:
 
 def _write_alpine(image: Image, packages: Packages, folder: Path) -> None:
     write_busybox(image, packages, folder)
-    said = "The built-in alpine has no packages. Get the original: docker pull alpine"
-    write_program(folder / "usr/bin/apk", f"#!/bin/sh\necho '{said}' >&2\nexit 1\n")
+    message = "The built-in alpine has no packages. Get the original: docker pull alpine"
+    write_program(folder / "usr/bin/apk", f"#!/bin/sh\necho '{message}' >&2\nexit 1\n")
 
 
 def _write_hello(image: Image, packages: Packages, folder: Path) -> None:

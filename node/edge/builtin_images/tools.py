@@ -31,11 +31,11 @@ _out_of_reach: set[Packages] = set()
 
 def network_packages(packages: Packages) -> Path | None:
     """Unpack the network tools that this machine lacks; None if it has all. Raises Unavailable."""
-    lacking = [package for name, package in NETWORK_TOOLS.items() if not installed(name)]
+    missing = [package for name, package in NETWORK_TOOLS.items() if not installed(name)]
     try:
-        return packages.unpacked(lacking) if lacking else None
+        return packages.unpacked(missing) if missing else None
     except Unavailable as error:
-        raise Unavailable(f"cannot download them ({error}): {install_command(*lacking)}") from None
+        raise Unavailable(f"cannot download them ({error}): {install_command(*missing)}") from None
 
 
 def network_packages_in_reach(packages: Packages) -> Path | None:

@@ -1,5 +1,5 @@
-"""The fabric of a cluster: it lets undisturbed containers exchange frames through the kernel.
+"""The fast path: containers without faults or observers exchange frames through the kernel.
 
-Begin with process.py, which has a picture. pairs.py decides who may talk to whom. Nodes speak to the fabric
+Begin with process.py, which has a picture. pairs.py decides who may talk to whom. The nodes' side is
 in node/edge/fast_path/client.py.
 """

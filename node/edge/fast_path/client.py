@@ -1,11 +1,11 @@
 """Lets the frames of a node's containers go through the kernel while nothing disturbs them.
 
-    Undisturbed (node/chaos) --- what is permitted ---+
-    Wires --- who has just sent to whom --------------+--> a statement --> the fabric (node/edge/fast_path)
+    FastPathPolicy --- what is permitted -------------+
+    Wires --- who has just sent to whom --------------+--> a statement --> the fast path (process.py)
 
 Nothing is direct before a frame has gone through the switchboard. When less is permitted than before, this
 waits until the kernel has changed its map: whoever looks on afterwards misses no frame. It waits only
-briefly, because the whole node stands still meanwhile. If the fabric is later, faults count as bypassed.
+briefly, because the whole node stands still meanwhile. If the fast path is later, faults count as bypassed.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ from .pairs import Port, Statement, Wanted
 from .process import SOCKET
 
 ANSWER_S = 15.0
-"""The fabric answers within a millisecond or two, but on an overloaded machine it may wait for a processor.
-Who gives it up never gets it back."""
+"""The fast path answers in a millisecond or two, unless the machine is overloaded. After this timeout,
+the node stops using it for good."""
 BLOCK_S = 0.1
 """The longest wait that blocks the event loop: well below the shortest lease, 0.5 s."""
 GATHER_S = 0.01
@@ -44,11 +44,11 @@ DESTINATIONS_MAX = 4096
 
 
 class FastPathConnection:
-    """The connection to the fabric, with the namespaces in which the node's keeper lives."""
+    """The connection to the fast path, with the namespaces in which the node's keeper lives."""
 
     def __init__(self, connection: socket.socket, greeting: dict[str, Any], opened: list[int]) -> None:
         self.number: int = greeting["number"]
-        self.lacking: str = greeting["lacking"]
+        self.remedy: str = greeting["lacking"]
         self.user, self.network, self._totals = opened
         self.socket = connection
 
@@ -61,14 +61,14 @@ class FastPathConnection:
             messages.send(connection, {"node": node}, ())
             greeting, opened = await asyncio.to_thread(messages.receive, connection)
             if greeting is None or "error" in greeting:
-                raise OSError("the fabric has ended" if greeting is None else greeting["error"])
+                raise OSError("the fast path has ended" if greeting is None else greeting["error"])
         except OSError:
             connection.close()
             raise
         return cls(connection, greeting, opened)
 
     def totals(self) -> Iterator[tuple[str, Sequence[int]]]:
-        """The names of all interfaces in the fabric, each with its row of /proc/net/dev (proc(5))."""
+        """The names of all interfaces in the fast path, each with its row of /proc/net/dev (proc(5))."""
         os.lseek(self._totals, 0, os.SEEK_SET)
         text = b"".join(iter(lambda: os.read(self._totals, 1 << 16), b""))
         for line in text.decode().splitlines()[2:]:
@@ -76,7 +76,7 @@ class FastPathConnection:
             yield name.strip(), [int(number) for number in row.split()]
 
     def close(self) -> None:
-        """The fabric forgets the node, and its pairs."""
+        """The fast path forgets the node, and its pairs."""
         self.socket.close()
         for file in (self.user, self.network, self._totals):
             os.close(file)
@@ -95,9 +95,9 @@ def _raise(counter: TrafficCounter, packets: int, size: int) -> tuple[int, int]:
 
 
 class DirectTraffic:
-    """Says to the fabric what the node permits and wants, and counts what goes past the switchboard.
+    """Says to the fast path what the node permits and wants, and counts what goes past the switchboard.
 
-    ``use_hardware`` lets an interface send large frames or not. ``lost`` is told why there is no fabric now.
+    ``set_offload`` lets an interface send large frames or not. ``lost`` learns why the fast path ended.
     """
 
     def __init__(
@@ -106,11 +106,11 @@ class DirectTraffic:
         policy: FastPathPolicy,
         wires: Wires,
         counters: Counters,
-        use_hardware: Callable[[End, bool], None],
+        set_offload: Callable[[End, bool], None],
         lost: Callable[[str], None],
     ) -> None:
         """Needs the running event loop."""
-        self._use_hardware = use_hardware
+        self._set_offload = set_offload
         self._lost = lost
         self._fast_path = fast_path
         self._fast_path_policy = policy
@@ -127,7 +127,7 @@ class DirectTraffic:
         fast_path.socket.setblocking(False)
         self._poll = select.poll()
         self._poll.register(fast_path.socket, select.POLLIN)
-        self._loop.add_reader(fast_path.socket.fileno(), self._hear)
+        self._loop.add_reader(fast_path.socket.fileno(), self._receive)
         policy.listeners.append(self.state_now)
         wires.noticed = self._state_soon
 
@@ -136,7 +136,7 @@ class DirectTraffic:
             self._gathering = self._loop.call_later(GATHER_S, self._state)
 
     def _state(self) -> None:
-        """Tell the fabric all that is permitted and wanted now."""
+        """Tell the fast path all that is permitted and wanted now."""
         if self._gathering is not None:
             self._gathering.cancel()
             self._gathering = None
@@ -174,21 +174,21 @@ class DirectTraffic:
         if self._permitted == before:
             return
         self._awaited = self._asked
-        if self._giving_up is None and not self._wait(BLOCK_S):  # a fabric that is late blocks only once
+        if self._giving_up is None and not self._wait(BLOCK_S):  # a fast path that is late blocks only once
             self._fast_path_policy.set_bypassed(True)
             self._giving_up = self._loop.call_later(ANSWER_S, self._give_up)
 
     def _wait(self, seconds: float) -> bool:
-        """Block until the awaited answer has come or the fabric has gone; False after the timeout."""
+        """Block until the awaited answer has come or the fast path has gone; False after the timeout."""
         deadline = time.monotonic() + seconds
         while not self.is_closed and self._answered < self._awaited:
             if not self._poll.poll(max(0.0, deadline - time.monotonic()) * 1000):
                 return False
-            self._hear()
+            self._receive()
         return True
 
     def _give_up(self) -> None:
-        if not self._wait(BLOCK_S):  # this node may have been frozen, and not the fabric
+        if not self._wait(BLOCK_S):  # this node may have been frozen, and not the fast path
             self._lose(f"it does not answer within {ANSWER_S:g} s")
 
     def _end_waiting(self) -> None:
@@ -197,7 +197,7 @@ class DirectTraffic:
             self._giving_up = None
             self._fast_path_policy.set_bypassed(False)
 
-    def _hear(self) -> None:
+    def _receive(self) -> None:
         try:
             message, _ = messages.receive(self._fast_path.socket)
         except BlockingIOError:
@@ -217,7 +217,7 @@ class DirectTraffic:
         """Interfaces with direct traffic may send large frames: cutting them here would cost much time."""
         for number in direct ^ self._direct:
             if (end := self._wires.ends.get(number)) is not None:
-                self._use_hardware(end, number in direct)
+                self._set_offload(end, number in direct)
         self._direct = direct
 
     def _lose(self, reason: str) -> None:
@@ -251,11 +251,11 @@ class DirectTraffic:
 
     @property
     def is_closed(self) -> bool:
-        """Whether there is no fabric any more: all traffic goes through the switchboard."""
+        """Whether there is no fast path any more: all traffic goes through the switchboard."""
         return self._fast_path.socket.fileno() < 0
 
     def close(self) -> None:
-        """Leave the fabric."""
+        """Leave the fast path."""
         if self.is_closed:
             return
         self._counting.cancel()

@@ -12,7 +12,7 @@ PAIRS_MAX = 65_536
 
 Mac: TypeAlias = Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{2}(:[0-9a-f]{2}){5}$")]
 Interface: TypeAlias = Annotated[int, msgspec.Meta(gt=0, lt=1 << 31)]
-"""The number of an interface in the fabric's network."""
+"""The number of an interface in the fast path's network."""
 Pairs: TypeAlias = Mapping[tuple[int, str], int]
 """From an interface and the destination of its frames to the interface that gets them."""
 
@@ -47,28 +47,28 @@ def agreed(statements: Mapping[str, Statement]) -> Pairs:
     """Find the pairs that both nodes permit. ``statements`` are by node."""
     places = {
         (port.segment, port.mac): (node, interface)
-        for node, said in statements.items()
-        for interface, port in said.ports.items()
+        for node, statement in statements.items()
+        for interface, port in statement.ports.items()
     }
     pairs: dict[tuple[int, str], int] = {}
-    for node, said in statements.items():
-        for one in said.wanted:
-            port = said.ports.get(one.interface)
+    for node, statement in statements.items():
+        for one in statement.wanted:
+            port = statement.ports.get(one.interface)
             if port is None or len(pairs) >= PAIRS_MAX:
                 continue
             other, interface = places.get((port.segment, one.mac), ("", 0))
             if (
                 other == one.node
                 and interface != one.interface
-                and _permits(said, port.segment, other)
+                and _permits(statement, port.segment, other)
                 and _permits(statements[other], port.segment, node)
             ):
                 pairs[one.interface, one.mac] = interface
     return pairs
 
 
-def _permits(said: Statement, segment: str, node: str) -> bool:
-    return node in said.nodes.get(segment, ())
+def _permits(statement: Statement, segment: str, node: str) -> bool:
+    return node in statement.nodes.get(segment, ())
 
 
 def ends(pairs: Iterable[tuple[int, str]]) -> set[int]:

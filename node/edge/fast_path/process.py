@@ -1,6 +1,6 @@
-"""The process that holds the fabric: a network namespace with the outer ends of all containers' interfaces.
+"""The fast path process. It holds a network namespace with the outer ends of all containers' interfaces.
 
-    container of node 1             the fabric                          container of node 2
+    container of node 1             the fast path                       container of node 2
     eth0 === veth === n1p2 --+-- in the map: straight to ------------> n2p2 === veth === eth0
                              '-- else: packet sockets of node 1 --- its switchboard --- node 2 --^
 
@@ -31,8 +31,8 @@ from ..keeper.nftables import Nftables
 from .pairs import Pairs, Statement, agreed, ends
 
 SOCKET = "fabric.sock"
-"""Its name in the directory of a cluster."""
-LOOK_MS = 1000
+"""Its name in the directory of a cluster. Clusters of earlier releases use it, too."""
+POLL_MS = 1000
 """Between two looks whether the cluster still exists."""
 NODES_MAX = 32_767
 """Also counts nodes that have started again. The interfaces of each have numbers from NUMBER << 16 on."""
@@ -40,12 +40,12 @@ _TABLE = "netdev shoal"
 _MAP = f"add table {_TABLE}; add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; }}"
 
 
-class Fabric:
+class FastPath:
     """Keeps the kernel's map equal to what the nodes have agreed on."""
 
-    def __init__(self, lacking: str) -> None:
+    def __init__(self, remedy: str) -> None:
         """Needs a network namespace of its own. Raises OSError."""
-        self._lacking = lacking
+        self._remedy = remedy
         self._filter = Nftables()
         self._filter.run(_MAP)
         _try_out(self._filter)
@@ -56,19 +56,19 @@ class Fabric:
         self._frozen: set[str] = set()
         self._pairs: Pairs = {}
         self._chains: set[int] = set()
-        self._told: dict[str, list[int]] = {}
+        self._reported: dict[str, list[int]] = {}
 
     def answer(self, connection: socket.socket, message: dict[str, Any]) -> None:
         """Process one message. Raises msgspec.ValidationError, OSError."""
         match message:
             case {"node": str(node)}:
                 if self._number == NODES_MAX:
-                    raise OSError(f"the fabric has seen {NODES_MAX} nodes: start the cluster again")
+                    raise OSError(f"the fast path has seen {NODES_MAX} nodes: start the cluster again")
                 self._number += 1
                 self._nodes[connection] = node
                 self._frozen.discard(node)
                 totals = os.open("/proc/self/net/dev", os.O_RDONLY)  # a new one, because it has a position
-                greeting = {"number": self._number, "lacking": self._lacking}
+                greeting = {"number": self._number, "lacking": self._remedy}
                 messages.send(connection, greeting, [*self._given, totals])
                 os.close(totals)
             case {"freeze": str(node), "on": bool(is_frozen)}:
@@ -76,20 +76,22 @@ class Fabric:
                 self._settle()
                 messages.send(connection, {}, ())
             case _:
-                said = msgspec.convert(message, Statement, str_keys=True)
-                self._statements[self._nodes[connection]] = said
+                statement = msgspec.convert(message, Statement, str_keys=True)
+                self._statements[self._nodes[connection]] = statement
                 self._settle()
-                messages.send(connection, {"number": said.number}, ())
+                messages.send(connection, {"number": statement.number}, ())
 
     def leave(self, connection: socket.socket) -> None:
         """A node has ended, or somebody else."""
         if (node := self._nodes.pop(connection, None)) is not None and node not in self._nodes.values():
             self._statements.pop(node, None)
-            self._told.pop(node, None)
+            self._reported.pop(node, None)
             self._settle()
 
     def _settle(self) -> None:
-        wanted = agreed({node: said for node, said in self._statements.items() if node not in self._frozen})
+        wanted = agreed(
+            {node: statement for node, statement in self._statements.items() if node not in self._frozen}
+        )
         kept = {pair: to for pair, to in self._pairs.items() if wanted.get(pair) == to}
         if gone := self._pairs.keys() - kept.keys():
             self._filter.run(f"delete element {_TABLE} direct {{ {_listed(gone)} }}")
@@ -107,18 +109,18 @@ class Fabric:
                 elements = ", ".join(f"{interface} . {mac} : {to}" for (interface, mac), to in new.items())
                 self._filter.run(f"add element {_TABLE} direct {{ {elements} }}")
                 self._pairs = {**kept, **new}
-        self._tell()
+        self._report_direct()
 
-    def _tell(self) -> None:
+    def _report_direct(self) -> None:
         """Tell each node which of its interfaces send frames directly, if that has changed."""
         direct = ends(self._pairs)
         for connection, node in self._nodes.items():
-            said = self._statements.get(node)
-            own = sorted(direct.intersection(said.ports)) if said is not None else []
-            if self._told.get(node, []) != own:
+            statement = self._statements.get(node)
+            own = sorted(direct.intersection(statement.ports)) if statement is not None else []
+            if self._reported.get(node, []) != own:
                 with suppress(OSError):  # it is frozen or has ended
                     messages.send(connection, {"direct": own}, ())
-                    self._told[node] = own
+                    self._reported[node] = own
 
 
 def _exists(interface: int) -> bool:
@@ -167,22 +169,22 @@ def _enter_namespaces(maps: namespaces.IdMaps) -> None:
     namespaces.become_root()
 
 
-class Door:
-    """Takes nodes in, and hands their messages to the fabric. The first node lets it be made."""
+class Server:
+    """Takes nodes in, and hands their messages to the fast path. The first node lets it be made."""
 
-    def __init__(self, door: socket.socket) -> None:
-        self._door = door
-        self._fast_path: Fabric | None = None
-        self._obstacle = ""
+    def __init__(self, listener: socket.socket) -> None:
+        self._listener = listener
+        self._fast_path: FastPath | None = None
+        self._error = ""
         self._poll = select.poll()
-        self._poll.register(self._door, select.POLLIN)
+        self._poll.register(self._listener, select.POLLIN)
         self._connections: dict[int, socket.socket] = {}
 
     def serve_once(self) -> None:
-        """Process what has come, or return after LOOK_MS."""
-        for ready, _ in self._poll.poll(LOOK_MS):
-            if ready == self._door.fileno():
-                connection, _ = self._door.accept()
+        """Process what has come, or return after POLL_MS."""
+        for ready, _ in self._poll.poll(POLL_MS):
+            if ready == self._listener.fileno():
+                connection, _ = self._listener.accept()
                 connection.setblocking(False)
                 self._connections[connection.fileno()] = connection
                 self._poll.register(connection, select.POLLIN)
@@ -209,22 +211,22 @@ class Door:
             return False
         return True
 
-    def _made(self) -> Fabric:
-        """The fabric. Raises OSError if this system forbids it."""
-        if self._fast_path is None and not self._obstacle:
+    def _made(self) -> FastPath:
+        """The fast path. Raises OSError if this system forbids it."""
+        if self._fast_path is None and not self._error:
             try:
                 ids = user_ids.find()
                 _enter_namespaces(ids.maps)
-                self._fast_path = Fabric(ids.lacking)
+                self._fast_path = FastPath(ids.lacking)
             except OSError as error:
-                self._obstacle = error.strerror or str(error)
+                self._error = error.strerror or str(error)
         if self._fast_path is None:
-            raise OSError(self._obstacle)
+            raise OSError(self._error)
         return self._fast_path
 
 
 def listen(directory: Path) -> socket.socket:
-    """Make the socket of a cluster's fabric. Only its user can open it. Raises OSError."""
+    """Make the socket of a cluster's fast path. Only its user can open it. Raises OSError."""
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     before = os.umask(0o177)
     try:
@@ -237,6 +239,6 @@ def listen(directory: Path) -> socket.socket:
 
 def serve(directory: Path, listening: socket.socket) -> None:
     """Answer nodes as long as the cluster's directory exists."""
-    door = Door(listening)
+    server = Server(listening)
     while directory.exists():
-        door.serve_once()
+        server.serve_once()

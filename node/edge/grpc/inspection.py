@@ -111,8 +111,8 @@ class InspectionService:
                 now = self._clock.now()
                 caught, changes = capture.take(), faults.take(now)
                 told_until = told_until if capture.is_behind else now
-                is_news = caught.where or caught.interfaces or changes or caught.left_out != left_out
-                if is_news or pauses >= SILENT_PAUSES_MAX:
+                has_changed = caught.where or caught.interfaces or changes or caught.left_out != left_out
+                if has_changed or pauses >= SILENT_PAUSES_MAX:
                     left_out, pauses = caught.left_out, 0
                     yield caught_message(caught, changes, told_until)
                 if not caught.where:

@@ -57,12 +57,12 @@ class RpcServer:
     async def start(self) -> None:
         """Start to answer calls. Raises Unavailable, with advice, if the port cannot be opened."""
         admission = self._admission
-        strangers = (
+        limits = (
             ("grpc.max_allowed_incoming_connections", CONNECTIONS_MAX),
             ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_S * 1000)),
         )
         server = grpc.aio.server(
-            options=OPTIONS + strangers,
+            options=OPTIONS + limits,
             maximum_concurrent_rpcs=CALLS_MAX,
             interceptors=() if admission is None else (admission,),
         )

@@ -100,11 +100,11 @@ class JoinServer:
             self._check_timeout(caller)  # other requests of this caller may have failed meanwhile
             welcome = await self._sign(asked)
         except _Exhausted as error:
-            return _said(429, str(error))
+            return _response(429, str(error))
         except (NodeError, TimeoutError) as error:
             self._count_refusal(caller)
             self._telemetry.emit("join.refused", caller=caller, reason=str(error) or "too slow")
-            return _said(
+            return _response(
                 409 if isinstance(error, Conflict) else 400, str(error) or "the request came too slowly"
             )
         self._telemetry.emit("join.welcomed", caller=caller, name=asked.name, role=welcome.role)
@@ -156,8 +156,8 @@ async def _read_request(request: web.BaseRequest) -> JoinRequest:
         raise InvalidParameter(f"this is no request to join: {error}") from None
 
 
-def _said(status: int, sentence: str) -> web.Response:
-    return web.json_response({"message": sentence}, status=status)
+def _response(status: int, message: str) -> web.Response:
+    return web.json_response({"message": message}, status=status)
 
 
 def _key_pair(authority: Path) -> x509.KeyPair:

@@ -84,15 +84,15 @@ class _Download:
     identity: str
     tell: Tell
 
-    async def _say(self, status: str, done_bytes: int = 0) -> None:
+    async def _report(self, status: str, done_bytes: int = 0) -> None:
         detail = {"current": done_bytes, "total": self.blob.size} if done_bytes else {}
         await self.tell({"status": status, "progressDetail": detail, "id": short_digest(self.blob.digest)})
 
     async def layer(self, turns: asyncio.Semaphore) -> Layer:
         if found := self.work.find(self.identity):
-            await self._say("Already exists")
+            await self._report("Already exists")
             return found
-        await self._say("Pulling fs layer")
+        await self._report("Pulling fs layer")
         async with turns:
             file = await self._claim()
             try:
@@ -107,7 +107,7 @@ class _Download:
                 _remove(file)  # the disk is full, or these bytes are wrong
                 raise
             _remove(file)
-        await self._say("Pull complete")
+        await self._report("Pull complete")
         return layer
 
     async def _claim(self) -> Path:
@@ -120,7 +120,7 @@ class _Download:
                 return folder / "blob"
             if size != (size := _size(folder / "blob")):
                 changed = time.monotonic()
-                await self._say("Waiting", size)
+                await self._report("Waiting", size)
             await asyncio.sleep(PROGRESS_S)
         return self.work.new_folder() / "blob"
 
@@ -134,22 +134,22 @@ class _Download:
                 failures, cuts = (failures + 1 if _size(file) <= before else 0), cuts + 1
                 if failures == ATTEMPTS_MAX or cuts == CUTS_MAX:
                     raise
-                await self._say("Retrying")
+                await self._report("Retrying")
                 await asyncio.sleep(failures * RETRY_S)
         if not 0 < _size(file) == self.blob.size:
             raise InvalidParameter(
                 f"{what} is refused: it does not have the {self.blob.size} bytes of its manifest"
             )
-        await self._say("Verifying Checksum")
+        await self._report("Verifying Checksum")
         if await file_digest(file) != self.blob.digest:
             raise InvalidParameter(f"filesystem layer verification failed for digest {self.blob.digest}")
-        await self._say("Download complete")
-        await self._say("Extracting")
+        await self._report("Download complete")
+        await self._report("Extracting")
         return await self.work.add_layer(file, what, self.identity)
 
     async def _append(self, path: Path) -> None:
         """Fetch the rest of the blob (RFC 9110, section 14.2)."""
-        rest, told = {"Range": f"bytes={_size(path)}-"} if _size(path) else {}, 0.0
+        rest, reported_at = {"Range": f"bytes={_size(path)}-"} if _size(path) else {}, 0.0
         async with self.registry.request(
             "GET", f"blobs/{self.blob.digest}", rest, also=(*_PASSING, 416)
         ) as response:
@@ -161,9 +161,9 @@ class _Download:
                     file.write(piece)
                     if file.tell() > self.blob.size:
                         return
-                    if time.monotonic() - told > PROGRESS_S:
-                        told = time.monotonic()
-                        await self._say("Downloading", file.tell())
+                    if time.monotonic() - reported_at > PROGRESS_S:
+                        reported_at = time.monotonic()
+                        await self._report("Downloading", file.tell())
 
 
 def _size(file: Path) -> int:

@@ -154,9 +154,9 @@ def complete_config(config: str, network: str, place: str) -> None:
     if "oomScoreAdj" in content["process"]:  # only root could go below the own one
         own = int(Path("/proc/self/oom_score_adj").read_text())
         content["process"]["oomScoreAdj"] = max(own, content["process"]["oomScoreAdj"])
-    staged = [mount for mount in content["mounts"] if "subpath" in mount or "rro" in mount["options"]]
-    for number, mount in enumerate(staged):
-        _stage(mount, f"{place}.{number}")
+    indirect = [mount for mount in content["mounts"] if "subpath" in mount or "rro" in mount["options"]]
+    for number, mount in enumerate(indirect):
+        _mount_indirectly(mount, f"{place}.{number}")
     _make_working_directory(content)
     file.write_text(json.dumps(content))
 
@@ -180,7 +180,7 @@ def _make_working_directory(config: dict[str, Any]) -> None:
             path /= name
 
 
-def _stage(mount: dict[str, Any], place: str) -> None:
+def _mount_indirectly(mount: dict[str, Any], place: str) -> None:
     """Bind the source of a mount at ``place``, and make that its source.
 
     A subpath is resolved here, so that no link in a volume leads out of it. The option "rro" is applied here,

@@ -34,7 +34,7 @@ def open_packet_sockets(node: int) -> list[int]:
     for protocol in (IPV4, ARP):
         kind = socket.SOCK_RAW | socket.SOCK_NONBLOCK
         packets = socket.socket(socket.AF_PACKET, kind, socket.htons(protocol))
-        _hear_only(packets, node)
+        _receive_only(packets, node)
         packets.setsockopt(_SOL_PACKET, _VIRTIO_HEADER, 1)
         packets.setsockopt(_SOL_PACKET, _IGNORE_OUTGOING, 1)
         # The queue of an interface without carrier would take frames and forget them.
@@ -43,7 +43,7 @@ def open_packet_sockets(node: int) -> list[int]:
     return found
 
 
-def _hear_only(packets: socket.socket, node: int) -> None:
+def _receive_only(packets: socket.socket, node: int) -> None:
     """Let a packet socket hear only the interfaces of one node."""
     code = b"".join(struct.pack("=HBBI", a, b, c, node if k is None else k) for a, b, c, k in _FRAMES_OF_NODE)
     memory = ctypes.create_string_buffer(code)
@@ -89,11 +89,11 @@ def set_up(interface: str) -> None:
         fcntl.ioctl(asked, _SET_FLAGS, struct.pack("16sH22x", interface.encode(), flags | _UP))
 
 
-def leave_to_hardware(interface: str, *, is_much: bool) -> None:
+def set_offload(interface: str, *, enabled: bool) -> None:
     """Let the kernel leave segmentation and checksums to the network hardware, or not (ethtool)."""
     settings = (_SET_CHECKSUMS, _SET_SEGMENTATION)  # the second needs the first
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asked:
-        for setting in settings if is_much else reversed(settings):
-            command = array.array("I", (setting, is_much))
+        for setting in settings if enabled else reversed(settings):
+            command = array.array("I", (setting, enabled))
             request = struct.pack("16sP16x", interface.encode(), command.buffer_info()[0])
             fcntl.ioctl(asked, _ETHTOOL, request)

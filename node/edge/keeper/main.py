@@ -91,7 +91,7 @@ class Keeper:
 def main(directory: str, place: str) -> None:
     """Start a keeper for the node with this directory, and answer requests on the standard input, a socket.
 
-    ``place`` is JSON: the ids for a new user namespace ("uid", "gid"), or the open files of the fabric's
+    ``place`` is JSON: the ids for a new user namespace ("uid", "gid"), or the open files of the fast path's
     namespaces ("user", "network") and the node's number there ("node"); "" if crun has made the namespaces.
     """
     connection = socket.socket(fileno=os.dup(0))
@@ -111,12 +111,12 @@ def main(directory: str, place: str) -> None:
         files.try_out(f"{directory}/keeper")
         keeper = Keeper(connection, node)
     except OSError as error:
-        said = {
+        failure = {
             "error": error.strerror or str(error),
             "errno": error.errno or 0,
             "step": str(error.filename or ""),
         }
-        connection.send(json.dumps(said).encode())
+        connection.send(json.dumps(failure).encode())
         os._exit(1)
     connection.send(b"{}")
     keeper.serve()

@@ -1,6 +1,6 @@
 """Puts the keeper into its namespaces, as their root and PID 1.
 
-It makes them itself, joins those of the fabric, or finds them made by crun (shoal/linux). An OSError has the
+It makes them itself, joins the fast path's, or finds them made by crun (shoal/linux). An OSError has the
 step that failed as its filename.
 """
 
@@ -22,7 +22,7 @@ def make(maps: namespaces.IdMaps) -> None:
 
 
 def join(user: int, network: int) -> None:
-    """The same, but in the user and network namespaces of two file descriptors: those of the fabric."""
+    """The same, but in the user and network namespaces of two file descriptors: those of the fast path."""
     control_group = control_groups.own()
     namespaces.join_user(user)
     namespaces.become_root()

@@ -1,6 +1,6 @@
 """Makes the networks of containers in the kernel.
 
-    container's namespace       the keeper's namespace: its own, or the fabric's (node/edge/fast_path)
+    container's namespace       the keeper's namespace: its own, or the fast path's (node/edge/fast_path)
       eth0 ===== veth ========== n1p2 --+
       eth0 ===== veth ========== n1p3 --+-- packet sockets --> the node's switchboard
       127.0.0.11:53 --(nftables)--> sockets that the node's name server reads
@@ -171,7 +171,7 @@ class Networks:
             if lines:
                 devices.ip(lines)
             for each in new:
-                devices.leave_to_hardware(each, is_much=False)
+                devices.set_offload(each, enabled=False)
         network.interfaces, network.routes = wanted, routes
         for end, _ in outer.values():
             devices.set_up(end)
@@ -183,14 +183,14 @@ class Networks:
         return f"n{self.node}p{self._made}", self.node << 16 | self._made
 
     def end_direct_traffic(self) -> None:
-        """Empty the fabric's map (node/edge/fast_path/process.py). Raises OSError."""
+        """Empty the fast path's map (node/edge/fast_path/process.py). Raises OSError."""
         if self._filter is not None:
             self._filter.run("flush map netdev shoal direct")
 
-    def leave_to_hardware(self, name: str, interface: str, *, is_much: bool) -> None:
+    def set_offload(self, name: str, interface: str, *, enabled: bool) -> None:
         """Let the kernel hand over up to 64 KB at once, or frames as they are on a wire."""
         with self._inside(self._networks[name]):
-            devices.leave_to_hardware(interface, is_much=is_much)
+            devices.set_offload(interface, enabled=enabled)
 
     def open_socket(self, name: str, kind: int) -> int:
         """Open a socket of a container: SOCK_DGRAM or SOCK_STREAM."""

@@ -26,9 +26,9 @@ from .files import PLACE
 from .messages import Reply, T
 
 STATE = f"{PLACE}/state"
-STRANGERS_MAX = 100
+UNKNOWN_EXITS_MAX = 100
 """Processes that ended before they were known; usually there is none."""
-COMPLAINT_BYTES_MAX = 4096
+ERROR_BYTES_MAX = 4096
 FINISH_S = 30
 """How long work may go on when the node has ended."""
 
@@ -45,10 +45,10 @@ class Start:
 
 
 class Programs:
-    """The programs of all containers of a node. ``tell`` sends a message that nobody has asked for."""
+    """The programs of all containers of a node. ``notify`` sends a message that nobody has asked for."""
 
-    def __init__(self, tell: Callable[[dict[str, Any]], None]) -> None:
-        self._tell = tell
+    def __init__(self, notify: Callable[[dict[str, Any]], None]) -> None:
+        self._notify = notify
         self._crun = sealed_copy("crun")
         manager = "cgroupfs" if control_groups.available() else "disabled"
         self._flags = (f"--cgroup-manager={manager}", "--root", STATE)
@@ -137,10 +137,10 @@ class Programs:
             elif (start := self._starting.pop(process, None)) is not None:
                 self._started(start, code)
             elif (name := self._running.pop(process, None)) is not None:
-                self._tell_end(name, code)
+                self._notify_end(name, code)
             else:
                 self._ended[process] = code
-                while len(self._ended) > STRANGERS_MAX:
+                while len(self._ended) > UNKNOWN_EXITS_MAX:
                     del self._ended[next(iter(self._ended))]
 
     def finish(self) -> None:
@@ -160,25 +160,25 @@ class Programs:
             start.listener.close()
             os.unlink(f"{base}.tty")
         with open(f"{base}.log", errors="replace") as log:
-            complaint = log.read(COMPLAINT_BYTES_MAX)
+            error_text = log.read(ERROR_BYTES_MAX)
         os.unlink(f"{base}.log")
         if code:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(f"{base}.pid")
-            start.reply.transmit({"error": complaint.strip() or f"crun ended with exit code {code}"}, [])
+            start.reply.transmit({"error": error_text.strip() or f"crun ended with exit code {code}"}, [])
             return
         with open(f"{base}.pid") as file:
             process = int(file.read())
         os.unlink(f"{base}.pid")
         start.reply.send(process, terminal)
         if process in self._ended:
-            self._tell_end(start.name, self._ended.pop(process))
+            self._notify_end(start.name, self._ended.pop(process))
         else:
             self._running[process] = start.name
 
-    def _tell_end(self, name: str, code: int) -> None:
+    def _notify_end(self, name: str, code: int) -> None:
         full = control_groups.was_full(name)
-        self._tell({"event": "ended", "name": name, "code": code, "out_of_memory": full})
+        self._notify({"event": "ended", "name": name, "code": code, "out_of_memory": full})
 
     def limit(self, name: str, resources: dict[str, Any], reply: Reply[None]) -> None:
         """Change the limits of a container that runs; ``resources`` are as in its config.json."""

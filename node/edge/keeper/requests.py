@@ -49,13 +49,13 @@ class NetworkRequests:
             raise
         reply.send(ends, sockets)
 
-    def leave_to_hardware(self, reply: Reply[None], name: str, interface: str, is_much: bool) -> None:
+    def set_offload(self, reply: Reply[None], name: str, interface: str, enabled: bool) -> None:
         """Let an interface of a container send up to 64 KB as one frame, or frames as on a wire."""
-        self._networks.leave_to_hardware(name, interface, is_much=is_much)
+        self._networks.set_offload(name, interface, enabled=enabled)
         reply.send(None)
 
     def end_direct_traffic(self, reply: Reply[None]) -> None:
-        """Lead all frames of the cluster to the packet sockets: the fabric has ended, and cannot do it."""
+        """Lead all frames of the cluster to the packet sockets: the fast path has ended, and cannot do it."""
         self._networks.end_direct_traffic()
         reply.send(None)
 

@@ -43,22 +43,22 @@ class End(NamedTuple):
 class KeeperClient:
     """The connection to a keeper. Create it with ``start``."""
 
-    def __init__(self, connection: socket.socket, lacking: str) -> None:
-        self.lacking = lacking
+    def __init__(self, connection: socket.socket, remedy: str) -> None:
+        self.remedy = remedy
         """What to do so that containers have more users than root; "" if they have."""
         self.crash_listeners: list[Callable[[], None]] = []
         """They are called if the keeper ends, and nobody has closed the connection."""
         self.wires: Wires | None = None
         """They carry the frames of the keeper's containers."""
         self.direct: DirectTraffic | None = None
-        """It lets frames go through the kernel; None without a fabric."""
+        """It lets frames go through the kernel; None without a fast path."""
         self._connection = connection
         self._unsent: deque[tuple[dict[str, Any], list[int]]] = deque()
         """Messages, and copies of their open files."""
         self._number = 0
         self._waiting: dict[int, asyncio.Future[tuple[dict[str, Any], list[int]]]] = {}
         self._ended: dict[str, asyncio.Future[End]] = {}
-        asyncio.get_running_loop().add_reader(connection.fileno(), self._hear)
+        asyncio.get_running_loop().add_reader(connection.fileno(), self._receive)
 
     @classmethod
     async def start(cls, directory: Path) -> KeeperClient:
@@ -67,9 +67,9 @@ class KeeperClient:
 
     @classmethod
     async def join(cls, directory: Path, fast_path: FastPathConnection) -> KeeperClient | None:
-        """Start a keeper in the namespaces of the fabric; None if it cannot live there."""
+        """Start a keeper in the namespaces of the fast path; None if it cannot live there."""
         connection = await keeper_start.join(directory, fast_path)
-        return None if connection is None else cls(connection, fast_path.lacking)
+        return None if connection is None else cls(connection, fast_path.remedy)
 
     async def ask(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Send a request, such as ``FileRequests.measure``, and return its result. Raises KeeperError."""
@@ -90,7 +90,7 @@ class KeeperClient:
         future: asyncio.Future[tuple[dict[str, Any], list[int]]] = asyncio.get_running_loop().create_future()
         self._waiting[number] = future
         self._send(
-            {"do": getattr(request, "__name__", request), "number": number, "args": args, "kwargs": kwargs},
+            {"do": request.__name__, "number": number, "args": args, "kwargs": kwargs},
             fds,
         )
         try:
@@ -126,7 +126,7 @@ class KeeperClient:
                 loop.add_writer(self._connection.fileno(), self._send_waiting)
                 return
             except OSError:
-                return  # it has ended, and _hear will notice
+                return  # it has ended, and _receive will notice
             self._unsent.popleft()
             for file in files:
                 os.close(file)
@@ -142,7 +142,7 @@ class KeeperClient:
         future.add_done_callback(lambda _: self._ended.pop(name, None))  # also if it could not start
         return future
 
-    def _hear(self) -> None:
+    def _receive(self) -> None:
         try:
             message, opened = messages.receive(self._connection)
         except BlockingIOError:

@@ -76,7 +76,7 @@ def explained(failure: Failure, kernel: Path, crun_error: str = "") -> str:
 
 
 async def join(directory: Path, fast_path: FastPathConnection) -> socket.socket | None:
-    """Start a keeper in the fabric's namespaces; None if it cannot live there."""
+    """Start a keeper in the fast path's namespaces; None if it cannot live there."""
     place = {"user": fast_path.user, "network": fast_path.network, "node": fast_path.number}
     found = await _start_by_python(directory, place, (fast_path.user, fast_path.network))
     return found if isinstance(found, socket.socket) else None
@@ -185,15 +185,15 @@ async def _greeted(
             pass_fds=files,
             env={"XDG_RUNTIME_DIR": f"/run/user/{os.geteuid()}", **os.environ},
         )
-    said: dict[str, Any]
+    reply: dict[str, Any]
     try:
         async with asyncio.timeout(START_S):
             greeting = await asyncio.get_running_loop().sock_recv(ours, GREETING_BYTES_MAX)
-            said = json.loads(greeting) if greeting else {"error": _last_message(directory)}
+            reply = json.loads(greeting) if greeting else {"error": _last_message(directory)}
             await process.wait()
     except TimeoutError:
-        said = {"error": f"it did not start within {START_S:g} s"}
-    if "error" not in said:
+        reply = {"error": f"it did not start within {START_S:g} s"}
+    if "error" not in reply:
         return ours
     ours.close()
-    return Failure(said.get("step", ""), said.get("errno", 0), said["error"])
+    return Failure(reply.get("step", ""), reply.get("errno", 0), reply["error"])

@@ -25,9 +25,9 @@ async def start_keeper(
     policy: FastPathPolicy | None,
     no_fast_path: Callable[[str], None],
 ) -> KeeperClient:
-    """Start a keeper in the fabric of the cluster, or else in namespaces of its own. Raises Unavailable.
+    """Start a keeper in the fast path of the cluster, or else in namespaces of its own. Raises Unavailable.
 
-    ``no_fast_path`` is told why, and also if the fabric ends later. Without ``policy`` none is used.
+    ``no_fast_path`` is told why, and also if the fast path ends later. Without ``policy`` none is used.
     """
     if policy is not None and (directory.parent / SOCKET).exists():
         try:
@@ -37,8 +37,8 @@ async def start_keeper(
         else:
             if (keeper := await KeeperClient.join(directory, fast_path)) is not None:
                 wires = await _connect(keeper, clock, counters)
-                use_hardware, lost = _abilities(keeper, no_fast_path)
-                keeper.direct = DirectTraffic(fast_path, policy, wires, counters, use_hardware, lost)
+                set_offload, lost = _abilities(keeper, no_fast_path)
+                keeper.direct = DirectTraffic(fast_path, policy, wires, counters, set_offload, lost)
                 return keeper
             fast_path.close()
             no_fast_path("its namespaces cannot be entered")
@@ -64,9 +64,9 @@ def _abilities(
 ) -> tuple[Callable[[End, bool], None], Callable[[str], None]]:
     """What direct traffic needs of the keeper: see DirectTraffic."""
 
-    def use_hardware(end: End, is_much: bool) -> None:
+    def set_offload(end: End, enabled: bool) -> None:
         keeper.notify(
-            NetworkRequests.leave_to_hardware, name=end.network, interface=end.interface.name, is_much=is_much
+            NetworkRequests.set_offload, name=end.network, interface=end.interface.name, enabled=enabled
         )
 
     def lost(reason: str) -> None:
@@ -74,4 +74,4 @@ def _abilities(
             keeper.notify(NetworkRequests.end_direct_traffic)
         no_fast_path(reason)
 
-    return use_hardware, lost
+    return set_offload, lost

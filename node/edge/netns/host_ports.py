@@ -16,7 +16,7 @@ from ...interfaces import Closable, Conversation
 from ...stack.sandbox import Sandbox
 from ...stack.sockets import Expose
 from ...tasks import start_task
-from ..sockets.port_forwarding import TcpCallers
+from ..sockets.port_forwarding import TcpForwarder
 from ..sockets.stream import SocketStream
 
 LOOK_S = 0.5
@@ -39,7 +39,7 @@ class HostPorts:
         self._open_socket = open_socket
         self._listening = listening
         self._expose = expose
-        self._inward: dict[int, TcpCallers] = {}
+        self._inward: dict[int, TcpForwarder] = {}
         """Ports of simulated programs, opened for real ones."""
         self._outward: dict[Served, Closable] = {}
         """Ports of real programs, opened for programs of this machine."""
@@ -70,7 +70,7 @@ class HostPorts:
             except OSError:
                 listener.close()  # a real program has it
                 continue
-            self._inward[port] = TcpCallers(lambda called: self._host.connect_tcp(*called))
+            self._inward[port] = TcpForwarder(lambda called: self._host.connect_tcp(*called))
             self._inward[port].serve([listener])
 
     async def _open_outward(self) -> None:
@@ -92,7 +92,7 @@ class HostPorts:
         self._following.cancel()
         self._host.stack.tcp.table.guest_ports = set()
         self._host.stack.tcp.table.changed = lambda: None
-        for callers in self._inward.values():
-            callers.close(ends_all=True)
+        for forwarder in self._inward.values():
+            forwarder.close(ends_all=True)
         for opened in self._outward.values():
             opened.close()

@@ -126,8 +126,8 @@ class CrunRuntime:
     @property
     def notice(self) -> str:
         """See Runtime."""
-        lacking = self._keeper.lacking if self._keeper is not None else ""
-        return f"{ONLY_ROOT}. This mends it: {lacking}; then start the cluster again" if lacking else ""
+        remedy = self._keeper.remedy if self._keeper is not None else ""
+        return f"{ONLY_ROOT}. To fix this: {remedy}; then start the cluster again" if remedy else ""
 
     async def obstacle(self, image: Image, mounts: Sequence[MountPoint]) -> str:
         """See Runtime."""

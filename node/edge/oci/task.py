@@ -229,13 +229,13 @@ def _pipes() -> tuple[list[int], list[int]]:
     return [stdin, stdout, stderr], [feed, out, err]
 
 
-def _refusal(complaint: str, process: Mapping[str, Any], prefix: str) -> Exception:
+def _refusal(message: str, process: Mapping[str, Any], prefix: str) -> Exception:
     """Turn crun's error message into the engine's, from which the docker command takes its exit code.
 
     The messages differ between crun 0.17, 1.8 and 1.21.
     """
     command, folder = process["args"][0], process["cwd"]
-    if found := re.fullmatch(r"chdir(?: (?:to )?`.*`)?: (No such file or|Not a) directory", complaint):
+    if found := re.fullmatch(r"chdir(?: (?:to )?`.*`)?: (No such file or|Not a) directory", message):
         exists = found[1] == "Not a"
         if prefix == CREATE and exists:
             return Failed(f"Cannot mkdir: {folder} is not a directory")
@@ -247,6 +247,6 @@ def _refusal(complaint: str, process: Mapping[str, Any], prefix: str) -> Excepti
         (r"the path `.*` exists but it is not executable", "permission denied"),
         (rf"(exec.*|cannot open `{re.escape(command)}`): Permission denied", "permission denied"),
     ):
-        if re.search(pattern, complaint):
+        if re.search(pattern, message):
             return NotExecutable(f'{prefix}exec: "{command}": {reason}')
-    return Failed(f"{prefix}{complaint}")
+    return Failed(f"{prefix}{message}")

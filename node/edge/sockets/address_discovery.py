@@ -106,7 +106,7 @@ def own_name(address: str, cluster: str) -> str:
         name = socket.gethostname()
     except dns.exception.DNSException as error:
         raise ConfigError(
-            f'name "auto": no name server tells the name of {address} ({error}); give one'
+            f'name "auto": no name server knows the name of {address} ({error}); give one'
         ) from None
     return name.partition(".")[0].removeprefix(f"{cluster}-")
 

@@ -20,7 +20,7 @@ from ipaddress import ip_address
 
 from ...interfaces import HostPort
 from ...tasks import start_task
-from .port_forwarding import Connect, TcpCallers, UdpCallers
+from .port_forwarding import Connect, TcpForwarder, UdpForwarder
 
 ANY = "0.0.0.0"  # noqa: S104 - as a host's programs say it; nothing binds to it here
 ANY_IPV6 = "::"
@@ -41,13 +41,13 @@ class RealOutside:
     """Opens real sockets for the ports of a simulated host (see Outside in node/interfaces.py).
 
     ``address`` is the node's address on this machine, ``lan_address`` its host's in the simulation.
-    ``told(port, obstacle)`` is called for ports that are not open everywhere.
+    ``on_partly_open(port, reason)`` is called for ports that are not open everywhere.
     """
 
-    def __init__(self, address: str, lan_address: str, told: Callable[[int, str], None]) -> None:
+    def __init__(self, address: str, lan_address: str, on_partly_open: Callable[[int, str], None]) -> None:
         self._address = address
         self._lan_address = lan_address
-        self._told = told
+        self._on_partly_open = on_partly_open
         self._open: dict[RealPort, None] = {}
 
     def open(self, port: HostPort, connect: Connect) -> RealPort:
@@ -61,7 +61,7 @@ class RealOutside:
 
     def _emit(self, opened: RealPort) -> None:
         if opened in self._open:
-            self._told(opened.port.number, self._obstacle(opened.port, opened.missing))
+            self._on_partly_open(opened.port.number, self._explain(opened.port, opened.missing))
 
     def obstacle(self, port: HostPort) -> str:
         """See Outside."""
@@ -71,9 +71,9 @@ class RealOutside:
                 continue  # this host has it, and knows itself whether it can open it twice
             if number := _error_at(port, place):
                 missing[place] = number
-        return self._obstacle(port, missing) if missing else ""
+        return self._explain(port, missing) if missing else ""
 
-    def _obstacle(self, port: HostPort, missing: Mapping[Place, int]) -> str:
+    def _explain(self, port: HostPort, missing: Mapping[Place, int]) -> str:
         """Explain why a port is not open at these places, and how to reach it."""
         inside = f"port {port.number} is open to simulated hosts and containers alone"
         if any(number in PRIVILEGED for number in missing.values()):
@@ -125,7 +125,9 @@ class RealPort:
         self.places: list[Place] = []
         self.missing: dict[Place, int] = {}
         """Places where it is not open, each with the errno."""
-        self._callers = TcpCallers(lambda _: connect()) if port.protocol == "tcp" else UdpCallers(connect)
+        self._forwarder = (
+            TcpForwarder(lambda _: connect()) if port.protocol == "tcp" else UdpForwarder(connect)
+        )
         self._registry = registry
         registry[self] = None
         for place in places:
@@ -139,7 +141,7 @@ class RealPort:
 
     def _take(self, place: Place) -> None:
         try:
-            self._callers.serve(_listening(self.port, place))
+            self._forwarder.serve(_listening(self.port, place))
         except OSError as error:
             self.missing[place] = error.errno or errno.EIO
         else:
@@ -160,7 +162,7 @@ class RealPort:
         self._registry.pop(self, None)
         if self._waiting is not None:
             self._waiting.cancel()
-        self._callers.close(ends_all=self.port.is_published)
+        self._forwarder.close(ends_all=self.port.is_published)
 
 
 def _error_at(port: HostPort, place: Place) -> int:

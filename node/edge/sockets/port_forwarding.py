@@ -35,7 +35,7 @@ AGAIN_S = 1.0
 Connect = Callable[[], Awaitable[Conversation]]
 
 
-class TcpCallers:
+class TcpForwarder:
     """Accepts TCP connections and forwards their bytes into the simulation.
 
     ``connect`` opens the connection there; it is told the address and port that the client has called.
@@ -104,7 +104,7 @@ Client = tuple[socket.socket, Any]
 """The socket that receives a client's datagrams, and the client's address."""
 
 
-class UdpCallers:
+class UdpForwarder:
     """Forwards UDP datagrams into the simulation, and answers back; it drops what comes too fast."""
 
     def __init__(self, connect: Connect) -> None:

@@ -65,7 +65,7 @@ class LogTelemetry:
         self._output = output
         self._clock = clock
         self._render = RENDERERS[log_format]
-        self._lost_told = 0
+        self._lost_reported = 0
         self._write_from(level)
 
     def _write_from(self, level: str) -> None:
@@ -76,9 +76,9 @@ class LogTelemetry:
             wrapper_class=structlog.make_filtering_bound_logger(level),
         ).bind(node=self._node)
 
-    def _as_line(self, _output: object, _method: str, told: Any) -> str:
+    def _as_line(self, _output: object, _method: str, record: Any) -> str:
         """Format an event as a line, as the last of structlog's processors."""
-        return self._render({"timestamp": self._timestamp(), **told})
+        return self._render({"timestamp": self._timestamp(), **record})
 
     def _timestamp(self, ago_s: float = 0.0) -> str:
         moment = datetime.fromtimestamp(self._clock.wall() - ago_s, UTC)
@@ -99,9 +99,9 @@ class LogTelemetry:
     def emit(self, event: str, **fields: object) -> None:
         """See node/interfaces.py."""
         is_written = getattr(self._log, LEVEL_OF.get(event, "info"))(event, **fields)
-        if is_written and (lost := self._output.lost) > self._lost_told:
-            self._log.error("log.lost", lines=lost - self._lost_told)
-            self._lost_told = lost
+        if is_written and (lost := self._output.lost) > self._lost_reported:
+            self._log.error("log.lost", lines=lost - self._lost_reported)
+            self._lost_reported = lost
 
     def emit_earlier(self, ago_s: float, event: str, fields: dict[str, object]) -> None:
         """Write an event that has happened so many seconds ago."""

@@ -60,7 +60,7 @@ class MqttTelemetry:
         self._clock = clock
         self.reporter = TelemetryReporter(config, stamp(clock.wall()))
         self._queue: deque[Message] = deque()
-        self._news = asyncio.Event()
+        self._updated = asyncio.Event()
         self._end_at = math.inf
 
     def emit(self, event: str, **fields: object) -> None:
@@ -70,7 +70,7 @@ class MqttTelemetry:
             self.lost += 1
             return
         self._queue.append(message)
-        self._news.set()
+        self._updated.set()
 
     async def run(self, take: Take) -> None:
         """Publish until ``end`` is called; connect again whenever the broker fails."""
@@ -93,7 +93,7 @@ class MqttTelemetry:
     async def end(self, running: asyncio.Task[None]) -> None:
         """Let ``run`` publish its last messages, if the broker takes them soon."""
         self._end_at = self._clock.now() + FAREWELL_S
-        self._news.set()
+        self._updated.set()
         await asyncio.wait([running], timeout=2 * FAREWELL_S)
         running.cancel()
         await asyncio.wait([running], timeout=FAREWELL_S)
@@ -136,21 +136,21 @@ class MqttTelemetry:
                 await _send(client, self.reporter.farewell(stamp(self._clock.wall())))
                 return
             else:
-                await self._wait_for_news(look_at - self._clock.now())
+                await self._wait_for_update(look_at - self._clock.now())
 
-    async def _wait_for_news(self, seconds: float) -> None:
-        self._news.clear()
+    async def _wait_for_update(self, seconds: float) -> None:
+        self._updated.clear()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                await self._news.wait()
+                await self._updated.wait()
 
     async def _pause(self, seconds: float) -> None:
         """Wait for so many seconds, or until the node stops."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while self._end_at == math.inf:
-                    self._news.clear()
-                    await self._news.wait()
+                    self._updated.clear()
+                    await self._updated.wait()
 
 
 async def _send(client: aiomqtt.Client, message: Message) -> None:

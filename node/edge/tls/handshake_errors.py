@@ -31,7 +31,7 @@ async def refusal(address: str, credentials: Credentials | None, now: float, ser
     seconds since 1970.
     """
     host, _, port = address.rpartition(":")
-    said = "good-bye"
+    alert = "good-bye"
     try:
         context = _context(credentials)
     except OSError as error:
@@ -52,12 +52,12 @@ async def refusal(address: str, credentials: Credentials | None, now: float, ser
     except ssl.SSLError as error:
         if error.reason in NOT_TLS:
             return f"{address} does not speak TLS, and this side does" if credentials is not None else ""
-        said = (error.reason or str(error)).lower().replace("_", " ")
+        alert = (error.reason or str(error)).lower().replace("_", " ")
     except (OSError, TimeoutError):
         return ""
     if credentials is None:
         return f"{address} wants to see a certificate, and this side has none: see the setting certificates"
-    reason = credentials.trouble(now) or f'it says no more than "{said}"'
+    reason = credentials.trouble(now) or f'it says no more than "{alert}"'
     return f"{address} refuses the certificate {credentials.directory / CERTIFICATE}: {reason}"
 
 

@@ -37,7 +37,7 @@ async def main():
     _, packets = await keeper.exchange(NetworkRequests.open_packet_sockets, (), 60)
     await keeper.ask(NetworkRequests.remove_network, name="never made")
     _, name_sockets = await keeper.exchange(NetworkRequests.configure_network, (), 60, "one", [eth0], [])
-    print("made:", len(name_sockets), len(packets), "lacking:", keeper.lacking)
+    print("made:", len(name_sockets), len(packets), "remedy:", keeper.remedy)
     volume = directory / "volume"
     volume.mkdir()
     for number in range(5000):
@@ -69,7 +69,7 @@ def test_an_ordinary_user_without_further_ids_gets_networks(
     tmp_path: Path, namespaces: None, crun: str
 ) -> None:
     said = attempt(tmp_path, *AS_NOBODY)
-    assert "made: 2 2 lacking: sudo usermod --add-subuids " in said
+    assert "made: 2 2 remedy: sudo usermod --add-subuids " in said
     assert "others wait: False" in said
     assert "left: ['keeper.log']" in said
 

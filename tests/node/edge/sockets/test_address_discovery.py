@@ -83,7 +83,7 @@ def test_a_node_does_not_take_another_name_because_the_name_server_is_silent(
         silent.bind(("127.0.0.1", 0))
         monkeypatch.setattr(dns.resolver.get_default_resolver(), "port", silent.getsockname()[1])
         monkeypatch.setattr(address_discovery, "ANSWER_S", 0.2)
-        with pytest.raises(ConfigError, match=r"no name server tells the name of 192\.0\.2\.7"):
+        with pytest.raises(ConfigError, match=r"no name server knows the name of 192\.0\.2\.7"):
             complete({"name": "auto", "underlay_address": NOT_OURS})
 
 
