@@ -252,9 +252,9 @@ def _certificate_refusal(request: web.BaseRequest) -> str:
     return engine_refusal(ssl.DER_cert_to_PEM_cert(connection.getpeercert(binary_form=True)).encode())
 
 
-def _refused(status: int, sentence: str) -> web.Response:
+def _refused(status: int, text: str) -> web.Response:
     """Return an error for a request that does not reach the app."""
-    answer = json_response({"message": sentence}, status)
+    answer = json_response({"message": text}, status)
     response = web.Response(status=status, body=answer.body, headers=answer.headers)
     response.force_close()
     return response

@@ -109,8 +109,7 @@ class DiskBuildFiles:
                 root=place,
                 sources=[one.archive for one in selections],
                 destination=destination,
-                owner=owner,
-                mode=mode,
+                owner_and_mode=(owner, mode),
                 is_file=any(one.is_file for one in selections),
             )
         except KeeperError as error:

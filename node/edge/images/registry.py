@@ -142,21 +142,21 @@ class RegistryClient:
     async def _refusal(self, response: aiohttp.ClientResponse) -> NodeError:
         """Return the error for an answer, in the registry's own words."""
         name, answer = self.name, _decoded(await self._body(response))
-        said = "; ".join(f"{one.code.lower().replace('_', ' ')}: {one.message}" for one in answer.errors)
-        said = said or answer.details or f"{name.registry} answers {response.status} {response.reason}"
-        said = visible(said[:MESSAGE_CHARACTERS_MAX])
+        detail = "; ".join(f"{one.code.lower().replace('_', ' ')}: {one.message}" for one in answer.errors)
+        detail = detail or answer.details or f"{name.registry} answers {response.status} {response.reason}"
+        detail = visible(detail[:MESSAGE_CHARACTERS_MAX])
         if response.status in (401, 403):
             if not name.path or self.actions != "pull":
-                return Unauthorized(said)
+                return Unauthorized(detail)
             return NotFound(
                 f"pull access denied for {name.repository}, repository does not exist or may require "
-                f"'docker login': {said}"
+                f"'docker login': {detail}"
             )
         if response.status == 404 and "/manifests/" in response.url.path:
-            return NotFound(f"manifest for {name} not found: {said}")
+            return NotFound(f"manifest for {name} not found: {detail}")
         wait_s = response.headers.get("Retry-After", "")
         kind = RateLimited if response.status == 429 else Failed
-        return kind(f"{said} (try again in {wait_s[:9]} s)" if wait_s.isdecimal() else said)
+        return kind(f"{detail} (try again in {wait_s[:9]} s)" if wait_s.isdecimal() else detail)
 
     async def manifest(self, version: str) -> tuple[Descriptor, Manifest]:
         """Fetch a manifest by tag or digest."""

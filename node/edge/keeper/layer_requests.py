@@ -60,8 +60,7 @@ class LayerRequests:
         root: RootSpec,
         sources: list[str],
         destination: str,
-        owner: str,
-        mode: int | str | None,
+        owner_and_mode: tuple[str, int | str | None],
         is_file: bool,
     ) -> None:
         """Extract what select_files has packed onto an image."""
@@ -70,6 +69,6 @@ class LayerRequests:
         def work() -> None:
             opened = [open(source, "rb") for source in sources]  # noqa: SIM115 - this process ends
             archives.enter(**root)
-            copying.copy(opened, destination, owner, mode, is_file=is_file)
+            copying.copy(opened, destination, *owner_and_mode, is_file=is_file)
 
         self._programs.fork(work, reply)

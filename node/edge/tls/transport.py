@@ -56,7 +56,7 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
         except ssl.SSLError:
             self.close()
             return
-        self._flush()
+        self.write(b"")
         if is_new:
             self._timer.cancel()
             self._protocol = self._accept()
@@ -105,21 +105,18 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
         self._tcp.resume_reading()
 
     def write(self, data: bytes | bytearray | memoryview[Any]) -> None:
-        """Encrypt data and send it."""
+        """Encrypt data and send it, after any pending handshake records and alerts."""
         rest = memoryview(data)
         while rest and not self.is_closing():
             rest = rest[self._tls.write(rest) :]
-        self._flush()
-
-    def _flush(self) -> None:
-        if (data := self._outgoing.read()) and not self._sent_eof:
-            self._tcp.write(data)
+        if (records := self._outgoing.read()) and not self._sent_eof:
+            self._tcp.write(records)
 
     def write_eof(self) -> None:
         """Send close_notify and a FIN; reading continues."""
         with contextlib.suppress(ssl.SSLError):  # it waits for the client's close_notify, or TLS has failed
             self._tls.unwrap()
-        self._flush()
+        self.write(b"")
         self._sent_eof = True
         with contextlib.suppress(OSError):  # the client is gone
             self._tcp.write_eof()
