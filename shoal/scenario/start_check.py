@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario import model
+from shoal.scenario.commands import PlacedContainer
 from shoal.scenario.containers import Program as Spec
 from shoal.scenario.services import ScenarioService
 from shoal.scenario.swarm_steps import CreateServiceStep
@@ -15,17 +16,15 @@ from shoal.scenario.transcript import Printed, Program
 SIMPLE_NAME = re.compile(r"(?!node-\d+$)[A-Za-z][\w-]*")
 """Not an address, a URL, a host, or a name with a domain."""
 ERRORS_MAX = 20
+ENDLESS_POLICIES = ("always", "unless-stopped", "on-failure")
 
 
 def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
-    """Return undecided if a container that is named, or a program under test, has not started.
-
-    Under test are the user's own programs, and all that a rule applies to.
-    """
+    """Return undecided if a container that is named, or a program under test, has not started."""
     ran = {program.container for program in printed.programs}
     missing = [f"{part} names {name}, which never ran" for part, name in _named(scenario) if name not in ran]
     specs = dict(_specs(scenario))
-    tested = _tested(scenario, printed)
+    tested = under_test(scenario, printed)
     services = {program.service for program in printed.programs}
     missing += [
         f"no task of the service {name} ever ran"
@@ -46,7 +45,7 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
 
 def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, ...]:
     """Return a sentence for each program under test that has worked, and then ended with an error."""
-    tested = _tested(scenario, printed)
+    tested = under_test(scenario, printed)
     return tuple(
         f"{one.container} ended with {one.error}"
         for one in printed.programs
@@ -54,7 +53,26 @@ def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, 
     )[:ERRORS_MAX]
 
 
-def _tested(scenario: model.Scenario, printed: Printed) -> set[str]:
+def error_exits(
+    programs: Sequence[Program], names: Collection[str], containers: Mapping[str, PlacedContainer]
+) -> Iterator[str]:
+    """Yield a message for each program of these that died with an error, and was not checked from then on.
+
+    One that its restart policy or its service brings back is meant to recover that way.
+    """
+    back = {one.service for one in programs if one.service and not one.error}
+    back |= {name for name, placed in containers.items() if placed.spec.restart in ENDLESS_POLICIES}
+    for one in programs:
+        name = one.service or one.container
+        if one.error and not (one.failed_start or one.aborted) and name in names and name not in back:
+            yield (
+                f"{one.container} ended with {one.error}. It was not checked from then on: "
+                "fix it, restart it, or let it exit with 0 if that is expected"
+            )
+
+
+def under_test(scenario: model.Scenario, printed: Printed) -> set[str]:
+    """Return the containers and services with the user's own programs, and all that a rule applies to."""
     specs = dict(_specs(scenario))
     tested = {name for name, spec in specs.items() if spec.files}
     for rule in scenario.judge:

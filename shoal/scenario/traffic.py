@@ -22,6 +22,8 @@ SAID_MAX = 200
 """How many characters of an error message are kept."""
 ANSWER_S = 5.0
 """How long a watched command may take."""
+NOT_STARTED = (126, 127)
+"""The exit codes of a command that cannot be executed, or is not found."""
 ANSWERS_MAX = 10_000
 ANSWER_LENGTH_MAX = 100
 """How many characters of an answer are kept."""
@@ -132,14 +134,25 @@ class WatchRecorder:
         self._testbed = testbed
         self._docker = docker
         self._say = say
+        self._unanswered: dict[str, str] = {}
+        """Why a watch has had no answer yet in a container."""
+
+    def verdict(self) -> Verdict:
+        """Return undecided for each command that has never run to its end."""
+        return Verdict(undecided=tuple(f"{what}: {why}" for what, why in self._unanswered.items()))
 
     async def run(self, name: str, spec: ScenarioWatch, container: str) -> None:
         """Run one command in one container without end."""
-        before = None
+        before, key = None, f"watch {name} never got an answer in {container}"
+        self._unanswered[key] = "the run ended first"
         while len(self.answers) < ANSWERS_MAX:
             at = self._testbed.now()
             outcome = await self._docker.execute(container, spec.command, ANSWER_S)
             answer = last_line(outcome.text)[:ANSWER_LENGTH_MAX], outcome.code == 0
+            if outcome.code >= 0 and outcome.code not in NOT_STARTED:
+                self._unanswered.pop(key, None)
+            elif key in self._unanswered:
+                self._unanswered[key] = last_line(outcome.text)[:SAID_MAX]
             if answer != before:
                 said, ok = before = answer
                 self.answers.append(Answer(watch=name, container=container, at=at, said=said, ok=ok))
