@@ -18,6 +18,9 @@ class CrashLogs:
     def __init__(self, cluster: Cluster, *, is_new: bool) -> None:
         self._logs = {entry.config.name: LogFile(entry.config) for entry in cluster.nodes}
         self._crashes = Crashes()
+        remote = ", ".join(entry.config.name for entry in cluster.nodes if entry.state == "elsewhere")
+        reason = f"{remote} were not checked for crashes: look for node.bug in the logs on their machines"
+        self._unchecked = Verdict(undecided=(reason,) if remote else ())
         for log in () if is_new else self._logs.values():
             log.lines()
 
@@ -33,7 +36,7 @@ class CrashLogs:
     def take(self, start: float) -> Verdict:
         """Return the crashes since the last call. ``start`` is a time of time.monotonic()."""
         self.follow()
-        return self._crashes.take(start)
+        return self._crashes.take(start) + self._unchecked
 
     def close(self) -> None:
         """Close the logs."""
