@@ -7,6 +7,7 @@ import functools
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import warnings
@@ -31,6 +32,9 @@ OUTPUT_LINES = 30
 ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\]|WARNING:|!) (.+)')
 """Compose writes the first form into a pipe, and the others on a terminal and for warnings of the engine."""
+VARIABLE = re.compile(r"\$\$|\$\{?(\w+)")
+SECRET = re.compile(r"^[^=]*(PASS|PWD|SECRET|TOKEN|KEY|CREDENTIAL|AUTH)|://[^/]*@", re.IGNORECASE)
+"""Matches NAME=VALUE if the name suggests a secret, or the value is a URL with credentials."""
 POLL_S = 0.2
 COMPLETED = "service_completed_successfully"
 
@@ -89,6 +93,24 @@ def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapp
             warn(warning)
     model: Mapping[str, Any] = json.loads(done.stdout)
     return model
+
+
+def variables_of(file: Path) -> list[str]:
+    """Return a shell assignment for each variable that the project takes from our environment.
+
+    Reports and CI logs show them, so a value that looks secret is left as a reference.
+    """
+    done = _run(*_compose(), "--file", str(file), "config", "--no-interpolate", "--format", "json")
+    text = file.read_text(errors="replace") if done.returncode else done.stdout  # an old Compose can fail
+    names = {"COMPOSE_PROFILES", "COMPOSE_ENV_FILES", *VARIABLE.findall(text)}
+    for service in () if done.returncode else json.loads(text).get("services", {}).values():
+        for given in (service.get("environment", ()), service.get("build", {}).get("args", ())):
+            names.update(name for name in given if isinstance(given, list) or given[name] is None)
+    values = {name: os.environ[name] for name in sorted(names) if name in os.environ}
+    return [
+        f'{name}="${name}"' if SECRET.search(f"{name}={value}") else f"{name}={shlex.quote(value)}"
+        for name, value in values.items()
+    ]
 
 
 def _dockerfile(build: Mapping[str, Any]) -> str:
