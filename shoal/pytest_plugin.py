@@ -9,6 +9,7 @@ for a swarm, and options and fixtures of the same name in a project's own confte
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import sys
 from collections.abc import Generator, Iterator
@@ -32,6 +33,10 @@ PRINTED = pytest.StashKey["list[Line]"]()
 """What the containers of a failed test had printed, if it can be played again."""
 UNDECIDED = "verdict"
 """The phase of an undecided test. In any phase but "call", pytest and its JUnit report count an error."""
+UNDECIDED_EXIT_CODE = 13
+"""Of a session whose only problems are undecided tests. The 3 of the shoal command is taken in pytest."""
+ASSERTS_UNDECIDED = re.compile(r"^assert \(?(.* and )?not decided: ", re.MULTILINE)
+"""How pytest explains a failed assertion of a Verdict without findings."""
 
 
 # -- options --------------------------------------------------------------------------------------
@@ -62,7 +67,8 @@ def _is_free(parser: pytest.Parser, option: str) -> bool:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Explain the marker, which --strict-markers wants."""
+    """Register the exit code, and the marker, which --strict-markers wants."""
+    config.pluginmanager.register(_ExitCode())
     config.addinivalue_line("markers", "swarm(nodes=3): how many hosts the fixture swarm has")
 
 
@@ -101,7 +107,7 @@ def swarm(request: pytest.FixtureRequest, swarm_seed: int) -> Iterator[Swarm]:
         yield swarm
         del request.node.stash[SWARM]
         if not request.node.stash.get(HAS_PASSED, False):  # the end of the swarm would repeat its verdict
-            opened.enter_context(suppress(AssertionError, shoal.Undecided))
+            opened.enter_context(suppress(AssertionError, shoal.Undecided, UserWarning))
 
 
 # -- failures -------------------------------------------------------------------------------------
@@ -138,11 +144,22 @@ def _compare(report: pytest.TestReport, first: list[Line], second: list[Line] | 
         _add_section(report, "this run does not repeat", differs)
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    """Turn the failure of an undecided test into an error."""
-    if getattr(report, "is_undecided", False):
-        report.when = cast("Any", UNDECIDED)
+class _ExitCode:
+    """Counts the undecided tests of one session."""
+
+    _undecided = 0
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """Turn the failure of an undecided test into an error."""
+        if getattr(report, "is_undecided", False):
+            report.when = cast("Any", UNDECIDED)
+            self._undecided += 1
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        """Replace pytest's 1 if no test has failed for another reason."""
+        if session.exitstatus == pytest.ExitCode.TESTS_FAILED and 0 < self._undecided == session.testsfailed:
+            session.exitstatus = UNDECIDED_EXIT_CODE
 
 
 def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] | None:
@@ -168,7 +185,10 @@ def pytest_runtest_makereport(
     report = yield
     error = call.excinfo.value if call.excinfo else None
     verdicts = sys.modules.get("shoal.judge.verdict")
-    is_undecided = verdicts is not None and isinstance(error, verdicts.Undecided)
+    is_undecided = verdicts is not None and (
+        isinstance(error, verdicts.Undecided)
+        or (isinstance(error, AssertionError) and ASSERTS_UNDECIDED.search(str(error)))
+    )
     if is_undecided and call.when == "call" and report.failed:
         report.is_undecided = True  # type: ignore[attr-defined]
     swarm = item.stash.get(SWARM, None)

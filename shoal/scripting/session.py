@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import random
 import sys
 import warnings
 from collections import deque
@@ -29,7 +30,7 @@ from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
-from shoal.scenario.start_check import failed_starts
+from shoal.scenario.start_check import error_exits, failed_starts
 from shoal.scenario.step_executor import StepExecutor, StepFailed
 from shoal.scenario.testbed import NotHere, Testbed
 from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
@@ -47,6 +48,8 @@ PROPAGATION_S = 0.25
 """After this time, hosts without faults know where a new container is (shoal/simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """Less than the difference between the times of two lines."""
+IDLE_MAX = 10
+"""How many idle faults a verdict names."""
 ACTIONS_MAX = 1000
 """How many of the last things that a script did are remembered, for the story of a failure."""
 
@@ -58,14 +61,21 @@ class Refused(Exception):
 class Session:
     """Runs steps, requests and coroutines on a testbed. ``actions`` are the last ones, in words."""
 
-    def __init__(self, testbed: Testbed, runner: asyncio.Runner, python: str = sys.executable) -> None:
+    def __init__(
+        self, testbed: Testbed, runner: asyncio.Runner, seed: int, python: str = sys.executable
+    ) -> None:
         """``python`` is the interpreter of simulated containers."""
         self.testbed = testbed
         self._python = python
         self.docker = DockerClient(testbed)
         self.actions: deque[LogLine] = deque(maxlen=ACTIONS_MAX)
         self._runner = runner
+        self.rng = random.Random(f"{seed}/test")
+        self._unused_rng = self.rng.getstate()
         self._steps = 0
+        self._refused: set[int] = set()
+        """The numbers of the steps for which the script got Refused."""
+        self._has_killed = False
         self.known_at = 0.0
         """When the other hosts know the newest container."""
         self.logs = Logs(lambda: self.wait_for(testbed.output(others=True)))
@@ -139,8 +149,21 @@ class Session:
     def verdict(self) -> Verdict:
         """Return what is wrong whatever the script asserts, and what makes its assertions worthless.
 
-        These are crashes, steps that could not end, violated invariants, and programs that never started.
+        As in a scenario, each fault must touch something; if they were drawn at random, one must.
         """
+        verdict, idle, has_acted = self._check()
+        is_drawn = self.rng.getstate() != self._unused_rng
+        return verdict if is_drawn and has_acted else verdict + Verdict(undecided=idle[:IDLE_MAX])
+
+    def finish(self) -> None:
+        """Require the verdict. An idle fault only warns, so that scripts for earlier releases still run."""
+        verdict, idle, _ = self._check()
+        for text in idle[:1]:
+            warnings.warn(f"the fault {text}", stacklevel=1)
+        verdict.require()
+
+    def _check(self) -> tuple[Verdict, tuple[str, ...], bool]:
+        """Return the verdict apart from idle faults, a message for each of these, and whether any acted."""
         look = partial(self.wait_for, ignores_crashes=True)
         broken: list[Finding] = []
         snapshot = look(self.testbed.snapshot())
@@ -149,11 +172,17 @@ class Session:
         programs = look(self.testbed.output()).programs if self.unchecked else ()
         self._crashes += self.testbed.take_crashes()
         faults = look(self.faults())
-        # Only a warning: a script can draw its faults at random, and then some are idle.
-        for idle in [fault for fault in faults if fault.idle and not fault.unreached][:1]:
-            warnings.warn(f"the fault {idle_text(idle)}", stacklevel=1)
-        undecided = (*failed_starts(programs, self.unchecked), *unreached(faults))
-        return self._crashes + Verdict((*self._refusals, *broken), undecided)
+        undecided = (
+            *failed_starts(programs, self.unchecked),
+            *error_exits(programs, self.unchecked, self.docker.containers),
+            *unreached(faults),
+        )
+        idle = (one for one in faults if one.idle and not one.unreached and one.step not in self._refused)
+        return (
+            self._crashes + Verdict((*self._refusals, *broken), undecided),
+            tuple(map(idle_text, idle)),
+            self._has_killed or any(one.matched for one in faults),
+        )
 
     # -- steps and requests -----------------------------------------------------------------------
 
@@ -161,12 +190,16 @@ class Session:
         """Do a step of scenario files. ``options`` are its fields. Raises Refused and ValueError."""
         try:
             step = self._checked(_step(action, options))
-            self._steps += 1
+        except NodeError as error:
+            raise Refused(str(error)) from None
+        self._steps += 1
+        try:
             self.note(describe(step), is_step=True)
             if name := _started_by(step):
                 self.logs.starts(name)
             said = self.wait_for(self._executor.do(self._steps, step))
         except (StepFailed, NotHere, NodeError) as problem:
+            self._refused.add(self._steps)
             raise Refused(str(problem)) from None
         if isinstance(step, model.RunStep) and step.container.files:
             self.unchecked.add(step.name)
@@ -202,6 +235,7 @@ class Session:
             self.logs.starts(container)
         if not ok(outcome := self.wait_for(self.docker.change(container, verb, host))):
             raise Refused(error_message(outcome))
+        self._has_killed |= verb != "start"
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
@@ -25,7 +24,7 @@ class Swarm:
     def __init__(self, session: Session, seed: int) -> None:
         self._session = session
         self.seed = seed
-        self.random = random.Random(f"{seed}/test")
+        self.random = session.rng
         """Random numbers for your script. They depend on the seed only, so a run can be repeated."""
 
     def __repr__(self) -> str:

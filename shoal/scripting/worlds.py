@@ -35,7 +35,7 @@ def simulated(
     ``settings`` are settings of every node (`python -m shoal.node --help`), such as ``{"lease_s": "2"}``.
     With ``formed=False`` the hosts belong to no swarm, until the script sends the requests of
     `docker swarm init` and `join`. At the end of the block, raises AssertionError or Undecided unless
-    ``Swarm.verdict`` passes.
+    ``Swarm.verdict`` passes; a fault that touched nothing gives only a UserWarning.
 
     >>> with simulated(nodes=3, seed=7) as swarm:
     ...     swarm.create_network("app")
@@ -58,7 +58,8 @@ def simulated(
         async def begin() -> tuple[World, Session]:
             world, testbed = await open_world(seed, nodes, swarm=formed, settings=settings)
             testbed.begin()
-            return world, Session(testbed, runner, str((settings or {}).get("python") or sys.executable))
+            python = str((settings or {}).get("python") or sys.executable)
+            return world, Session(testbed, runner, seed, python)
 
         async def end() -> None:
             await session.close()
@@ -67,7 +68,7 @@ def simulated(
         world, session = runner.run(begin())
         try:
             yield Swarm(session, seed)
-            session.verdict().require()
+            session.finish()
         finally:
             runner.run(end())
 
@@ -91,7 +92,7 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
             async def begin() -> tuple[LiveTestbed, Session]:
                 testbed = await LiveTestbed(started, observes=False, is_new=not name).__aenter__()
                 testbed.begin()
-                return testbed, Session(testbed, runner)
+                return testbed, Session(testbed, runner, seed)
 
             async def end() -> None:
                 await session.close()
@@ -100,7 +101,7 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
             testbed, session = runner.run(begin())
             try:
                 yield Swarm(session, seed)
-                session.verdict().require()
+                session.finish()
             finally:
                 runner.run(end())
     finally:

@@ -92,7 +92,7 @@ def run_pytest(folder, source):
     counted = re.findall(r"(\d+) (passed|failed|error)", output.getvalue().splitlines()[-1])
     assert counted == [("1", "error" if word == "undecided" else word)], output.getvalue()
     assert re.search(rf"\b{word.upper()}\b", output.getvalue())
-    assert (code == 0) == (word == "passed")
+    assert code == {"passed": 0, "failed": 1, "undecided": 13}[word]
     return word, text + output.getvalue()
 
 

@@ -1,0 +1,151 @@
+"""A run that could not check everything is undecided, in scenarios and in pytest alike."""
+
+import os
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+import shoal
+from shoal.cluster.record import Cluster, NodeEntry
+from shoal.cluster.testbed import compose
+from shoal.cluster.testbed.crash_logs import CrashLogs
+from shoal.node.config import NodeConfig
+from shoal.scenario.load import parse
+from shoal.simulator.play import play
+from tests.verdicts.ways import Way, check, run_pytest
+
+pytest_plugins = ["pytester"]
+pytestmark = pytest.mark.slow
+
+
+def verdict_of(text):
+    return play(parse(f"title: x\nnodes: 1\nlasts: 3s\n{text}")).result.verdict
+
+
+@pytest.mark.parametrize(
+    ("command", "word"),
+    [
+        ("[nope]", "undecided"),
+        ("[sh, -c, nope]", "undecided"),
+        ("[sleep, '99']", "undecided"),
+        ("['false']", "passed"),
+        ("[sh, -c, 'test -f /seen && nope; touch /seen']", "passed"),
+    ],
+)
+def test_a_watched_command_must_answer_once(command, word):
+    verdict = verdict_of(
+        f"containers: {{app: {{on: node-1}}}}\nwatch: {{w: {{containers: [app], command: {command}}}}}"
+    )
+    assert verdict.word == word
+    assert ("watch w never got an answer in app" in str(verdict)) == (word == "undecided")
+
+
+DIES = "command: [sh, -c, 'echo up; sleep 1.45; exit 7']"
+
+
+@pytest.mark.parametrize(
+    ("text", "word"),
+    [
+        (f"containers: {{app: {{on: node-1, {DIES}}}}}", "undecided"),
+        (f"containers: {{app: {{on: node-1, {DIES}, restart: always}}}}", "passed"),
+        (
+            f"containers: {{app: {{on: node-1, {DIES}}}}}\ntimeline: [{{at: 2s, do: start, container: app}}]",
+            "passed",
+        ),
+        (f"services: {{app: {{{DIES.replace('1.45', '2')}, restart_policy: {{delay: 100ms}}}}}}", "passed"),
+    ],
+    ids=["stays down", "restart policy", "started again", "task replaced"],
+)
+def test_a_program_that_dies_later_is_no_pass(text, word):
+    verdict = verdict_of(f"{text}\njudge: [{{printed: PANIC, at_most: 0}}]")
+    assert verdict.word == word
+    assert ("app ended with exit code 7" in str(verdict)) == (word == "undecided")
+
+
+def test_a_cluster_on_other_machines_is_not_checked_for_crashes(tmp_path):
+    config = NodeConfig(
+        name="far",
+        cluster="room",
+        directory=tmp_path,
+        underlay_address="127.0.0.1",
+        lan_address="10.0.0.1/24",
+    )
+    nodes = [NodeEntry(config=config, state="elsewhere")]
+    logs = CrashLogs(
+        Cluster(name="room", directory=tmp_path, block=-1, swarm=True, nodes=nodes), is_new=False
+    )
+    (reason,) = logs.take(0.0).undecided
+    assert "far were not checked for crashes" in reason
+
+
+PAIR = (
+    "swarm.create_network('net'); a = swarm.run('app', network='net'); "
+    "swarm.run('web', on='node-2', network='net'); "
+)
+IDLE = "swarm.do('name-server-silent', on=['node-3'], seconds=1); "
+CUT = "a.partition(seconds=2); a.ping('web'); "
+DRAWS = "swarm.random.random(); "
+LATE = "a = swarm.run('app', 'sh', '-c', 'sleep 2; exit 7', files='.'); swarm.sleep(3); "
+JUDGE = "from shoal.judge import Finding, Verdict; "
+TESTS = {
+    "a written fault is idle": Way("undecided", "touched nothing", PAIR + CUT + IDLE),
+    "a drawn fault is idle": Way("passed", "", PAIR + DRAWS + CUT + IDLE),
+    "all drawn faults are idle": Way("undecided", "touched nothing", PAIR + DRAWS + IDLE),
+    "a drawn restart has acted": Way("passed", "", PAIR + DRAWS + IDLE + "a.restart()"),
+    "a refused step is no fault": Way(
+        "passed", "", PAIR + "import pytest; a.stop(); pytest.raises(Exception, a.pause, seconds=1)"
+    ),
+    "a program dies": Way("undecided", "app ended with exit code 7", LATE),
+    "the test has seen it die": Way("passed", "", LATE + "assert a.wait() == 7"),
+    "assert undecided": Way(
+        "undecided", "too long", JUDGE + "assert Verdict(undecided=('too long',)), 'why'"
+    ),
+    "assert both": Way(
+        "undecided", "too long", JUDGE + "assert Verdict() and Verdict(undecided=('too long',))"
+    ),
+    "assert failed": Way(
+        "failed", "lost", JUDGE + "assert Verdict((Finding('judge', 'lost', 0),), ('more',))"
+    ),
+}
+
+
+@pytest.mark.parametrize("name", TESTS)
+def test_pytest_has_the_verdict_of_a_scenario(name, tmp_path, monkeypatch):
+    (tmp_path / "files").mkdir()
+    monkeypatch.chdir(tmp_path / "files")
+    check(TESTS[name], pytest=run_pytest(tmp_path, f"def test_it(swarm): {TESTS[name].text}"))
+
+
+def test_a_script_with_an_idle_fault_ends_with_a_warning_and_no_pass():
+    with pytest.warns(UserWarning, match="touched nothing"), shoal.simulated(nodes=1) as swarm:  # noqa: PT031
+        swarm.do("name-server-silent", seconds=1)
+        assert swarm.verdict().word == "undecided"
+
+
+@pytest.mark.parametrize(
+    ("body", "more", "code"), [("pass", [], 13), ("pass", ["-n1"], 13), ("1 / 0", [], 1)]
+)
+def test_only_undecided_tests_give_pytest_its_own_exit_code(pytester, body, more, code):
+    pytester.makepyfile(f"import shoal\ndef test_a(): raise shoal.Undecided('why')\ndef test_b(): {body}")
+    assert pytester.runpytest_subprocess("-p", "no:asyncio", *more).ret == code
+
+
+def test_the_command_that_repeats_a_project_has_its_variables(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")
+    if not shutil.which("docker-compose"):
+        pytest.skip("needs the package docker-compose")
+    (file := tmp_path / "compose.yaml").write_text(
+        "services: {app: {image: 'a:${APP_TAG:-1}', environment: [PLAIN, 'A=$DB_PASSWORD $DB $NO $$HOME']}}"
+    )
+    given = {"APP_TAG": "a b", "PLAIN": "1", "DB_PASSWORD": "x", "DB": "pg://u:x@db", "COMPOSE_PROFILES": "p"}
+    for name, value in given.items():
+        monkeypatch.setenv(name, value)
+    assert compose.variables_of(file) == [
+        "APP_TAG='a b'",
+        "COMPOSE_PROFILES=p",
+        'DB="$DB"',
+        'DB_PASSWORD="$DB_PASSWORD"',
+        "PLAIN=1",
+    ]
