@@ -32,6 +32,7 @@ from shoal.scenario.result import SET_UP, Line, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
 from shoal.scenario.start_check import ended_with_errors, error_exits, never_started, under_test
+from shoal.scenario.step import FaultStep
 from shoal.scenario.step_executor import NOT_DONE, StepExecutor, StepFailed
 from shoal.scenario.testbed import Testbed
 from shoal.scenario.traffic import Traffic, WatchRecorder
@@ -206,7 +207,7 @@ class ScenarioRunner:
             problem, said = str(error), error.output
             who, at = getattr(step, "container", ""), self._testbed.now()
             self._outputs += [Line(at=at, who=who, what=line) for line in said.splitlines()]
-        if said and isinstance(step, model.FaultStep | model.LifeStep):
+        if said and isinstance(step, FaultStep | model.LifeStep):
             self._say(said)  # what the fault does not reach, or why a drawn step was not done
         self._record(number, step, began, problem, said)
         if not (isinstance(step, model.LifeStep) and (problem or said)):  # else it has disturbed nothing

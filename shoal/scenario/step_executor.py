@@ -14,8 +14,10 @@ from shoal.scenario.commands import COMMAND_S, TIMEOUT_S, last_line
 from shoal.scenario.docker_client import DockerClient, error_message, is_done
 from shoal.scenario.expectations import AGAIN_S
 from shoal.scenario.fault_counter import FaultCounter
+from shoal.scenario.fault_steps import StoreMemberLostStep
 from shoal.scenario.faults import injections
 from shoal.scenario.lifecycle import Lifecycle, NotReturned
+from shoal.scenario.step import FaultStep
 from shoal.scenario.swarm_client import SwarmClient
 from shoal.scenario.swarm_steps import SwarmStep
 from shoal.scenario.testbed import Outcome, Testbed
@@ -70,12 +72,12 @@ class StepExecutor:
         Raises StepFailed and NotHere.
         """
         match step:
-            case model.StoreMemberLostStep():
+            case StoreMemberLostStep():
                 await self._testbed.lose_store_member(step.member, step.lasts)
                 self.faults.done(number, step)
             case model.DiskStep():
                 self.faults.done(number, step, await self._disturb_disk(step))
-            case model.FaultStep():
+            case FaultStep():
                 return await self._fault(number, step)
             case model.HealStep():
                 try:
@@ -97,7 +99,7 @@ class StepExecutor:
 
     # -- faults -----------------------------------------------------------------------------------
 
-    async def _fault(self, number: int, step: model.FaultStep) -> str:
+    async def _fault(self, number: int, step: FaultStep) -> str:
         named = msgspec.structs.replace(step, id=step.id or f"step-{number}")
         homes = {name: (placed.node,) for name, placed in self._docker.containers.items()}
         warnings = []

@@ -129,7 +129,7 @@ def test_whoever_ends_a_play_finds_the_cluster_as_it_was(
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as playing:
         assert playing.stdout is not None
         for line in playing.stdout:
-            if "is lost on node-1" in line:
+            if "are lost on node-1" in line:
                 break
         deadline = time.monotonic() + 30
         while playing.poll() is None:  # somebody is impatient

@@ -14,8 +14,9 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed, impossible, refusal
 from shoal.scenario.chaos import drawn
+from shoal.scenario.fault_steps import StoreMemberLostStep
 from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.model import ExpectStep, Scenario, StoreMemberLostStep
+from shoal.scenario.model import ExpectStep, Scenario
 from shoal.scenario.project import Project
 from shoal.scenario.result import Result
 from shoal.scenario.runner import Emit, ScenarioRunner, ignore

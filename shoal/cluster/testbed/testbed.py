@@ -28,6 +28,7 @@ from shoal.judge.verdict import Verdict
 from shoal.node.model.output_events import Named
 from shoal.scenario import model
 from shoal.scenario.commands import COMMAND_S
+from shoal.scenario.fault_steps import StoreMemberLostStep
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.swarm_steps import RemoveNodeStep
 from shoal.scenario.testbed import NotHere, Outcome, RunObserver
@@ -263,7 +264,7 @@ def refusal(scenario: model.Scenario, cluster: str) -> str:
     """Return why this running cluster cannot play this scenario, or ""."""
     entries = existing(cluster).nodes
     for step in scenario.timeline:
-        if isinstance(step, model.StoreMemberLostStep) and existing(cluster).etcd_members < 2:
+        if isinstance(step, StoreMemberLostStep) and existing(cluster).etcd_members < 2:
             return (
                 "the store of this cluster has one member. Without --name, Shoal starts a cluster with three"
             )

@@ -66,7 +66,7 @@ def test_a_rewind_brings_back_files_faults_hosts_and_time(type_in: Type) -> None
     type_in("docker exec web touch /kept; shoal wait 2s; shoal save")
     look = "shoal status; shoal chaos list; docker inspect web; docker diff web; shoal logs"
     before = type_in(look)
-    assert all(word in before for word in ("paused", "dead", "loses 50%", "/kept"))
+    assert all(word in before for word in ("paused", "dead", "50% of packets are lost", "/kept"))
     type_in("docker rm -f web; shoal resume node-2; shoal restart node-3; shoal chaos heal; shoal save later")
     type_in("shoal rewind saved")
     assert type_in(look).splitlines() == [
