@@ -211,4 +211,4 @@ def measure() -> dict[str, Any]:
             "ok": lost == 0,
         },
     ]
-    return {"title": "Undisturbed containers on two hosts", "rows": rows}
+    return {"title": "Containers on two hosts, on the fast path", "rows": rows}
