@@ -81,18 +81,20 @@ class Invariant:
         """Return a finding about this rule. ``at`` is in seconds since the start."""
         return Finding("invariant", message, at, subject=self.name)
 
-    def lasting(self, at: float, problems: Mapping[str, str]) -> list[Finding]:
+    def lasting(
+        self, at: float, problems: Mapping[str, str], slow: Mapping[str, float] | None = None
+    ) -> list[Finding]:
         """Return the problems that have lasted for too long; each is reported once, until it disappears.
 
         ``problems`` are all problems of this moment: subject -> description. A problem lasts as long as every
-        snapshot has its subject.
+        snapshot has its subject. ``slow`` has the subjects with another bound than ``within_s``.
         """
         self._since = {subject: self._since.get(subject, at) for subject in problems}
         self._reported = {subject: None for subject in self._reported if subject in problems}
         new = [
             subject
             for subject, since in self._since.items()
-            if subject not in self._reported and at - since >= self.within_s
+            if subject not in self._reported and at - since >= (slow or {}).get(subject, self.within_s)
         ]
         self._reported.update(dict.fromkeys(new))
         return [self.violation(at, problems[subject]) for subject in new]

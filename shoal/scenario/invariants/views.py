@@ -14,6 +14,9 @@ from shoal.scenario.invariants.invariant import (
 )
 from shoal.scenario.invariants.snapshot import EndpointSnapshot, NodeSnapshot, SwarmSnapshot
 
+START_S = 30.0
+"""How long a real program may take to start or end. Its endpoints are in the store meanwhile."""
+
 
 class Members(ConvergenceInvariant):
     """The key of a member has a lease, and the node renews this lease as long as it lives."""
@@ -104,12 +107,14 @@ class Held(Invariant):
     name = "held"
     description = (
         "Every endpoint of a running container is in the store, and every endpoint of a living node in the "
-        f"store belongs to a running container or to the node itself, within {SETTLE_S:g} s."
+        f"store belongs to a running container or to the node itself, within {SETTLE_S:g} s. "
+        f"On a live cluster, a container has {START_S:g} s to start or end."
     )
     within_s = SETTLE_S
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """See Invariant."""
+        slow: dict[str, float] = {}
         recorded: dict[str, dict[str, EndpointSnapshot]] = {}
         for endpoint in snapshot.endpoints:
             recorded.setdefault(endpoint.node, {})[endpoint.id] = endpoint
@@ -131,4 +136,6 @@ class Held(Invariant):
                         f"the store has an endpoint of {endpoint.name} on {node.name} "
                         f"({endpoint.address or 'no address'}), but no running container uses it"
                     )
-        return self.lasting(snapshot.at, problems)
+                    if node.keys is None:  # live
+                        slow[f"recorded {endpoint.id}"] = START_S
+        return self.lasting(snapshot.at, problems, slow)

@@ -236,3 +236,13 @@ def test_nothing_is_asked_of_a_node_with_faults_until_they_are_over(case: str) -
         assert not list(invariant.check(replace(make(at), faults=faults)))
     assert not list(invariant.check(make(LONG_S + 1)))
     assert [v for v in invariant.check(make(2 * LONG_S)) if sentence in v.sentence]
+
+
+def test_a_real_program_may_start_slowly_after_its_endpoint_is_recorded() -> None:
+    def starting(at: float) -> SwarmSnapshot:
+        return with_node(at, endpoints=(), keys=None)
+
+    assert not told("held", starting, (0.0, 6.0))
+    assert len(told("held", starting, (0.0, 6.0, 31.0))) == 1
+    assert told("held", lambda at: with_node(at, endpoints=(), keys={}), (0.0, 6.0)), "a simulation"
+    assert told("held", lambda at: replace(with_node(at, keys=None), endpoints=(SECOND,)), (0.0, 6.0))
