@@ -5,18 +5,20 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable, Collection, Coroutine, Hashable, Mapping
+from collections.abc import Callable, Collection, Coroutine, Hashable, Mapping, Sequence
 from functools import partial
 
 from shoal.cluster import remote
 from shoal.cluster.connections import connect_node
 from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, existing
+from shoal.node.chaos.table import ActiveFault
 from shoal.node.config import NodeConfig
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.capture import CaptureFilter
+from shoal.node.model.overview import Overview
 from shoal.web.journal import Journal
-from shoal.web.recorder import Recorder
+from shoal.web.recorder import Recorder, State
 from shoal.web.walks import Walks
 
 TICK_S = 0.1
@@ -25,6 +27,8 @@ ASK_S, ASK_MANY_S, MANY = 0.25, 0.7, 12
 ANSWER_S = 2.0
 MEMBERS_S = 3.0
 """A swarm on other machines is asked so often who belongs to it."""
+_Answer = State | tuple[Overview, Sequence[ActiveFault]]
+"""What a node has said, or why it has not."""
 
 
 class Gatherer:
@@ -40,6 +44,8 @@ class Gatherer:
         self._wall_s = time.time() - time.monotonic()
         self._virtual_times: dict[str, float] = {}
         self._record_version = (0, 0)
+        self._first_round: dict[str, _Answer] | None = None
+        """The answers that are held back until every node has given one."""
 
     @property
     def now(self) -> float:
@@ -48,9 +54,7 @@ class Gatherer:
 
     async def run(self) -> None:
         """Gather until cancelled. Raises ClusterError when the cluster has stopped."""
-        self._recorder = Recorder(self._journal)  # what was counted while nobody looked is no news
-        self._advance()
-        self._journal.set("unseen", "all", None)
+        self._restart()  # what was counted while nobody looked is not reported
         try:
             while True:
                 self._advance()
@@ -65,6 +69,9 @@ class Gatherer:
             if not self.cluster.is_simulated:
                 self._journal.set("unseen", "all", True)
             await asyncio.gather(*tasks, return_exceptions=True)
+
+    def _restart(self) -> None:
+        self._recorder, self._first_round = Recorder(self._journal), {}
 
     def _advance(self) -> None:
         if not self.cluster.is_simulated:
@@ -98,26 +105,36 @@ class Gatherer:
         node = entry.config.name
         async with connect_node(entry.config, ANSWER_S) as client:
             while True:
-                answer = None
-                if entry.is_alive and not entry.is_paused:
+                answer: _Answer = "dead" if not entry.is_alive else "frozen" if entry.is_paused else "silent"
+                if answer == "silent":
                     with contextlib.suppress(Unreachable, NodeError):
-                        answer = await client.overview()
-                if answer is None:
-                    self._recorder.absent(
-                        node, "dead" if not entry.is_alive else "frozen" if entry.is_paused else "silent"
-                    )
-                else:
-                    overview, faults, now = answer
-                    if self.cluster.is_simulated:
-                        self._follow_virtual_time(node, now)
-                    self._recorder.answered(node, overview, faults)
+                        overview, faults, now = await client.overview()
+                        answer = overview, faults
+                        if self.cluster.is_simulated:
+                            self._follow_virtual_time(node, now)
+                self._record(node, answer)
                 await asyncio.sleep(ASK_S if len(self.cluster.nodes) < MANY else ASK_MANY_S)
+
+    def _record(self, node: str, answer: _Answer) -> None:
+        """The first round is recorded at once. Else hosts appear one by one, and push each other aside."""
+        answers = {node: answer}
+        if self._first_round is not None:
+            answers = self._first_round = self._first_round | answers
+            if any(one.config.name not in answers for one in self.cluster.nodes):
+                return
+            self._first_round = None
+            self._journal.set("unseen", "all", None)
+        for name, one in answers.items():
+            if isinstance(one, str):
+                self._recorder.absent(name, one)
+            else:
+                self._recorder.answered(name, *one)
 
     def _follow_virtual_time(self, node: str, now: float) -> None:
         if now < self._virtual_times.get(node, 0.0):  # `shoal rewind`
             self._virtual_times.clear()
             self._journal.clear()
-            self._recorder = Recorder(self._journal)
+            self._restart()
         self._virtual_times[node] = now
         self._recorder.advance(now)
 

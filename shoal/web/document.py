@@ -20,6 +20,9 @@ from shoal.web.walks import pcapng_head
 FOLDER = Path(__file__).with_name("page")
 MODULES = (
     "vendor/lit-html",
+    "vendor/directive",
+    "vendor/directive-helpers",
+    "vendor/repeat",
     "journal",
     "swarm",
     "parts",
@@ -43,10 +46,16 @@ def _script() -> str:
         exported = {one: one for one in re.findall(r"^export (?:async )?\w+ (\w+)", text, re.MULTILINE)}
         if listed := re.search(r"export\{(.*?)\};", text):  # a library has one list, at its end
             text, exported = text[: listed.start()], dict(one.split(" as ") for one in listed[1].split(","))
+        text = re.sub(r'import\{(.*?)\}from".*?";', _constants, text)
         text = re.sub(r"^import .*\n|^export ", "", text, flags=re.MULTILINE)
         outside, inside = ", ".join(exported.values()), ", ".join(exported)
         parts.append(f"const [{outside}] = (() => {{\n{text}\nreturn [{inside}];\n}})();")
     return "\n".join(parts)
+
+
+def _constants(imported: re.Match[str]) -> str:
+    """Turn a minified ``import{a as b}`` into ``const b=a``."""
+    return "const " + re.sub(r"([\w$]+) as ([\w$]+)", r"\2=\1", imported[1]) + ";"
 
 
 def policy(*, is_served: bool) -> str:

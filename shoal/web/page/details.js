@@ -1,7 +1,7 @@
 // Shows what the user has selected, with all that can be done to it; and the lists of faults, drops and events.
 import { html, nothing } from "./vendor/lit-html.js";
 import { containerRow, kindOf, stateOf, troubleOf } from "./drawing.js";
-import { action, choice, command } from "./parts.js";
+import { action, byName, choice, command } from "./parts.js";
 import { LOST_S, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
 
 const LINES = 5;
@@ -35,7 +35,7 @@ function chaos(page, { name, state }, hosts) {
 function ofHost(page, host, hosts) {
   return [`Host ${host.name}`, html`<p>${[stateOf(host), host.role, host.address, troubleOf(host)].filter(Boolean).join(", ")}</p>
     ${page.canAct ? chaos(page, host, hosts) : page.about.can_act && !page.about.run ? html`<p class="soft">This is the past. Press Live to break something.</p>` : nothing}
-    ${page.selection.peer ? nothing : html`<ul>${host.containers.map((one) => containerRow(page, host, one))}</ul>`}`];
+    ${page.selection.peer ? nothing : html`<ul>${byName(host.containers, (one) => containerRow(page, host, one))}</ul>`}`];
 }
 
 function ofContainer(page, host, container) {
@@ -99,14 +99,16 @@ export function details(page, { hosts, networks }) {
 }
 
 export function lists(page, { hosts, faults, drops, change }) {
-  const list = (title, items, none) => html`<h2>${title}</h2>${items.length ? html`<ul aria-label=${title}>${items.map((one) => html`<li>${one}</li>`)}</ul>` : html`<p class="soft">${none}</p>`}`;
-  const fault = ([id, parts]) => html`${faultText(parts)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}`;
+  const list = (title, items, none) => html`<h2>${title}</h2>${items.length ? html`<ul aria-label=${title}>${byName(items, (one) => html`<li>${one.content}</li>`)}</ul>` : html`<p class="soft">${none}</p>`}`;
+  const numbered = (contents) => contents.map((content, name) => ({ name, content }));
+  const fault = ([id, parts]) =>
+    ({ name: id, content: html`${faultText(parts)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}` });
   const away = hosts.filter((one) => ["dead", "frozen"].includes(one.state)).map((one) => `${one.name} is ${one.state}.`);
   const drop = (one) => html`${counted(one.count, "packet")} on ${one.node}: <b>${one.reason}</b>, ${page.about.meanings[one.reason]}`;
   const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(value)}`;
   return html`<section class="box" aria-label="Faults, drops and events">
-    ${list("Faults", [...away, ...[...groupedBy(faults, (one) => one.id)].map(fault)], change ?? "No host lists a fault.")}
-    ${list(`Lost in the last ${LOST_S} s`, drops.slice(0, LINES).map(drop), "No host has dropped a packet.")}
-    ${list("Events", page.journal.between("event", -Infinity, page.moment).slice(-LINES).reverse().map(event), "None yet.")}
+    ${list("Faults", [...numbered(away), ...[...groupedBy(faults, (one) => one.id)].map(fault)], change ?? "No host lists a fault.")}
+    ${list(`Lost in the last ${LOST_S} s`, numbered(drops.slice(0, LINES).map(drop)), "No host has dropped a packet.")}
+    ${list("Events", numbered(page.journal.between("event", -Infinity, page.moment).slice(-LINES).reverse().map(event)), "None yet.")}
   </section>`;
 }

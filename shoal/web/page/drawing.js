@@ -1,6 +1,6 @@
 // Draws the swarm: a column for each host, and below them a lane for each network. And the same as a table.
 import { html, nothing } from "./vendor/lit-html.js";
-import { table } from "./parts.js";
+import { byName, table } from "./parts.js";
 import { counted, figure, groupedBy, listed, withoutIds } from "./swarm.js";
 
 const CARDS_MAX = 8; // more hosts are narrow strips, which only count their containers
@@ -47,7 +47,7 @@ function card(page, host, isSmall) {
     ${isSmall
       ? html`<p role="img" aria-label=${counted(host.containers.length, "container")}>${[...groupedBy(host.containers, shapeOf)].map(([shape, all]) => shape + all.length).join(" ")}</p>`
       : html`<p class="soft">${host.role} <span class="address">${host.address}</span></p>
-          <ul>${host.containers.map((one) => containerRow(page, host, one))}</ul>
+          <ul>${byName(host.containers, (one) => containerRow(page, host, one))}</ul>
           <p class="trouble" title=${troubleOf(host)}>${trouble}</p>`}
   </div>`;
 }
@@ -80,8 +80,8 @@ export function drawing(page, { hosts, networks, services }) {
   const isSmall = hosts.length > CARDS_MAX;
   return html`<section class="drawing" aria-label="The swarm">
     <div class="scrolls"><div class="board ${isSmall ? "small" : ""} ${page.about.is_lab ? "lab" : ""}" style="--hosts: ${hosts.length}">
-      <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ simulated\n✕ does not run\n▪ packet"}</p>${hosts.map((host) => card(page, host, isSmall))}</div>
-      ${page.lanes.flatMap((name) => networks.filter((one) => one.name === name)).map((network) => lane(page, network, hosts, isSmall))}
+      <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ simulated\n✕ does not run\n▪ packet"}</p>${byName(hosts, (host) => card(page, host, isSmall))}</div>
+      ${byName(page.lanes.flatMap((name) => networks.filter((one) => one.name === name)), (network) => lane(page, network, hosts, isSmall))}
       <canvas aria-hidden="true"></canvas>
     </div></div>
     ${services.length ? html`<p>Services: ${services.map((one) => html`<span class="chip">◆ ${one.name} ${one.running}${one.wanted === null ? "" : ` of ${one.wanted}`}${one.cutOff ? `, ✂ ${one.cutOff} cut off` : ""}</span> `)}</p>` : nothing}

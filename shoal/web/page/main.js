@@ -48,11 +48,7 @@ class Page {
   // -- the journal
 
   take(message) {
-    if ("said" in message) {
-      clearTimeout(this.forgetting);
-      this.forgetting = setTimeout(() => this.change({ said: "" }), ANSWER_MS);
-      return this.change({ said: message.said });
-    }
+    if ("said" in message) return this.notify(message.said);
     const isFirst = !this.about;
     if (message.about) Object.assign(this, { about: message.about, journal: new Journal() });
     this.journal.take(message);
@@ -63,7 +59,9 @@ class Page {
       Object.assign(this, { mode: "paused", report: report(this), moment: isFirst ? origin + (failures[0]?.at ?? FIRST_S) : this.moment });
     }
     this.isStale = true;
-    if (isFirst) this.change({});
+    if (!isFirst) return;
+    this.change({});
+    listen(this);
   }
 
   connect() {
@@ -79,7 +77,15 @@ class Page {
   tell(command = "") {
     if (this.socket?.readyState !== WebSocket.OPEN) return;
     this.socket.send(JSON.stringify({ is_visible: !document.hidden, watched: this.watched, command }));
-    if (command) this.change({ said: "One moment ..." });
+    if (!command) return;
+    clearTimeout(this.forgetting);
+    this.change({ said: "One moment ..." });
+  }
+
+  notify(text) {
+    clearTimeout(this.forgetting);
+    if (text) this.forgetting = setTimeout(() => this.notify(""), ANSWER_MS);
+    Object.assign(this, { said: text, isStale: true });
   }
 
   // -- what the user does
@@ -147,7 +153,8 @@ class Page {
       Object.assign(this, { moment: this.moment + passed * this.speed, isStale: true });
       if (this.moment >= journal.now && (this.about.run || this.speed >= 1)) this.mode = this.about.run ? "paused" : "live";
     }
-    if (this.isStale && performance.now() - this.renderedAt > RENDER_MS) this.change({});
+    // A pressed button keeps its place and its meaning until it is released.
+    if (this.isStale && performance.now() - this.renderedAt > RENDER_MS && !document.querySelector("button:active")) this.change({});
     // Live, the sparks have a clock of their own, because the journal's goes in steps.
     const smooth = this.sparksAt + passed, late = journal.now - LATE_S, isVirtual = this.about.origin !== null;
     this.sparksAt = this.mode !== "live" ? this.moment : Math.abs(smooth - late) < 0.3 || (isVirtual && journal.now === this.seenNow) ? smooth : late;
@@ -209,7 +216,7 @@ function listen(page) {
     from = page.canAct && !packet && hostAt(event);
     if (packet) page.showPacket(packet, page.sparksAt);
     else if (lane && lane.dataset.network !== page.watched) page.watch(lane.dataset.network);
-    if (page.said) page.change({ said: "" });
+    if (page.said) page.notify("");
   };
   onpointermove = (event) => (page.sparks.drag = from ? { host: from, ...pointOf(event) } : null);
   onpointerup = onpointercancel = (event) => {
@@ -237,7 +244,6 @@ let before = null;
 requestAnimationFrame(function frame(now) {
   requestAnimationFrame(frame);
   if (!page.about) return;
-  if (before === null) listen(page);
   page.animate(Math.min(0.25, (now - (before ?? now)) / 1000));
   before = now;
 });

@@ -1,9 +1,15 @@
 // Small parts that several views use. `page` is the Page of main.js. lit-html shows every value as text.
 import { html, nothing } from "./vendor/lit-html.js";
+import { repeat } from "./vendor/repeat.js";
+
+/** Renders a keyed list: an element, and so the focus, stays with its name when others come and go. */
+export function byName(items, view) {
+  return repeat(items, (one) => one.name, view);
+}
 
 /** Shows a command that can be copied. */
 export function command(page, text) {
-  const copy = () => navigator.clipboard.writeText(text).then(() => "Copied.", () => "The browser does not permit to copy.").then((said) => page.change({ said }));
+  const copy = () => navigator.clipboard.writeText(text).then(() => "Copied.", () => "The browser does not permit to copy.").then((text) => page.notify(text));
   return html`<span class="command"><code>${text}</code> <button class="quiet" aria-label="Copy ${text}" @click=${copy}>Copy</button></span>`;
 }
 

@@ -1,5 +1,6 @@
 // Shows what only a run has: its verdict, its failures with what led there, its steps, and its forks.
 import { html, nothing } from "./vendor/lit-html.js";
+import { repeat } from "./vendor/repeat.js";
 import { command, table } from "./parts.js";
 
 const STORY_BEFORE = 15, FORKS_SHOWN = 4;
@@ -32,6 +33,6 @@ export function forks(page) {
   const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${() => page.tell(`${step}@${at}`)}>From here, without: ${what}</button>` : `From here, without: ${what}`}
     ${command(page, `${run.again} --without ${step}@${at} --report fork.html`)}</li>`;
   return html`<section class="box forks" aria-label="Fork"><h2>Fork</h2>
-    ${open.length ? html`<ul>${open.map(fork)}</ul>` : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}
+    ${open.length ? html`<ul>${repeat(open, (one) => one.step, fork)}</ul>` : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}
     ${page.about.is_fork && canAct ? html`<button @click=${() => page.tell("original")}>Back to the original run</button>` : nothing}</section>`;
 }

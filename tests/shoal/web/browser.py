@@ -72,6 +72,27 @@ def button(page: Page, name: str) -> Locator:
     return page.get_by_role("button", name=name, exact=True)
 
 
+def answer(page: Page) -> Locator:
+    return page.get_by_role("status", name="Answer")
+
+
+def run(page: Page, name: str) -> None:
+    """Press a button, and wait for its command. The drawing can show a fault before all nodes have it."""
+    button(page, name).click()
+    expect(answer(page)).not_to_have_text("One moment ...")
+
+
+def cut_and_heal(text: str) -> None:
+    """Cut node-3 off and heal it, on the page whose address is in the text."""
+    with opened(address_in(text)) as page:
+        host(page, "node-3").get_by_role("button").first.click()
+        page.get_by_label("Duration").select_option("300 s")
+        run(page, "Cut")
+        expect(headline(page)).to_contain_text("node-3 is cut off")
+        run(page, "Heal")
+        expect(host(page, "node-3")).to_contain_text("alive")
+
+
 def tab_to(target: Locator, key: str = "Enter") -> None:
     """Press Tab until it has the focus, and then a key."""
     for _ in range(TABS_MAX):

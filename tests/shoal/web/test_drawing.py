@@ -9,7 +9,10 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
+from shoal.node.chaos.faults import Fault, Scope
+from shoal.node.chaos.kinds import Loss
+from shoal.node.chaos.table import ActiveFault
+from shoal.node.model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
 from shoal.scenario.load import parse
 from shoal.scenario.result import Result
 from shoal.web import document
@@ -134,6 +137,54 @@ def test_fifty_hosts_are_seen_at_once(tmp_path: Path) -> None:
         host(page, "node-37").get_by_role("button", name="dead").click()
         expect(details(page).get_by_role("img", name="real container")).to_have_count(20)
         assert_accessible(page)
+
+
+@pytest.fixture
+def changing(tmp_path: Path) -> Iterator[Page]:
+    """After 1 s, a host and a container appear before the others, and the first network and fault end."""
+    recorder = Recorder((recording := Recording()).journal)
+    for at, hosts, containers, networks in (
+        (0.0, ["node-2", "node-3"], ["b", "c"], ["old", "app"]),
+        (1.0, ["node-1", "node-2", "node-3"], ["a", "b", "c"], ["app"]),
+    ):
+        recorder.advance(at)
+        for name in hosts:
+            overview = HostOverview(
+                containers=tuple(
+                    ContainerOverview(name=one, image="nginx", status="running", is_simulated=False)
+                    for one in containers
+                ),
+                networks={one: NetworkOverview(driver="overlay") for one in networks},
+            )
+            faults = [ActiveFault(Fault(one, Loss(0.1), Scope(), 0.0, 9.0), 9.0, 0) for one in networks]
+            recorder.answered(name, Overview(host=overview), faults)
+    with opened(report(tmp_path, recording, Result(title="Changing", world="live", seed=0))) as page:
+        yield page
+
+
+def test_the_focus_stays_with_its_name_when_others_come_and_go(changing: Page) -> None:
+    host(changing, "node-2").get_by_role("button").first.click()
+    changing.evaluate("Object.defineProperty(shoal, 'canAct', {value: true}); shoal.about.command = '{}'")
+    for focused in (
+        host(changing, "node-2").get_by_role("button").first,
+        host(changing, "node-2").get_by_role("button", name="container b"),
+        details(changing).get_by_role("button", name="container b"),
+        changing.get_by_role("button", name=re.compile("^app ")),
+        changing.get_by_role("listitem").filter(has_text="heal app").get_by_role("button").first,
+    ):
+        go_to(changing, 0)
+        focused.focus()
+        go_to(changing, 1)
+        assert focused.evaluate("one => one === document.activeElement"), focused
+
+
+def test_nothing_moves_while_a_button_is_pressed(changing: Page) -> None:
+    host(changing, "node-2").get_by_role("button").first.hover()
+    changing.mouse.down()
+    changing.evaluate("Object.assign(shoal, {moment: 1, isStale: true, renderedAt: -Infinity}).animate(0)")
+    changing.mouse.up()
+    assert details(changing).get_by_role("heading").inner_text() == "Host node-2"
+    expect(host(changing, "node-1")).to_be_visible()
 
 
 def test_the_replay_of_a_lab_shows_all_nodes_and_their_messages(sh: Terminal) -> None:

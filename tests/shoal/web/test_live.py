@@ -13,12 +13,14 @@ from playwright.sync_api import Page, expect
 from tests.node.images.terminal import Terminal
 from tests.shoal.web.browser import (
     EVIL,
+    answer,
     assert_accessible,
     button,
     details,
     headline,
     host,
     opened,
+    run,
     served,
     tab_to,
 )
@@ -26,22 +28,31 @@ from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.exhaustive]
 
+IS_DRAWN = "text => document.querySelector('[data-host=node-2]').textContent.includes(text)"
+ECHO_REQUEST = """() => shoal.sparksAt === shoal.moment
+  && shoal.sparks.drawn.find(({ packet: { value } }) => value.text.includes("echo request") && !value.lost)"""
+
 
 @pytest.fixture
 def page(address: str, sh: Terminal) -> Iterator[Page]:
     with opened(address, permissions=["clipboard-read", "clipboard-write"]) as page:
         expect(host(page, "node-3")).to_contain_text("probe")
+        expect(headline(page)).not_to_contain_text("Nothing was recorded")  # else it shows the last test
         yield page
     sh("shoal chaos heal")
 
 
+@pytest.mark.alone
 def test_a_container_appears_within_a_second_and_is_gone_in_the_past(page: Page, sh: Terminal) -> None:
     delays = []
     for number in range(3):
         sh(f"on node-2 run -d --name new-{number} alpine sleep 1000")
         begun = time.monotonic()
-        host(page, "node-2").get_by_role("button", name=f"real container new-{number} 172").wait_for()
+        page.wait_for_function(IS_DRAWN, arg=f"new-{number} 172")  # a locator polls in steps of up to 0.5 s
         delays.append(time.monotonic() - begun)
+        expect(
+            host(page, "node-2").get_by_role("button", name=f"real container new-{number} 172")
+        ).to_be_visible()
     assert sorted(delays)[1] < 1
     slider = page.get_by_label("Moment")
     slider.drag_to(slider, source_position={"x": 600, "y": 10}, target_position={"x": 20, "y": 10})
@@ -56,14 +67,16 @@ def test_a_cut_is_drawn_from_host_to_host(page: Page, sh: Terminal) -> None:
     host(page, "node-3").drag_to(host(page, "node-1"))
     command = "shoal chaos partition node-3 node-1 --for 20s"
     button(page, f"Copy {command}").click()
+    expect(answer(page)).to_have_text("Copied.")
     assert page.evaluate("navigator.clipboard.readText()") == command
-    button(page, "Cut").click()
+    page.get_by_label("Duration").select_option("300 s")
+    run(page, "Cut")
     expect(headline(page)).to_contain_text("Nothing gets from node-1 to node-3, or back")
     assert "no traffic" in sh("shoal chaos list")
     expect(page.get_by_role("list", name="Lost")).to_contain_text("underlay_fault, an injected fault")
     assert_accessible(page)
     for name, words in (("Delay", "200"), ("Lose", "30")):
-        button(page, name).click()
+        run(page, name)
         expect(page.get_by_role("list", name="Faults")).to_contain_text(re.compile(f"{words} ?(ms|%)"))
 
 
@@ -72,6 +85,7 @@ def test_the_keyboard_is_enough(page: Page, sh: Terminal) -> None:
     page.keyboard.press("Enter")
     tab_to(page.get_by_label("Duration"), "End")
     tab_to(button(page, "Cut"))
+    expect(answer(page)).not_to_have_text("One moment ...")
     expect(headline(page)).to_contain_text("node-3 is cut off from all other hosts")
     assert "no traffic" in sh("shoal chaos list")
     tab_to(page.get_by_text("The swarm as a table"))
@@ -81,9 +95,8 @@ def test_the_keyboard_is_enough(page: Page, sh: Terminal) -> None:
     expect(headline(page)).not_to_contain_text("cut off")
     tab_to(button(page, "Live"))
     tab_to(button(page, "Heal"))
-    expect(page.get_by_role("list", name="Events").get_by_role("listitem").first).to_contain_text(
-        "fault ends"
-    )
+    events = page.get_by_role("list", name="Events").get_by_role("listitem")
+    expect(events.filter(has_text="A fault").first).to_contain_text("fault ends")
     tab_to(page.get_by_role("button", name=re.compile("^app ")))
     tab_to(page.get_by_role("list", name="The last packets").get_by_role("button").first)
     expect(details(page)).to_contain_text("Inner headers")
@@ -105,7 +118,7 @@ def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Termina
     expect(page.get_by_role("region", name="Time")).not_to_contain_text("selected")
     details(page).get_by_role("button", name="echo request").first.click()
     button(page, "Back to app").click()
-    spark = page.evaluate("shoal.sparks.drawn.find(one => one.packet.value.text.includes('request'))")
+    spark = page.wait_for_function(ECHO_REQUEST).json_value()
     page.locator(".board").click(position={"x": spark["x"], "y": spark["y"]})
     for words in ("VXLAN VNI", "4789", "ICMP echo", "sent by", "delivered to"):
         expect(details(page)).to_contain_text(words)
@@ -114,7 +127,7 @@ def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Termina
 
 def test_terminals_lead_to_docker_and_into_a_container(page: Page, sh: Terminal) -> None:
     page.set_viewport_size({"width": 1280, "height": 720})
-    for opener, prompt, keys, answer in (
+    for opener, prompt, keys, output in (
         ("node-1", "node-1$", "id\ndocker ps --format {{.Image}}", "Only docker commands.*nginx"),
         ("db", "#", "echo $((6 * 7))x; sleep 777", "42x"),
     ):
@@ -122,13 +135,13 @@ def test_terminals_lead_to_docker_and_into_a_container(page: Page, sh: Terminal)
         button(page, "Terminal").click()
         expect(screen := page.locator(".xterm-rows")).to_contain_text(prompt)
         page.keyboard.type(f"{keys}\n")
-        expect(screen).to_contain_text(re.compile(answer))
+        expect(screen).to_contain_text(re.compile(output))
         for part in (headline(page), host(page, "node-3"), screen):
             expect(part).to_be_in_viewport(ratio=0.9)
     assert_accessible(page)
     page.keyboard.press("Shift+Tab")
     expect(button(page, "Close the terminal")).to_be_focused()
-    assert "sleep 777" in sh("docker top db")
+    wait_until(lambda: "sleep 777" in sh("docker top db"))
     page.keyboard.press("Enter")
     wait_until(lambda: not re.search(r"sleep 777| sh$", sh("docker top db"), re.MULTILINE))
 
@@ -168,7 +181,7 @@ def test_a_page_in_the_background_has_no_connection_to_a_node(page: Page, addres
     page.evaluate(hide, False)
     expect(host(page, "node-1")).to_contain_text("meanwhile")
     since = "shoal.journal.between('drops', shoal.journal.spans('unseen').at(-1).from, Infinity)"
-    assert "underlay_fault" not in str(page.evaluate(since)), "old drops are no news"
+    assert "underlay_fault" not in str(page.evaluate(since)), "old drops are not reported"
 
 
 def test_a_read_only_page_changes_nothing(address: str, sh: Terminal) -> None:
@@ -177,7 +190,7 @@ def test_a_read_only_page_changes_nothing(address: str, sh: Terminal) -> None:
         expect(details(page)).to_contain_text("Host node-2")
         expect(button(page, "Kill")).to_have_count(0)
         page.evaluate("shoal.tell('chaos partition node-2 --for 20s'); shoal.openTerminal('node-1', '')")
-        expect(page.get_by_role("status", name="Answer")).to_have_text("this page is read-only")
+        expect(answer(page)).to_have_text("this page is read-only")
         expect(page.locator(".xterm-rows")).to_contain_text("this page is read-only")
 
 
@@ -196,6 +209,6 @@ def test_a_fault_from_before_is_no_event_and_a_restart_ends_it(address: str, sh:
         expect(headline(page)).to_contain_text("Broken on purpose on node-2")
         expect(page.get_by_role("main")).not_to_contain_text("A fault begins")
         host(page, "node-2").get_by_role("button").first.click()
-        button(page, "Restart").click()
+        run(page, "Restart")
         expect(page.get_by_role("list", name="Events")).to_contain_text("A fault ends on node-2")
         expect(host(page, "node-2")).to_contain_text("alive")

@@ -51,10 +51,11 @@ def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> 
         details(page).get_by_role("button", name="✕").first.click()
         expect(details(page)).to_contain_text("dropped at")
         assert_accessible(page)
-        assert page.evaluate("shoal.sparks.drawn.length")
+        page.wait_for_function("() => shoal.sparks.drawn.length")
         page.emulate_media(reduced_motion="reduce")
         page.wait_for_function("() => !shoal.sparks.drawn.length")
-        page.get_by_label("Moment").fill("150")
+        lasted_s = page.evaluate("shoal.journal.now - shoal.begin")  # live, the load decides this
+        page.get_by_label("Moment").fill(str(round(1000 * 1.5 / lasted_s)))
         expect(headline(page)).to_contain_text("All is well")
         button(page, "Play").click()
         expect(host(page, "node-2")).to_contain_text("no way to node-1")

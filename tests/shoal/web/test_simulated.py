@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from tests.node.images.terminal import Terminal
-from tests.shoal.web.browser import button, headline, host, opened, served
+from tests.shoal.web.browser import headline, host, opened, run, served
 
 
 @pytest.mark.slow
@@ -21,7 +21,7 @@ def test_bars_are_as_long_as_their_faults(sh: Terminal) -> None:
                 ("Cut", "cut off", "shoal wait 120s", "fault"),
                 ("Freeze", "frozen", "", "absent"),
             ):
-                button(page, action).click()
+                run(page, action)
                 expect(headline(page)).to_contain_text(f"node-2 is {state}")
                 sh(then)
                 expect(host(page, "node-2")).to_contain_text("alive")
