@@ -5,31 +5,17 @@ from __future__ import annotations
 import statistics
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from importlib.resources import files
 from urllib.parse import quote
 
 from shoal.course.grade import Grade, Mark
-from shoal.report.markup import Content, Markup, tag
+from shoal.report.markup import Content, Markup, document, section, tag
 
 MISTAKES_MAX = 10
 COLORS = {"passed": "good-soft", "failed": "bad-soft", "not checked": "faint"}
 
 
-def page(title: str, *content: Content) -> str:
-    """Return a whole page."""
-    head = (
-        tag("meta", charset="utf-8"),
-        tag("meta", name="viewport", content="width=device-width, initial-scale=1"),
-        tag(
-            "meta",
-            http_equiv="Content-Security-Policy",
-            content="default-src 'none'; style-src 'unsafe-inline'",
-        ),
-        tag("title", title),
-        tag("style", Markup(files("shoal.report").joinpath("style.css").read_text())),
-    )
-    body = tag("body", tag("main", tag("h1", title), content))
-    return f"<!doctype html>\n{tag('html', tag('head', head), body, lang='en')}\n"
+def _page(title: str, *content: Content) -> str:
+    return document(title, tag("main", tag("h1", title), content))
 
 
 def student_page(grade: Grade) -> str:
@@ -51,7 +37,7 @@ def student_page(grade: Grade) -> str:
         for number, mark in enumerate(grade.marks, 1)
     ]
     about = tag("p", f"{grade.student}, seed {grade.seed}: {grade.verdict.word}", cls="about")
-    return page(
+    return _page(
         f"{grade.lab}: {grade.points} of {grade.points_max} points",
         about,
         _list("Notes", grade.notes),
@@ -67,7 +53,7 @@ def class_page(grades: Mapping[str, Grade], remarks: Sequence[str]) -> str:
         [tag("th", name) for name in ("student", "points", "verdict", *(mark.name for mark in first.marks))],
     )
     rows = [_row(f"{quote(folder)}/index.html", grade) for folder, grade in grades.items()]
-    return page(
+    return _page(
         first.lab,
         tag("p", summary(list(grades.values())), cls="about"),
         _list("The commonest mistakes", commonest_mistakes(list(grades.values()))),
@@ -113,4 +99,4 @@ def _color(mark: Mark) -> str:
 
 
 def _list(title: str, items: Sequence[str]) -> Markup | None:
-    return tag("section", tag("h2", title), tag("ul", [tag("li", item) for item in items])) if items else None
+    return section(title, tag("ul", [tag("li", item) for item in items])) if items else None

@@ -10,8 +10,10 @@ from html import escape
 from pathlib import Path
 from typing import TypeAlias
 
-VOID = frozenset({"meta", "br", "hr", "line", "rect", "circle", "path"})
+VOID = frozenset({"meta", "link", "br", "hr", "line", "rect", "circle", "path"})
 """Elements without an end tag; those of SVG close themselves."""
+STATIC = "default-src 'none'; style-src 'unsafe-inline'"
+"""The policy of a page that runs no script and loads nothing."""
 
 
 class Markup(str):
@@ -56,20 +58,17 @@ def _text(value: str | float) -> str:
     return f"{value:.2f}".rstrip("0").rstrip(".") if isinstance(value, float) else str(value)
 
 
-def document(title: str, content: Content) -> Markup:
-    """Make an HTML document with this content."""
-    return tag(
-        "html",
-        tag(
-            "head",
-            tag("meta", charset="utf-8"),
-            tag("meta", name="viewport", content="width=device-width, initial-scale=1"),
-            tag("title", title),
-            tag("style", Markup(Path(__file__).with_name("style.css").read_text())),
-        ),
-        tag("body", tag("main", content)),
-        lang="en",
+def document(title: str, *body: Content, head: Content = None, style: str = "", policy: str = STATIC) -> str:
+    """Make a whole HTML page. ``style`` replaces style.css; ``policy`` is a Content-Security-Policy."""
+    whole_head = (
+        tag("meta", charset="utf-8"),
+        tag("meta", http_equiv="Content-Security-Policy", content=policy) if policy else None,
+        tag("meta", name="viewport", content="width=device-width, initial-scale=1"),
+        head,
+        tag("title", title),
+        tag("style", Markup(style or Path(__file__).with_name("style.css").read_text())),
     )
+    return f"<!doctype html>\n{tag('html', tag('head', whole_head), tag('body', body), lang='en')}\n"
 
 
 def section(title: str, *content: Content) -> Markup:

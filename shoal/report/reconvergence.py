@@ -128,7 +128,7 @@ def page(scenario: Scenario, results: Sequence[Result], again: str) -> str:
         if one.measure == MEASURES[0][0]
     ]
     content = [head, section("Recovery times", table(HEADS, shown, (2, 3, 4, 5, 6))), pictures]
-    return "<!doctype html>\n" + document(f"{scenario.title}: reconvergence", content)
+    return document(f"{scenario.title}: reconvergence", tag("main", content))
 
 
 # -- the picture ----------------------------------------------------------------------------------

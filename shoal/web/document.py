@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from shoal.cluster.capture.packets import MEANINGS
-from shoal.report.markup import Markup, tag
+from shoal.report.markup import Markup, document, tag
 from shoal.web.journal import Journal
 from shoal.web.walks import pcapng_head
 
@@ -84,19 +84,10 @@ def whole(about: Mapping[str, Any], journal: Journal) -> bytes:
 def page(inside: bytes = b"") -> str:
     """Return the HTML. ``inside`` is what `whole` returns; without it, the page asks its server."""
     style = "".join((FOLDER / name).read_text("utf-8") for name in ("vendor/xterm.css", "page.css"))
-    head = [
-        tag("meta", charset="utf-8"),
-        tag("meta", http_equiv="Content-Security-Policy", content=policy(is_served=False))
-        if inside
-        else None,
-        tag("meta", name="viewport", content="width=device-width, initial-scale=1"),
-        Markup('<link rel="icon" href="data:,">'),
-        tag("title", "Shoal"),
-        tag("style", Markup(style)),
-    ]
     body = [
         tag("noscript", "This page needs JavaScript."),
         tag("script", Markup(inside.decode().replace("<", "\\u003c")), type="application/json", id="journal"),
         tag("script", Markup(_script()), type="module"),
     ]
-    return "<!doctype html>\n" + tag("html", tag("head", head), tag("body", body), lang="en")
+    icon = tag("link", rel="icon", href="data:,")
+    return document("Shoal", body, head=icon, style=style, policy=policy(is_served=False) if inside else "")
