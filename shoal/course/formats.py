@@ -5,17 +5,16 @@ from __future__ import annotations
 import csv
 import io
 import json
-import xml.etree.ElementTree as ElementTree
 from collections.abc import Mapping
 from typing import Any
 
 import msgspec
 
 from shoal.course.grade import Grade
-from shoal.report.junit import clean
+from shoal.report.junit import Case, Outcome, as_xml, suite
 from shoal.stored_formats import GRADE, MARK
 
-JUNIT_KINDS = {"passed": "", "failed": "failure", "not checked": "skipped"}
+OUTCOMES: dict[str, Outcome] = {"passed": "", "failed": "failure", "not checked": "skipped"}
 
 
 def plain(grade: Grade) -> dict[str, Any]:
@@ -53,21 +52,11 @@ def gradescope(grade: Grade) -> str:
 
 def junit(grade: Grade) -> str:
     """Return XML with a test case for each check."""
-    kinds = ["error" if mark.undecided else JUNIT_KINDS[mark.state] for mark in grade.marks]
-    counts = {
-        "tests": len(kinds),
-        "failures": kinds.count("failure"),
-        "errors": kinds.count("error"),
-        "skipped": kinds.count("skipped"),
-    }
-    suite = ElementTree.Element("testsuite", {key: str(count) for key, count in counts.items()})
-    suite.set("name", clean(f"{grade.lab}: {grade.student}"))
-    for mark, kind in zip(grade.marks, kinds, strict=True):
-        case = ElementTree.SubElement(suite, "testcase", classname=clean(grade.lab), name=clean(mark.name))
-        if kind:
-            ElementTree.SubElement(case, kind, message=clean(mark.why)).text = clean(mark.reason())
-    ElementTree.indent(suite)
-    return ElementTree.tostring(suite, encoding="unicode", xml_declaration=True) + "\n"
+    cases = [
+        Case(one.name, None, "error" if one.undecided else OUTCOMES[one.state], [one.reason()], one.why)
+        for one in grade.marks
+    ]
+    return as_xml(suite(f"{grade.lab}: {grade.student}", grade.lab, cases, None))
 
 
 def table(grades: Mapping[str, Grade]) -> str:

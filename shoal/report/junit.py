@@ -11,6 +11,7 @@ from typing import Literal
 
 from shoal.scenario.result import SET_UP, Result
 
+Outcome = Literal["", "failure", "error", "skipped"]
 _UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd]")
 """Characters that XML 1.0 does not allow, even escaped."""
 UNDECIDED = "the evidence is complete"
@@ -20,37 +21,41 @@ PARTS = {"invariant": "invariants", "recovery": "recovery", "crash": "nothing cr
 
 
 @dataclass(slots=True)
-class _Case:
+class Case:
+    """A test case. Without an ``element`` it has passed."""
+
     name: str
-    took_s: float = 0.0
-    element: Literal["", "failure", "error", "skipped"] = ""
-    sentences: list[str] = field(default_factory=list)
+    took_s: float | None = 0.0
+    element: Outcome = ""
+    lines: list[str] = field(default_factory=list)
+    message: str | None = None
+    """By default the first line."""
 
 
 def junit(results: Sequence[Result]) -> str:
     """Return XML with a suite for each run. Each finding is a failure, and what is undecided an error."""
     root = ElementTree.Element("testsuites")
     for result in results:
-        _suite(root, result)
-    ElementTree.indent(root)
-    return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
+        name = f"{result.title} ({result.world}, seed {result.seed})"
+        root.append(suite(name, result.title, _cases(result), result.lasted_s))
+    return as_xml(root)
 
 
-def _cases(result: Result) -> list[_Case]:
+def _cases(result: Result) -> list[Case]:
     """Return a case for each step and each of PARTS, and one for each finding that belongs to neither."""
     steps = [
-        (step, _Case(f"{step.number + 1}. {step.what}", step.ended - step.began)) for step in result.steps
+        (step, Case(f"{step.number + 1}. {step.what}", step.ended - step.began)) for step in result.steps
     ]
-    parts = {name: _Case(name) for name in PARTS.values()}
+    parts = {name: Case(name) for name in PARTS.values()}
     failing = [(step.what, case) for step, case in steps if step.problem]
     for finding in result.verdict.findings:
         own = (case for what, case in failing if what == finding.subject and not case.element)
         name = PARTS.get(finding.kind, f"{finding.kind}: {finding.subject}")
-        case = next(own, None) or parts.setdefault(name, _Case(name))
+        case = next(own, None) or parts.setdefault(name, Case(name))
         case.element = "failure"
-        case.sentences.append(finding.sentence)
+        case.lines.append(finding.sentence)
     if result.undecided:
-        parts[UNDECIDED] = _Case(UNDECIDED, 0.0, "error", [*result.undecided])
+        parts[UNDECIDED] = Case(UNDECIDED, 0.0, "error", [*result.undecided])
     ended_early = any(one.kind in ("invariant", "crash") or one.subject == SET_UP for one in result.failures)
     unchecked = [
         *((case, step.problem) for step, case in steps if step.problem),
@@ -59,32 +64,35 @@ def _cases(result: Result) -> list[_Case]:
     ]
     for case, reason in unchecked:
         if not case.element:
-            case.element, case.sentences = "skipped", [reason]
+            case.element, case.lines = "skipped", [reason]
     return [*(case for _, case in steps), *parts.values()]
 
 
-def _suite(root: ElementTree.Element, result: Result) -> None:
-    cases = _cases(result)
+def suite(name: str, classname: str, cases: Sequence[Case], took_s: float | None) -> ElementTree.Element:
+    """Return a test suite with its counts."""
     counts = Counter(case.element for case in cases)
-    suite = ElementTree.SubElement(
-        root,
-        "testsuite",
-        name=f"{clean(result.title)} ({result.world}, seed {result.seed})",
-        tests=str(len(cases)),
-        failures=str(counts["failure"]),
-        errors=str(counts["error"]),
-        skipped=str(counts["skipped"]),
-        time=f"{result.lasted_s:.3f}",
-    )
+    root = _element("testsuite", took_s, name=name, tests=str(len(cases)))
+    for attribute, element in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
+        root.set(attribute, str(counts[element]))
     for case in cases:
-        written = ElementTree.SubElement(
-            suite, "testcase", classname=clean(result.title), name=clean(case.name), time=f"{case.took_s:.3f}"
-        )
+        root.append(written := _element("testcase", case.took_s, classname=classname, name=case.name))
         if case.element:
-            text = clean("\n".join(case.sentences))
-            ElementTree.SubElement(written, case.element, message=text.partition("\n")[0]).text = text
+            text = _clean("\n".join(case.lines))
+            message = text.partition("\n")[0] if case.message is None else _clean(case.message)
+            ElementTree.SubElement(written, case.element, message=message).text = text
+    return root
 
 
-def clean(text: str) -> str:
-    """Replace the characters that XML does not allow."""
+def as_xml(root: ElementTree.Element) -> str:
+    """Return the text of a whole file."""
+    ElementTree.indent(root)
+    return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
+
+
+def _element(tag: str, took_s: float | None, **attributes: str) -> ElementTree.Element:
+    time = {} if took_s is None else {"time": f"{took_s:.3f}"}
+    return ElementTree.Element(tag, {key: _clean(value) for key, value in attributes.items()} | time)
+
+
+def _clean(text: str) -> str:
     return _UNPRINTABLE.sub("?", text)
