@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import json
-from collections import deque
 
 from shoal.judge.verdict import Verdict
 from shoal.maelstrom.messages import Message, is_client
 from shoal.maelstrom.result import Change, Result, text_of
 from shoal.node.model.overview import HostOverview, Overview
 from shoal.node.swarm.address_book import LAN
+from shoal.report import messages as report
 from shoal.report.messages import Row
 from shoal.scenario import result as scenario_result
 from shoal.web import document
@@ -24,12 +24,11 @@ ON_THE_WAY_S = 0.2
 """A message that was sent so shortly before the end may still arrive."""
 
 
-class MessageLog:
-    """``watch`` is for Watch.messages (shoal/maelstrom/play.py)."""
+class NodeMessages:
+    """Logs the messages of a Maelstrom run. ``watch`` is for Watch.messages (shoal/maelstrom/play.py)."""
 
     def __init__(self) -> None:
-        self._sent: deque[tuple[float, Message]] = deque(maxlen=MESSAGES_MAX)
-        self._arrived: set[int] = set()
+        self._log = report.MessageLog(MESSAGES_MAX)
         self._begun: float | None = None
 
     def watch(self, event: str, message: Message) -> None:
@@ -37,19 +36,18 @@ class MessageLog:
         now = asyncio.get_running_loop().time()
         self._begun = now if self._begun is None else self._begun
         if event == "send":
-            self._sent.append((now - self._begun, message))
+            source, target = ("clients" if is_client(name) else name for name in (message.src, message.dest))
+            self._log.send(message.id, now - self._begun, source, target, _text(message))
         else:
-            self._arrived.add(message.id)
+            self._log.arrive(message.id)
 
     def rows(self, result: Result, until_s: float, count: int) -> tuple[list[str], list[Row]]:
         """Return the lanes of a diagram, and its rows: the last messages up to a time, and all faults."""
-        end_s = self._sent[-1][0] if self._sent else 0.0
+        end_s = self._log.sent[-1].at if self._log.sent else 0.0
         rows = [Row(change.at_s, change.text) for change in result.faults if change.at_s <= until_s]
-        for at, message in [one for one in self._sent if one[0] <= until_s][-count:]:
-            source, target = ("clients" if is_client(name) else name for name in (message.src, message.dest))
-            arrived = message.id in self._arrived
-            fate = " (not there when the run ends)" if at > end_s - ON_THE_WAY_S else " (lost)"
-            rows.append(Row(at, _text(message) + ("" if arrived else fate), source, target, arrived))
+        for row in [one for one in self._log.sent if one.at <= until_s][-count:]:
+            fate = " (not there when the run ends)" if row.at > end_s - ON_THE_WAY_S else " (lost)"
+            rows.append(row if row.arrived else dataclasses.replace(row, text=row.text + fate))
         lanes = sorted({name for row in rows for name in (row.source, row.target) if name})
         return lanes, sorted(rows, key=lambda row: row.at)
 
@@ -64,7 +62,7 @@ def _text(message: Message) -> str:
     return text if len(text) <= TEXT_CHARACTERS else f"{text[:TEXT_CHARACTERS]}..."
 
 
-def replay_page(log: MessageLog, result: Result, until_s: float, diagram: list[str], again: str) -> str:
+def replay_page(log: NodeMessages, result: Result, until_s: float, diagram: list[str], again: str) -> str:
     """Return the page that plays a run up to a time: nodes stand for hosts, and messages for packets."""
     names, rows = log.rows(result, until_s, MESSAGES_MAX)
     changes = iter(result.faults)  # each row without a source is one of them, in the same order
@@ -116,3 +114,6 @@ def _record_fault(recorder: Recorder, change: Change) -> None:
                     recorder.answered(node, well, ())
         case "network":
             journal.set("change", "network", f"The last change of the network: {change.text}.")
+
+
+MessageLog = NodeMessages

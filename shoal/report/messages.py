@@ -8,7 +8,8 @@ seconds  n1          n2          n3
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import deque
+from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 
 from shoal.scenario.result import Message, Result
@@ -18,7 +19,7 @@ LANE_CHARACTERS = 12
 """The distance of two containers in a text."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Row:
     """One event: a message, a line that a container prints, or a fault."""
 
@@ -28,6 +29,25 @@ class Row:
     """The container that sends or prints; "" for a fault."""
     target: str = ""
     arrived: bool = True
+
+
+class MessageLog:
+    """Keeps the last messages of a run, and whether each has arrived. A key tells messages apart."""
+
+    def __init__(self, kept: int) -> None:
+        self.sent: deque[Row] = deque(maxlen=kept)
+        self.in_flight: dict[Hashable, Row] = {}
+
+    def send(self, key: Hashable, at: float, source: str, target: str, text: str) -> None:
+        """Add a message. It counts as lost until it arrives."""
+        self.in_flight[key] = Row(at, text, source, target, arrived=False)
+        self.sent.append(self.in_flight[key])
+
+    def arrive(self, key: Hashable) -> Row | None:
+        """Mark a message as arrived, and return it; None if it was not in flight."""
+        if row := self.in_flight.pop(key, None):
+            row.arrived = True
+        return row
 
 
 def rows(result: Result) -> tuple[list[str], list[Row]]:

@@ -6,9 +6,7 @@ A frame is the same at its sender and its receiver. So a message has arrived if 
 from __future__ import annotations
 
 import re
-from collections import deque
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from msgspec.structs import replace
 
@@ -20,6 +18,7 @@ from shoal.node.model.container import ContainerRecord
 from shoal.node.model.ids import short
 from shoal.node.wire import ethernet, ipv4, tcp, udp
 from shoal.node.wire.malformed import Malformed
+from shoal.report import messages as report
 from shoal.scenario.result import Message
 from shoal.simulator.world import World, WorldListener
 
@@ -34,27 +33,13 @@ NAME_SERVER_PORT = 53
 _UNREADABLE = re.compile(r"[^ -~]+")
 
 
-@dataclass(slots=True)
-class _Sent:
-    """One message on its way."""
-
-    at: float
-    source: str
-    to: str
-    """The address that it is sent to."""
-    text: str
-    target: str = ""
-    """The container that has received it."""
-
-
-class MessageLog(WorldListener):
-    """Keeps the last messages of a world."""
+class ContainerMessages(WorldListener):
+    """Reads the messages of a world from its frames."""
 
     def __init__(self, world: World) -> None:
         self._clock = world.clock
-        self._sent: deque[_Sent] = deque(maxlen=KEPT)
-        self._open: dict[bytes, _Sent] = {}
-        """By its frame, what has not arrived yet."""
+        self._log = report.MessageLog(KEPT)
+        """The key of a message is its frame. Until it arrives, its target is an address."""
         self._names: dict[str, str] = {}
         """Containers by the beginning of their id, which is also that of their ports."""
         self._homes: dict[str, str] = {}
@@ -75,31 +60,30 @@ class MessageLog(WorldListener):
         if name is None:
             return
         if point.stage == "deliver":
-            if (sent := self._open.pop(frame, None)) is not None:
-                sent.target = self._homes[sent.to] = name
+            if sent := self._log.arrive(frame):
+                self._homes[sent.target] = name
+                sent.target = name
             return
-        is_dropped = point.drop is not None and point.is_outgoing and frame not in self._open
-        is_sent = point.stage == "transmit" or is_dropped
-        if is_sent and (message := self._read(name, frame)) is not None:
-            self._sent.append(message)
-            self._open[frame] = message
+        is_dropped = point.drop is not None and point.is_outgoing and frame not in self._log.in_flight
+        if point.stage == "transmit" or is_dropped:
+            self._send(name, frame)
 
-    def _read(self, source: str, frame: bytes) -> _Sent | None:
-        """Return the message in a frame; None if it carries nothing for a program."""
+    def _send(self, source: str, frame: bytes) -> None:
+        """Log the message in a frame, if it carries something for a program."""
         try:
             if ethernet.ethertype(frame) != ethernet.TYPE_IPV4:
-                return None
+                return
             packet = ipv4.parse(ethernet.parse(frame).payload)
             if packet.protocol not in (ipv4.PROTOCOL_UDP, ipv4.PROTOCOL_TCP) or packet.is_fragment:
-                return None
+                return
             parse = udp.parse if packet.protocol == ipv4.PROTOCOL_UDP else tcp.parse
             inner = parse(packet.payload, packet.source, packet.destination)
         except Malformed:
-            return None
+            return
         self._homes[format_ipv4(packet.source)] = source
-        if not inner.payload or inner.destination_port == NAME_SERVER_PORT:
-            return None
-        return _Sent(self._clock.now(), source, format_ipv4(packet.destination), _text(inner.payload))
+        if inner.payload and inner.destination_port != NAME_SERVER_PORT:
+            target = format_ipv4(packet.destination)
+            self._log.send(frame, self._clock.now(), source, target, _text(inner.payload))
 
     def until(self, end: float, start: float) -> tuple[Message, ...]:
         """Return the last messages before a moment of the scenario, which began at ``start``."""
@@ -107,11 +91,11 @@ class MessageLog(WorldListener):
             Message(
                 at=round(sent.at - start, 6),
                 source=sent.source,
-                target=sent.target or self._homes.get(sent.to, sent.to),
+                target=sent.target if sent.arrived else self._homes.get(sent.target, sent.target),
                 what=sent.text,
-                arrived=bool(sent.target) or sent.at - start > end - FLIGHT_S,
+                arrived=sent.arrived or sent.at - start > end - FLIGHT_S,
             )
-            for sent in self._sent
+            for sent in self._log.sent
             if sent.at - start <= end
         )
         return tuple(_folded(found)[-SHOWN:])
@@ -138,3 +122,6 @@ def _folded(messages: Iterable[Message]) -> list[Message]:
             last[both] = len(found)
             found.append(message)
     return found
+
+
+MessageLog = ContainerMessages
