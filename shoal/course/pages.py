@@ -77,10 +77,10 @@ def commonest_mistakes(grades: Sequence[Grade]) -> list[str]:
     Each student reads other names in it, so the first student's sentence stands for all.
     """
     failed = [mark for grade in grades for mark in grade.marks if mark.state == "failed"]
-    sentences = {(mark.name, mark.condition or mark.why): mark.why for mark in reversed(failed)}
+    messages = {(mark.name, mark.condition or mark.why): mark.why for mark in reversed(failed)}
     counts = Counter((mark.name, mark.condition or mark.why) for mark in failed)
     return [
-        f'{count} of {len(grades)} in "{key[0]}": {sentences[key]}'
+        f'{count} of {len(grades)} in "{key[0]}": {messages[key]}'
         for key, count in counts.most_common(MISTAKES_MAX)
     ]
 

@@ -80,13 +80,13 @@ def traffic_text(samples: list[Sample]) -> str:
     good, longest = f"{sum(one.ok for one in samples)} of {len(samples)}", longest_silence(samples)
     failed = Counter(one.status for one in samples if not one.ok)
     if not any(failed):
-        text, lacking = f"{good} answered", "an answer"
+        text, missing = f"{good} answered", "an answer"
     else:
         counts = (
             f"{n} got HTTP {status}" if status else f"{n} got no answer" for status, n in failed.items()
         )
-        text, lacking = f"{good} succeeded, {', '.join(counts)}", "success"
-    return text + (f"; longest time without {lacking}: {longest:.1f} s" if longest else "")
+        text, missing = f"{good} succeeded, {', '.join(counts)}", "success"
+    return text + (f"; longest time without {missing}: {longest:.1f} s" if longest else "")
 
 
 def service_text(service: ServiceResult) -> str:
@@ -105,11 +105,11 @@ def service_text(service: ServiceResult) -> str:
 
 def _answers(result: Result) -> Iterator[str]:
     """Yield a line for each container with a watched command: its answers, and since when it gave each."""
-    told: dict[str, list[str]] = {}
+    by_subject: dict[str, list[str]] = {}
     for answer in result.answers:
         if answer.container:
-            told.setdefault(answer.subject, []).append(f"{answer.said} ({answer.at:.1f} s)")
-    for what, answers in sorted(told.items()):
+            by_subject.setdefault(answer.subject, []).append(f"{answer.said} ({answer.at:.1f} s)")
+    for what, answers in sorted(by_subject.items()):
         more = ["..."] if len(answers) > ANSWERS_SHOWN else []
         yield f"{what}: {' -> '.join([*answers[:ANSWERS_SHOWN], *more])}"
 

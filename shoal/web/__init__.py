@@ -1,6 +1,6 @@
 """The live page. It plays a journal, and live is the end of that journal.
 
-    a cluster      --gatherer.py--+                                  +--> server.py --WebSocket--> page/
+    a cluster      --collector.py-+                                  +--> server.py --WebSocket--> page/
     a simulation   --simulated.py-+--> recorder.py, walks.py --> journal.py
                                                                      +--> document.py: one file with page/
 

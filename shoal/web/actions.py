@@ -39,7 +39,7 @@ class Actions:
         self._running = [process for process in self._running if process.poll() is None]
         if len(self._running) >= RUNNING_MAX:
             raise ClusterError(f"{RUNNING_MAX} commands still run: wait for their end")
-        return await asyncio.to_thread(_said, self._start(command))
+        return await asyncio.to_thread(_output, self._start(command))
 
     def _start(self, command: str) -> subprocess.Popen[str]:
         process = subprocess.Popen(  # noqa: S603 - no shell, and the words are checked
@@ -55,7 +55,7 @@ class Actions:
         return process
 
 
-def _said(process: subprocess.Popen[str]) -> str:
+def _output(process: subprocess.Popen[str]) -> str:
     """Read up to the advice for the next step. `kill --for` and `pause --for` go on after it."""
     assert process.stdout is not None
     with process.stdout as output:

@@ -31,7 +31,7 @@ _Answer = State | tuple[Overview, Sequence[ActiveFault]]
 """What a node has said, or why it has not."""
 
 
-class Gatherer:
+class Collector:
     """Writes the journal of a cluster while `run` runs. At other times, it costs the nodes nothing."""
 
     def __init__(self, name: str, journal: Journal, watched: Callable[[], Collection[str]]) -> None:
@@ -53,7 +53,7 @@ class Gatherer:
         return self._wall_s + time.monotonic()
 
     async def run(self) -> None:
-        """Gather until cancelled. Raises ClusterError when the cluster has stopped."""
+        """Collect until cancelled. Raises ClusterError when the cluster has stopped."""
         self._restart()  # what was counted while nobody looked is not reported
         try:
             while True:

@@ -74,9 +74,9 @@ def whole(about: Mapping[str, Any], journal: Journal) -> bytes:
         **MEANINGS,
         "not_arrived": "it was not seen to arrive: its receiver may be away, or it is very late",
     }
-    told = {"origin": None, **about, "meanings": meanings, "pcapng": pcapng_head()}
+    complete = {"origin": None, **about, "meanings": meanings, "pcapng": pcapng_head()}
     return msgspec.json.encode(
-        {"about": told, "begin": journal.begin, "now": journal.now, "records": journal.records},
+        {"about": complete, "begin": journal.begin, "now": journal.now, "records": journal.records},
         enc_hook=float,
     )
 

@@ -3,12 +3,12 @@
 | kind      | key              | value                                                              |
 |-----------|------------------|--------------------------------------------------------------------|
 | host      | NODE             | `state` (alive, silent, frozen, dead), and HostOverview            |
-| absent    | NODE             | a sentence, while it is not alive                                  |
+| absent    | NODE             | a message,  while it is not alive                                  |
 | fault     | ID/NODE          | what it does, and to whom                                          |
-| change    | network          | a sentence, in a lab that knows its faults only as text            |
+| change    | network          | a message,  in a lab that knows its faults only as text            |
 | traffic   | NETWORK          | packets a second                                                   |
 | unseen    | all              | true while no page is looked at, so that nothing is recorded       |
-| event     |                  | a sentence                                                         |
+| event     |                  | a message                                                          |
 | drops     |                  | node, network, reason, count                                       |
 | packet    |                  | its headers, its walk, and its bytes as a block of pcapng          |
 | left_out  |                  | how many watched packets are not in the journal                    |
@@ -89,7 +89,7 @@ class Journal:
         return {key: value for (its, key), value in self._latest.items() if its == kind}
 
     def set(self, kind: str, key: str, value: Any) -> None:
-        """Record what holds from now on, if that is news."""
+        """Record what holds from now on, if that is a change."""
         if value == self.get(kind, key):
             return
         self._latest[kind, key] = value

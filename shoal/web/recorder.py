@@ -20,7 +20,12 @@ RATE_S = 2.0
 """Packets are counted for so long. Nodes read the kernel's counters only now and then."""
 BEHIND_S = 1.0
 """Each node is behind for a moment after each change. That is not shown."""
-_NEWS = {"alive": "answers again", "silent": "does not answer", "frozen": "is frozen", "dead": "is dead"}
+_STATE_TEXTS = {
+    "alive": "answers again",
+    "silent": "does not answer",
+    "frozen": "is frozen",
+    "dead": "is dead",
+}
 _STATUSES = {"running": "runs", "exited": "has ended"}
 
 
@@ -84,12 +89,12 @@ class Recorder:
         before = self.journal.get("host", node)
         self.journal.set("host", node, host)
         self.journal.set(
-            "absent", node, None if host["state"] == "alive" else f"{node} {_NEWS[host['state']]}"
+            "absent", node, None if host["state"] == "alive" else f"{node} {_STATE_TEXTS[host['state']]}"
         )
         if before is None or before == host:
             return
         if before["state"] != host["state"]:
-            self.journal.add("event", f"{node} {_NEWS[host['state']]}")
+            self.journal.add("event", f"{node} {_STATE_TEXTS[host['state']]}")
         if before["has_store"] != host["has_store"]:
             self.journal.add(
                 "event", f"{node} {'reaches the store again' if host['has_store'] else 'has lost the store'}"
@@ -107,8 +112,8 @@ class Recorder:
             if fault["node"] == node and (key in known) != (key in faults):
                 self.journal.set("fault", key, faults.get(key))
                 is_old = key in faults and node not in self._last  # nobody knows when it has begun
-                is_told = any(one["id"] == fault["id"] and one["node"] != node for one in known.values())
-                if not is_old and not is_told:
+                is_logged = any(one["id"] == fault["id"] and one["node"] != node for one in known.values())
+                if not is_old and not is_logged:
                     self.journal.add(
                         "event", f"A fault {'begins' if key in faults else 'ends'} on {node}: {fault['text']}"
                     )

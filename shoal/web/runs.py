@@ -58,20 +58,20 @@ def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]
     tick_s = max(TICK_S, (lasts_s + scenario.recovery) * scenario.nodes / ANSWERS_MAX)
 
     async def watch(world: World, testbed: Testbed) -> None:
-        onlooker = _Onlooker(world, recording.journal)
+        observer = _WorldObserver(world, recording.journal)
         try:
             while True:
-                onlooker.look()
+                observer.look()
                 await world.clock.sleep(tick_s)
         finally:
-            onlooker.look(is_last=True)
+            observer.look(is_last=True)
             recording.origin = world.clock.now() - testbed.now()
 
     return recording, play_watched(scenario, seed, watch)
 
 
-class _Onlooker:
-    """Reads the agents of a simulated world as the gatherer asks live ones."""
+class _WorldObserver:
+    """Reads the agents of a simulated world as the collector asks live ones."""
 
     def __init__(self, world: World, journal: Journal) -> None:
         self._world, self._journal, self._recorder = world, journal, Recorder(journal)
@@ -107,21 +107,21 @@ async def recorded_live(
     recording: Recording, scenario: Scenario, name: str, testbed: Testbed
 ) -> AsyncIterator[None]:
     """Record a live cluster during the context. Packets are left alone where their speed is measured."""
-    from shoal.web.collector import Gatherer  # gRPC is slow to import
+    from shoal.web.collector import Collector  # gRPC is slow to import
 
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
-    gatherer = Gatherer(name, recording.journal, lambda: () if measures else _networks(recording.journal))
-    gathering = asyncio.create_task(gatherer.run())
+    gatherer = Collector(name, recording.journal, lambda: () if measures else _networks(recording.journal))
+    collecting = asyncio.create_task(gatherer.run())
     try:
         yield
     finally:
         recording.origin = gatherer.now - testbed.now()
-        gathering.cancel()
-        await asyncio.wait([gathering])
+        collecting.cancel()
+        await asyncio.wait([collecting])
         recording.journal.set("unseen", "all", None)
         recording.journal.advance(gatherer.now)
-    if not gathering.cancelled():
-        gathering.result()
+    if not collecting.cancelled():
+        collecting.result()
 
 
 def about_run(recording: Recording, scenario: Scenario, result: Result, again: str) -> dict[str, Any]:
@@ -151,19 +151,19 @@ def about_run(recording: Recording, scenario: Scenario, result: Result, again: s
 def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool, str]]]:
     """For each request, watch or service, each new answer: its time, whether it is good, and its text."""
     names = [f"{one.kind} {one.source} → {one.to}" for one in scenario.traffic]
-    told = [
+    changes = [
         (one.at, names[one.traffic], one.ok, "answered" if one.ok else one.said) for one in result.samples
     ]
-    told += [(one.at, one.subject, one.ok, one.said) for one in result.answers]
+    changes += [(one.at, one.subject, one.ok, one.said) for one in result.answers]
     for service in result.services:
         name = f"{service.name} on {service.node}"
-        told.append((0.0, name, True, "runs"))
+        changes.append((0.0, name, True, "runs"))
         for outage in service.outages:
-            told += [(at, name, False, state) for at, state in ((outage.began, outage.why), *outage.later)]
+            changes += [(at, name, False, state) for at, state in ((outage.began, outage.why), *outage.later)]
             if outage.ended is not None:
-                told.append((outage.ended, name, True, "runs"))
+                changes.append((outage.ended, name, True, "runs"))
     lanes: dict[str, list[tuple[float, bool, str]]] = {}
-    for at, name, ok, said in sorted(told, key=lambda one: one[0]):
+    for at, name, ok, said in sorted(changes, key=lambda one: one[0]):
         lane = lanes.setdefault(name, [])
         if not lane or lane[-1][1:] != (ok, said):
             lane.append((at, ok, said))

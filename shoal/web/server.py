@@ -38,8 +38,8 @@ HEARTBEAT_S = 30.0
 READ_ONLY = "this page is read-only"
 
 
-class Wish(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a page says."""
+class PageRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What a page sends to the server."""
 
     is_visible: bool = False
     watched: Annotated[str, msgspec.Meta(max_length=256)] = ""
@@ -49,13 +49,13 @@ class Wish(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 @dataclass(eq=False, slots=True)
 class _Page:
     socket: web.WebSocketResponse
-    wish: Wish = field(default_factory=Wish)
+    request: PageRequest = field(default_factory=PageRequest)
     waiting: list[Record] | None = None
     """None: it needs the whole journal."""
 
 
 class Server:
-    """See the module."""
+    """Serves the page, its journal and its terminals, over HTTP and WebSockets."""
 
     def __init__(self, source: Source, token: str, *, is_read_only: bool) -> None:
         self._source, self._token, self._is_read_only = source, token, is_read_only
@@ -63,7 +63,7 @@ class Server:
         self._pages: list[_Page] = []
         self._sockets = 0
         self._changed = asyncio.Event()
-        source.journal.listeners.append(self._hear)
+        source.journal.listeners.append(self._on_record)
 
     async def serve(self, listening: socket.socket) -> None:
         """Serve until cancelled. Nodes are asked only while a page is visible. Raises ClusterError."""
@@ -76,12 +76,12 @@ class Server:
         try:
             while following is None or not following.done():
                 self._changed.clear()
-                wishes = [page.wish for page in self._pages if page.wish.is_visible]
-                self._source.watched = {one.watched for one in wishes if one.watched}
-                if wishes and following is None:
+                visible = [page.request for page in self._pages if page.request.is_visible]
+                self._source.watched = {one.watched for one in visible if one.watched}
+                if visible and following is None:
                     following = asyncio.create_task(self._source.follow())
                     following.add_done_callback(lambda _: self._changed.set())
-                elif following is not None and not wishes:
+                elif following is not None and not visible:
                     following.cancel()
                     await asyncio.wait([following])
                     following = None
@@ -161,11 +161,11 @@ class Server:
         try:
             async for message in page.socket:
                 if message.type is WSMsgType.TEXT:
-                    page.wish = msgspec.json.decode(message.data, type=Wish)
+                    page.request = msgspec.json.decode(message.data, type=PageRequest)
                     self._changed.set()
-                    if page.wish.command:
+                    if page.request.command:
                         await page.socket.send_bytes(
-                            msgspec.json.encode({"said": await self._do(page.wish.command)})
+                            msgspec.json.encode({"reply": await self._do(page.request.command)})
                         )
         finally:
             sending.cancel()
@@ -178,7 +178,7 @@ class Server:
         except (ClusterError, NodeError) as error:
             return str(error)
 
-    def _hear(self, record: Record | None) -> None:
+    def _on_record(self, record: Record | None) -> None:
         for page in self._pages:
             if record is None or page.waiting is None or len(page.waiting) >= WAITING_MAX:
                 page.waiting = None
@@ -186,12 +186,12 @@ class Server:
                 page.waiting.append(record)
 
     async def _send(self, page: _Page) -> None:
-        told_until = None
+        sent_until = None
         with contextlib.suppress(ConnectionError):
             while True:
                 journal = self._source.journal
-                if page.wish.is_visible and (page.waiting != [] or journal.now != told_until):
-                    records, page.waiting, told_until = page.waiting, [], journal.now
+                if page.request.is_visible and (page.waiting != [] or journal.now != sent_until):
+                    records, page.waiting, sent_until = page.waiting, [], journal.now
                     await page.socket.send_bytes(
                         document.whole({**self._source.about, "can_act": not self._is_read_only}, journal)
                         if records is None

@@ -11,7 +11,7 @@ from shoal.cluster.record import ClusterError
 from shoal.node.config import NodeConfig
 from shoal.suggestions import suggested
 from shoal.web.actions import Actions
-from shoal.web.collector import Gatherer
+from shoal.web.collector import Collector
 from shoal.web.journal import KEPT_S, Journal
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ class Source(Protocol):
         """Keep the journal up to date, until cancelled."""
 
     async def do(self, command: str) -> str:
-        """Do what a button stands for. Return a sentence."""
+        """Do what a button stands for. Return a message."""
 
     def host(self, node: str) -> NodeConfig:
         """Find the host for a terminal."""
@@ -42,8 +42,8 @@ class ClusterSource:
     def __init__(self, name: str) -> None:
         self.journal = Journal(KEPT_S)
         self.watched: Collection[str] = ()
-        self._gatherer = Gatherer(name, self.journal, lambda: self.watched)
-        cluster = self._gatherer.cluster
+        self._collector = Collector(name, self.journal, lambda: self.watched)
+        cluster = self._collector.cluster
         self._actions = Actions(cluster)
         self.about: dict[str, Any] = {
             "title": f"Cluster {name}",
@@ -54,7 +54,7 @@ class ClusterSource:
 
     async def follow(self) -> None:
         """See Source."""
-        await self._gatherer.run()
+        await self._collector.run()
 
     async def do(self, command: str) -> str:
         """See Source."""
@@ -62,7 +62,7 @@ class ClusterSource:
 
     def host(self, node: str) -> NodeConfig:
         """See Source."""
-        return self._gatherer.cluster.local_node(node).config
+        return self._collector.cluster.local_node(node).config
 
 
 class RunSource:

@@ -19,7 +19,7 @@ PACKETS_PER_S_MAX = 400
 HOPS_MAX = 24
 KEPT_BYTES = 256
 SETTLE_S, TRAVEL_S = 0.25, 3.0
-"""How long news of a frame is waited for: if it has come to an end somewhere, and if it has not."""
+"""How long more hops of a frame are waited for: if it has come to an end somewhere, and if it has not."""
 _VERBS = {
     "transmit": "sent by",
     "answer": "answered by the host, for",
@@ -38,7 +38,7 @@ class _Hop(NamedTuple):
 
 @dataclass(slots=True)
 class _Walk:
-    heard_at: float
+    first_seen_at: float
     hops: list[_Hop] = field(default_factory=list)
 
     def at(self, *stages: str) -> list[_Hop]:
@@ -74,7 +74,7 @@ class Walks:
     def flush(self, now: float) -> None:
         """Record the frames of which no more is expected."""
         for frame, walk in list(self._open.items()):
-            if now - walk.heard_at >= (SETTLE_S if walk.at("deliver", "drop") else TRAVEL_S):
+            if now - walk.first_seen_at >= (SETTLE_S if walk.at("deliver", "drop") else TRAVEL_S):
                 self._finish(frame)
         if self._left_out:
             self._journal.add("left_out", self._left_out)

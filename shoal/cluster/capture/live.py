@@ -60,7 +60,7 @@ class Progress:
 class CaptureListener(Protocol):
     """Receives messages and progress of a capture, to show them to the user."""
 
-    def emit(self, sentence: str) -> None:
+    def emit(self, message: str) -> None:
         """Show a message."""
 
     def show(self, progress: Progress) -> None:

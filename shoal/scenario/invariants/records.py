@@ -52,7 +52,7 @@ class StoreRecords:
         """The id of the manager that leads."""
         self._nodes: dict[str, NodeRecord] = {}
         self._tasks: dict[str, TaskRecord] = {}
-        self._said: dict[str, TaskStatusRecord] = {}
+        self._statuses: dict[str, TaskStatusRecord] = {}
         self._scope = scope
 
     def update(self, listing: Listing) -> None:
@@ -76,8 +76,8 @@ class StoreRecords:
         """All tasks of services."""
         nodes = {node.id: node for node in self._nodes.values()}
         for key, task in self._tasks.items():
-            said = self._said.get(keys.TASK_STATUS + key.removeprefix(keys.TASKS))
-            status = newest(task.assigned, None if said is None else said.status)
+            reported = self._statuses.get(keys.TASK_STATUS + key.removeprefix(keys.TASKS))
+            status = newest(task.assigned, None if reported is None else reported.status)
             node, service = nodes.get(task.node), self.services.get(keys.SERVICES + task.service)
             yield TaskSnapshot(
                 id=task.id,
@@ -125,7 +125,7 @@ class StoreRecords:
         elif key.startswith(keys.TASKS):
             self._tasks[key] = decode(value, TaskRecord)
         elif key.startswith(keys.TASK_STATUS):
-            self._said[key] = decode(value, TaskStatusRecord)
+            self._statuses[key] = decode(value, TaskStatusRecord)
 
     def _forget(self, key: str) -> None:
         for records in (
@@ -133,7 +133,7 @@ class StoreRecords:
             self.endpoints,
             self.services,
             self._tasks,
-            self._said,
+            self._statuses,
             self._nodes,
         ):
             records.pop(key, None)

@@ -47,7 +47,7 @@ class Led(Invariant):
 
 
 class Replicas(Invariant):
-    """It is checked while all nodes are undisturbed. Some tasks may find no node: they wait, and count."""
+    """It is checked while no node has a fault. Some tasks may find no node: they wait, and count."""
 
     name = "replicas"
     description = (

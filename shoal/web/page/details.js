@@ -1,11 +1,11 @@
 // Shows what the user has selected, with all that can be done to it; and the lists of faults, drops and events.
 import { html, nothing } from "./vendor/lit-html.js";
-import { containerRow, kindOf, stateOf, troubleOf } from "./drawing.js";
+import { containerRow, kindOf, stateOf, problemOf } from "./drawing.js";
 import { action, byName, choice, command } from "./parts.js";
 import { LOST_S, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
 
 const LINES = 5;
-const LASTS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
+const DURATIONS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
 
 function terminalButton(page, host, container, then) {
   if (!page.canAct || page.about.is_remote) return nothing;
@@ -16,24 +16,24 @@ function terminalButton(page, host, container, then) {
 function chaos(page, { name, state }, hosts) {
   if (state === "dead") return action(page, "Restart", `restart ${name}`);
   if (state === "frozen") return action(page, "Resume", `resume ${name}`);
-  const peer = page.selection.peer ?? "", lasts = `--for ${page.lasts}s`;
-  const scope = `--on ${name} ${peer && `--peer ${peer} `}${lasts}`;
+  const peer = page.selection.peer ?? "", duration = `--for ${page.duration}s`;
+  const scope = `--on ${name} ${peer && `--peer ${peer} `}${duration}`;
   const peers = [["", "all other hosts"], ...hosts.filter((one) => one.name !== name).map((one) => [one.name, one.name])];
   return html`<p class="controls">${choice(`Between ${name} and`, peers, peer, (chosen) => page.change({ selection: { host: name, peer: chosen } }))}
-      ${choice("Duration", LASTS, page.lasts, (chosen) => page.change({ lasts: chosen }))}</p>
-    ${action(page, "Cut", `chaos partition ${name} ${peer && `${peer} `}${lasts}`)}
+      ${choice("Duration", DURATIONS, page.duration, (chosen) => page.change({ duration: chosen }))}</p>
+    ${action(page, "Cut", `chaos partition ${name} ${peer && `${peer} `}${duration}`)}
     ${action(page, "Delay", `chaos delay 200ms ${scope}`)}
     ${action(page, "Lose", `chaos loss 30% ${scope}`)}
     ${page.about.is_remote || peer ? nothing : [
-      action(page, "Freeze", `pause ${name} ${lasts}`),
-      action(page, "Kill", `kill ${name} ${lasts}`),
+      action(page, "Freeze", `pause ${name} ${duration}`),
+      action(page, "Kill", `kill ${name} ${duration}`),
       action(page, "Restart", `restart ${name}`),
       terminalButton(page, name, "", ""),
     ]}`;
 }
 
 function ofHost(page, host, hosts) {
-  return [`Host ${host.name}`, html`<p>${[stateOf(host), host.role, host.address, troubleOf(host)].filter(Boolean).join(", ")}</p>
+  return [`Host ${host.name}`, html`<p>${[stateOf(host), host.role, host.address, problemOf(host)].filter(Boolean).join(", ")}</p>
     ${page.canAct ? chaos(page, host, hosts) : page.about.can_act && !page.about.run ? html`<p class="soft">This is the past. Press Live to break something.</p>` : nothing}
     ${page.selection.peer ? nothing : html`<ul>${byName(host.containers, (one) => containerRow(page, host, one))}</ul>`}`];
 }
@@ -71,7 +71,7 @@ function ofNetwork(page, network) {
 function ofPacket(page, { at, value }) {
   const part = (title, lines) => (lines.length ? html`<h3>${title}</h3><ol>${lines.map((line) => html`<li><code>${line}</code></li>`)}</ol>` : nothing);
   return [`Packet at ${page.clock(at)}`, html`${value.lost ? html`<p class="bad">✕ ${value.lost}: ${page.about.meanings[value.lost]}</p>` : nothing}
-    ${part("Outer headers, between the hosts' processes", value.outer)} ${part("Inner headers", value.inner)} ${part("Its walk", value.walk)}
+    ${part("Outer headers, between the hosts' processes", value.outer)} ${part("Inner headers", value.inner)} ${part("Its path", value.walk)}
     <button @click=${() => page.select({ network: value.network })}>Back to ${value.network}</button>`];
 }
 
@@ -80,7 +80,7 @@ function help(page, isEmpty) {
     ${page.canAct && isEmpty && !page.about.is_remote ? html`<li>No container runs yet. Select a host, press Terminal, and type ${command(page, "docker run -d nginx")}</li>` : nothing}
     ${page.canAct ? html`<li>Drag from one host to another, to cut, delay or lose their packets.</li><li>Select a host to freeze or kill it, or for a terminal.</li>` : nothing}
     <li>Select a network to watch its packets, and a packet to see its headers.</li>
-    <li>Drag the time line back to see how it was.</li>
+    <li>Drag the timeline back to see how it was.</li>
     <li>Keys: Tab and Enter work everywhere. <kbd>←</kbd> <kbd>→</kbd> move between hosts. <kbd>p</kbd> plays or pauses,
       <kbd>,</kbd> <kbd>.</kbd> go from event to event, <kbd>Esc</kbd> returns to the drawing.</li></ul>`];
 }

@@ -14,10 +14,10 @@ export function kindOf(container) {
   return `${container.is_simulated ? "simulated" : "real"} ${container.service ? `task of ${container.service}` : "container"}`;
 }
 
-export function troubleOf(host, named = listed) {
+export function problemOf(host, named = listed) {
   if (host.state !== "alive") return "as last seen";
-  if (host.unreached.length) return `✂ no way to ${named(host.unreached)}`;
-  if (!host.has_store) return "✂ no way to the store";
+  if (host.unreached.length) return `✂ cannot reach ${named(host.unreached)}`;
+  if (!host.has_store) return "✂ cannot reach the store";
   if (host.faults.length) return `⚠ ${host.faults[0].text}`;
   if (host.silent_peers.length) return `? no answer from ${named(host.silent_peers)}`;
   return host.is_behind ? "⚠ its view is behind" : "";
@@ -40,15 +40,15 @@ function card(page, host, isSmall) {
     const own = target.closest(".host");
     ({ ArrowLeft: own.previousElementSibling, ArrowRight: own.nextElementSibling })[key]?.querySelector(".head")?.focus();
   };
-  const trouble = troubleOf(host, (names) => (names.length > 1 ? counted(names.length, "host") : names[0])); // more names do not fit
-  const state = isSmall && stateOf(host) === STATES.alive ? (trouble ? "⚠" : "✓") : stateOf(host);
-  return html`<div class="host ${host.state} ${host.isCutOff ? "cut" : ""} ${trouble && "troubled"} ${isChosen ? "chosen" : ""}" data-host=${host.name} role="group" aria-label=${host.name}>
+  const problem = problemOf(host, (names) => (names.length > 1 ? counted(names.length, "host") : names[0])); // more names do not fit
+  const state = isSmall && stateOf(host) === STATES.alive ? (problem ? "⚠" : "✓") : stateOf(host);
+  return html`<div class="host ${host.state} ${host.isCutOff ? "cut" : ""} ${problem && "has-problem"} ${isChosen ? "chosen" : ""}" data-host=${host.name} role="group" aria-label=${host.name}>
     <button class="head" @click=${() => page.select({ host: host.name })} @keydown=${move}><b>${host.name}</b> <span class="state">${state}</span></button>
     ${isSmall
       ? html`<p role="img" aria-label=${counted(host.containers.length, "container")}>${[...groupedBy(host.containers, shapeOf)].map(([shape, all]) => shape + all.length).join(" ")}</p>`
       : html`<p class="soft">${host.role} <span class="address">${host.address}</span></p>
           <ul>${byName(host.containers, (one) => containerRow(page, host, one))}</ul>
-          <p class="trouble" title=${troubleOf(host)}>${trouble}</p>`}
+          <p class="problem" title=${problemOf(host)}>${problem}</p>`}
   </div>`;
 }
 
@@ -90,7 +90,7 @@ export function drawing(page, { hosts, networks, services }) {
 
 export function asTable(page, { hosts, networks }) {
   const tables = () => [
-    table(["Host", "State", "Trouble"], hosts.map((host) => [host.name, stateOf(host), troubleOf(host)])),
+    table(["Host", "State", "Problem"], hosts.map((host) => [host.name, stateOf(host), problemOf(host)])),
     table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((one) => [one.name, one.driver, one.rate, [...one.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`)).join(", ")])),
     hosts.some((host) => host.containers.length) ? table(["Container", "Host", "Kind", "Status", "Addresses"], hosts.flatMap((host) => host.containers.map((one) =>
       [one.name, host.name, kindOf(one), one.status, Object.entries(one.addresses).map((pair) => pair.join(" ")).join(", ")]))) : nothing,

@@ -10,9 +10,9 @@ import { connectTerminal, socketTo } from "./terminal.js";
 import { timeline } from "./timeline.js";
 
 const RENDER_MS = 150; // the drawing changes at most so often; the canvas with each frame
-const LATE_S = 0.7; // live packets are drawn so much later, when all nodes have told of them
+const LATE_S = 0.7; // live packets are drawn so much later, when all nodes have reported them
 const FIRST_S = 0.3; // a run opens here, when each host has been asked since the start
-const ANSWER_MS = 8000;
+const NOTICE_MS = 8000;
 const LANES_MAX = 500;
 const SIGNS = { good: "✓", warning: "⚠", bad: "✕" };
 
@@ -24,9 +24,9 @@ class Page {
   selection = {}; // {host, peer}, {host, container}, {network} or {packet}
   watched = "";
   span = [-Infinity, Infinity];
-  lasts = 20;
+  duration = 20;
   lanes = []; // the names of networks, in the order in which they came: so none changes its place
-  said = "";
+  notice = "";
   sparks = new Sparks();
 
   get begin() {
@@ -48,14 +48,14 @@ class Page {
   // -- the journal
 
   take(message) {
-    if ("said" in message) return this.notify(message.said);
+    if ("reply" in message) return this.notify(message.reply);
     const isFirst = !this.about;
     if (message.about) Object.assign(this, { about: message.about, journal: new Journal() });
     this.journal.take(message);
     if (message.about?.run) {
       const { steps, failures } = this.about.run.result, origin = this.about.origin;
-      const told = [...steps.map((one) => [one.began, one.what]), ...failures.map((one) => [one.at, one.kind === "undecided" ? one.text : `FAILED: ${one.text}`])];
-      this.journal.take({ ...message, records: told.map(([at, text]) => [origin + at, "event", "", text]) });
+      const events = [...steps.map((one) => [one.began, one.what]), ...failures.map((one) => [one.at, one.kind === "undecided" ? one.text : `FAILED: ${one.text}`])];
+      this.journal.take({ ...message, records: events.map(([at, text]) => [origin + at, "event", "", text]) });
       Object.assign(this, { mode: "paused", report: report(this), moment: isFirst ? origin + (failures[0]?.at ?? FIRST_S) : this.moment });
     }
     this.isStale = true;
@@ -66,26 +66,26 @@ class Page {
 
   connect() {
     sessionStorage.token = new URLSearchParams(location.search).get("token") ?? sessionStorage.token;
-    history.replaceState(null, "", "/"); // a beamer must not show it
+    history.replaceState(null, "", "/"); // a projector must not show it
     this.socket = socketTo("journal");
-    this.socket.onopen = document.onvisibilitychange = () => this.tell();
+    this.socket.onopen = document.onvisibilitychange = () => this.send();
     this.socket.onmessage = ({ data }) => this.take(JSON.parse(new TextDecoder().decode(data)));
     this.socket.onclose = () => (this.about ? this.change({ isLost: true }) : document.body.append("Open the whole address that Shoal has printed, with its token."));
   }
 
-  /** Tells the server what this page needs, and perhaps a command. */
-  tell(command = "") {
+  /** Sends the server what this page needs, and perhaps a command. */
+  send(command = "") {
     if (this.socket?.readyState !== WebSocket.OPEN) return;
     this.socket.send(JSON.stringify({ is_visible: !document.hidden, watched: this.watched, command }));
     if (!command) return;
-    clearTimeout(this.forgetting);
-    this.change({ said: "One moment ..." });
+    clearTimeout(this.noticeTimer);
+    this.change({ notice: "One moment ..." });
   }
 
   notify(text) {
-    clearTimeout(this.forgetting);
-    if (text) this.forgetting = setTimeout(() => this.notify(""), ANSWER_MS);
-    Object.assign(this, { said: text, isStale: true });
+    clearTimeout(this.noticeTimer);
+    if (text) this.noticeTimer = setTimeout(() => this.notify(""), NOTICE_MS);
+    Object.assign(this, { notice: text, isStale: true });
   }
 
   // -- what the user does
@@ -99,7 +99,7 @@ class Page {
 
   watch(network) {
     this.watched = this.watched === network ? "" : network;
-    this.tell();
+    this.send();
     this.select(this.watched ? { network } : {});
   }
 
@@ -175,7 +175,7 @@ function verdictOf(about) {
   return html`<a class="chip ${look}" href="#result">${about.is_fork ? "Fork: " : ""}${words}</a>`;
 }
 
-function sentenceOf(page, swarm) {
+function headlineOf(page, swarm) {
   const failed = failuresOf(page.about).findLast((one) => page.about.origin + one.at <= page.moment + 1e-3);
   if (page.isLost && page.mode === "live") return ["bad", "The cluster or its page has stopped. This is the last that was seen."];
   const { verdict, undecided, lasted_s: lasted } = page.about.run?.result ?? {};
@@ -184,22 +184,22 @@ function sentenceOf(page, swarm) {
 }
 
 function view(page, swarm) {
-  const { about, terminal } = page, [level, sentence] = sentenceOf(page, swarm);
+  const { about, terminal } = page, [level, message] = headlineOf(page, swarm);
   const containers = swarm.hosts.reduce((sum, host) => sum + host.containers.length, 0);
   return html`<header><h1>${about.title}</h1>
       <span class="soft">${about.is_lab ? "" : `${counted(swarm.hosts.length, "host")}, ${counted(containers, "container")}`}${about.can_act || about.run ? "" : ", read-only"}</span>
       ${about.run ? verdictOf(about)
         : html`<b class="chip ${page.mode === "live" ? "" : "past"}">${page.isLost ? "stopped" : page.mode === "live" ? "● live" : `the past: ${page.clock(page.moment)}`}</b>`}</header>
     <main>
-      <p class="headline ${level} ${sentence.length > 70 ? "long" : ""}" role="status" aria-label="The worst thing" title=${sentence}><span aria-hidden="true">${SIGNS[level]}</span> ${sentence}</p>
+      <p class="headline ${level} ${message.length > 70 ? "long" : ""}" role="status" aria-label="Status" title=${message}><span aria-hidden="true">${SIGNS[level]}</span> ${message}</p>
       <div class="columns"><div>${drawing(page, swarm)} ${timeline(page)} ${asTable(page, swarm)} ${page.report}</div>
       <div>${details(page, swarm)}
-      ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. Its packets leave the kernel's fast way: large transfers are slower.
+      ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. Its packets leave the kernel's fast path: large transfers are slower.
         <button @click=${() => page.watch(page.watched)}>Stop watching</button></p>` : nothing}
       ${about.run ? forks(page) : nothing} ${lists(page, swarm)}</div></div>
       ${terminal ? html`<section class="box docked" aria-label="Terminal"><div class="controls"><h2>${terminal.title}</h2><span class="soft">Shift+Tab leaves it.</span>
         <button @click=${() => page.openTerminal()}>Close the terminal</button></div><div id="terminal"></div></section>` : nothing}
-      <p class="said ${page.said && "shown"}" role="status" aria-label="Answer">${page.said}</p>
+      <p class="notice ${page.notice && "shown"}" role="status" aria-label="Answer">${page.notice}</p>
     </main>`;
 }
 
@@ -216,7 +216,7 @@ function listen(page) {
     from = page.canAct && !packet && hostAt(event);
     if (packet) page.showPacket(packet, page.sparksAt);
     else if (lane && lane.dataset.network !== page.watched) page.watch(lane.dataset.network);
-    if (page.said) page.notify("");
+    if (page.notice) page.notify("");
   };
   onpointermove = (event) => (page.sparks.drag = from ? { host: from, ...pointOf(event) } : null);
   onpointerup = onpointercancel = (event) => {
@@ -228,7 +228,7 @@ function listen(page) {
     if (key === "p") page.playOrPause();
     if (key === "," || key === ".") page.toEvent(key === "." ? 1 : -1);
     if (key === "Escape") {
-      page.change({ selection: {}, said: "" });
+      page.change({ selection: {}, notice: "" });
       page.cameFrom?.focus();
     }
   };

@@ -16,7 +16,7 @@ export function command(page, text) {
 /** Shows a button, and the `shoal` command that it runs. */
 export function action(page, label, words) {
   if (!page.canAct) return nothing;
-  return html`<div class="action"><button @click=${() => page.tell(words)}>${label}</button>${command(page, page.shoal(words))}</div>`;
+  return html`<div class="action"><button @click=${() => page.send(words)}>${label}</button>${command(page, page.shoal(words))}</div>`;
 }
 
 export function choice(label, options, chosen, choose) {

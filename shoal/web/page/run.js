@@ -30,9 +30,9 @@ export function forks(page) {
   const { origin, run, can_act: canAct } = page.about, at = Math.max(0, page.moment - origin).toFixed(2);
   if (!run.forks.length && !page.about.is_fork) return nothing;
   const open = run.forks.filter((one) => at < one.until).slice(0, FORKS_SHOWN);
-  const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${() => page.tell(`${step}@${at}`)}>From here, without: ${what}</button>` : `From here, without: ${what}`}
+  const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${() => page.send(`${step}@${at}`)}>From here, without: ${what}</button>` : `From here, without: ${what}`}
     ${command(page, `${run.again} --without ${step}@${at} --report fork.html`)}</li>`;
   return html`<section class="box forks" aria-label="Fork"><h2>Fork</h2>
     ${open.length ? html`<ul>${repeat(open, (one) => one.step, fork)}</ul>` : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}
-    ${page.about.is_fork && canAct ? html`<button @click=${() => page.tell("original")}>Back to the original run</button>` : nothing}</section>`;
+    ${page.about.is_fork && canAct ? html`<button @click=${() => page.send("original")}>Back to the original run</button>` : nothing}</section>`;
 }

@@ -120,7 +120,7 @@ export function groupedBy(items, keyOf) {
   return groups;
 }
 
-/** Returns the worst thing: "bad", "warning" or "good", and one sentence. */
+/** Returns the worst thing: "bad", "warning" or "good", and a message. */
 export function headline({ hosts, faults, drops, services, change, isUnseen }) {
   const are = (some, what) => `${listed(some.map((one) => one.name))} ${some.length > 1 ? "are" : "is"} ${what}.`;
   let found;
@@ -143,7 +143,7 @@ export function headline({ hosts, faults, drops, services, change, isUnseen }) {
     return ["warning", `The service ${found.name} has ${found.running} of ${counted(found.wanted, "task")}.`];
   }
   if (change) return ["warning", change];
-  if (faults.length) return ["warning", `Broken on purpose on ${faultText(faults.filter((one) => one.id === faults[0].id))}.`];
+  if (faults.length) return ["warning", `Injected fault on ${faultText(faults.filter((one) => one.id === faults[0].id))}.`];
   if ((found = hosts.find((one) => one.silent_peers.length))) return ["warning", `${found.name} gets no answer from ${listed(found.silent_peers)}.`];
   if ((found = hosts.filter((one) => one.is_behind)).length) return ["warning", are(found, "behind the swarm's store")];
   if (drops.length) return ["warning", `${drops[0].node} has dropped packets in the last ${LOST_S} s: ${drops[0].reason}.`];

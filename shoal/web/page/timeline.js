@@ -1,4 +1,4 @@
-// Draws the time line: faults as bars, events as ticks, drops as a graph. And the controls of the player.
+// Draws the timeline: faults as bars, events as ticks, drops as a graph. And the controls of the player.
 import { html, nothing } from "./vendor/lit-html.js";
 import { action, choice } from "./parts.js";
 import { faultText, groupedBy, isLoss } from "./swarm.js";
@@ -36,8 +36,8 @@ export function timeline(page) {
   const lost = new Array(COLUMNS).fill(0);
   for (const { at, value } of journal.between("drops", begin, Infinity)) lost[column(at)] += isLoss(value) ? value.count : 0;
   const most = Math.max(...lost), ticks = new Set(journal.between("event", begin, Infinity).map((one) => column(one.at)));
-  const answers = ([name, changes]) => row(name, changes.map(([at, ok, said], n) =>
-    bar({ from: about.origin + at, until: about.origin + (changes[n + 1]?.[0] ?? Infinity), text: `${ok ? "✓" : "✕"} ${said}`, look: ok ? "yes" : "no" })));
+  const answers = ([name, changes]) => row(name, changes.map(([at, ok, text], n) =>
+    bar({ from: about.origin + at, until: about.origin + (changes[n + 1]?.[0] ?? Infinity), text: `${ok ? "✓" : "✕"} ${text}`, look: ok ? "yes" : "no" })));
   return html`<section class="box" aria-label="Time">
     <div class="controls">
       <button @click=${() => page.toEvent(-1)}>Previous event</button>

@@ -57,7 +57,7 @@ def served(sh: Terminal, arguments: str) -> Iterator[str]:
 
 
 def headline(page: Page) -> Locator:
-    return page.get_by_role("status", name="The worst thing")
+    return page.get_by_role("status", name="Status")
 
 
 def host(page: Page, name: str) -> Locator:

@@ -40,6 +40,6 @@ async def test_only_the_page_with_the_token_is_answered(address: str) -> None:
         async with session.ws_connect(own / "journal" % token, headers=good) as socket:
             for command in ("down", "kill node-1", "restart --help", "restart node-1; id"):
                 await socket.send_json({"command": command})
-                assert "cannot run" in json.loads(await socket.receive_bytes())["said"]
+                assert "cannot run" in json.loads(await socket.receive_bytes())["reply"]
         with pytest.raises(aiohttp.ClientConnectorError):
             await session.get(own.with_host("127.0.0.2"))

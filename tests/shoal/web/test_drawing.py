@@ -1,4 +1,4 @@
-"""The drawing tells the truth, stands still, and fits on a beamer."""
+"""The drawing tells the truth, stands still, and fits on a projector."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ RED_COLUMNS = """() => {
 
 
 @pytest.fixture
-def beamer(tmp_path: Path) -> Iterator[Page]:
+def small_screen(tmp_path: Path) -> Iterator[Page]:
     with opened(report(tmp_path, *record_simulation(CUTS, 0))) as page:
         page.set_viewport_size({"width": 1280, "height": 720})
         yield page
@@ -67,53 +67,58 @@ def dashed(page: Page) -> list[int]:
     return [number for number, paint in enumerate(painted, 1) if "repeating" in paint]
 
 
-def test_a_lane_is_dashed_only_where_nothing_passes_and_no_host_moves(beamer: Page) -> None:
-    places = [one.bounding_box() for one in beamer.get_by_role("group", name="node-").all()]
-    go_to(beamer, 4.5)
-    assert dashed(beamer) == [], "node-2 still reaches both"
-    expect(beamer.locator("[data-network=app]").get_by_text("✂ partly")).to_have_count(2)
-    go_to(beamer, 7.5)
-    assert dashed(beamer) == [2, 3]
-    trouble = host(beamer, "node-1").get_by_text("no way to")
-    assert trouble.evaluate("one => one.scrollHeight <= one.clientHeight + 1"), "all of it can be read"
-    assert [one.bounding_box() for one in beamer.get_by_role("group", name="node-").all()] == places
+def test_a_lane_is_dashed_only_where_nothing_passes_and_no_host_moves(small_screen: Page) -> None:
+    places = [one.bounding_box() for one in small_screen.get_by_role("group", name="node-").all()]
+    go_to(small_screen, 4.5)
+    assert dashed(small_screen) == [], "node-2 still reaches both"
+    expect(small_screen.locator("[data-network=app]").get_by_text("✂ partly")).to_have_count(2)
+    go_to(small_screen, 7.5)
+    assert dashed(small_screen) == [2, 3]
+    problem = host(small_screen, "node-1").get_by_text("cannot reach")
+    assert problem.evaluate("one => one.scrollHeight <= one.clientHeight + 1"), "all of it can be read"
+    assert [one.bounding_box() for one in small_screen.get_by_role("group", name="node-").all()] == places
 
 
-def test_traffic_is_thick_drops_burst_at_their_host_and_time_goes_slowly(beamer: Page) -> None:
+def test_traffic_is_thick_drops_burst_at_their_host_and_time_goes_slowly(small_screen: Page) -> None:
     thickness = "one => parseFloat(one.style.getPropertyValue('--thickness'))"
-    go_to(beamer, 2.9)
-    busy, idle = (beamer.locator(f"[data-network={name}]").evaluate(thickness) for name in ("app", "lan"))
+    go_to(small_screen, 2.9)
+    busy, idle = (
+        small_screen.locator(f"[data-network={name}]").evaluate(thickness) for name in ("app", "lan")
+    )
     assert busy > idle
-    go_to(beamer, 4.5)
-    red, card = beamer.wait_for_function(RED_COLUMNS).json_value(), host(beamer, "node-3").bounding_box()
+    go_to(small_screen, 4.5)
+    red, card = (
+        small_screen.wait_for_function(RED_COLUMNS).json_value(),
+        host(small_screen, "node-3").bounding_box(),
+    )
     assert card is not None
     assert card["x"] < max(red) < card["x"] + card["width"]
     assert max(red) - min(red) > 100, "its name stands beside it"
-    beamer.get_by_label("Speed").select_option("0.01 ×")
-    begun = beamer.evaluate("performance.now()")
-    button(beamer, "Play").click()
-    beamer.wait_for_function("() => shoal.moment - shoal.about.origin > 4.503")
-    assert beamer.evaluate("performance.now()") - begun > 250
+    small_screen.get_by_label("Speed").select_option("0.01 ×")
+    begun = small_screen.evaluate("performance.now()")
+    button(small_screen, "Play").click()
+    small_screen.wait_for_function("() => shoal.moment - shoal.about.origin > 4.503")
+    assert small_screen.evaluate("performance.now()") - begun > 250
 
 
-def test_a_spark_cannot_be_selected_through_what_covers_it(beamer: Page) -> None:
-    go_to(beamer, 2.9)
-    spark = beamer.wait_for_function(
+def test_a_spark_cannot_be_selected_through_what_covers_it(small_screen: Page) -> None:
+    go_to(small_screen, 2.9)
+    spark = small_screen.wait_for_function(
         "() => shoal.sparksAt === shoal.moment && shoal.sparks.drawn[0]"
     ).json_value()
-    board = beamer.locator(".board").bounding_box()
+    board = small_screen.locator(".board").bounding_box()
     assert board is not None
     point = {"clientX": board["x"] + spark["x"], "clientY": board["y"] + spark["y"]}
-    details(beamer).dispatch_event("pointerdown", point)
-    expect(details(beamer)).to_contain_text("What you can do")
-    beamer.mouse.click(point["clientX"], point["clientY"])
-    expect(details(beamer)).to_contain_text("Its walk")
+    details(small_screen).dispatch_event("pointerdown", point)
+    expect(details(small_screen)).to_contain_text("What you can do")
+    small_screen.mouse.click(point["clientX"], point["clientY"])
+    expect(details(small_screen)).to_contain_text("Its path")
 
 
-def test_a_report_runs_no_other_script(beamer: Page, tmp_path: Path) -> None:
+def test_a_report_runs_no_other_script(small_screen: Page, tmp_path: Path) -> None:
     file = tmp_path / "run.html"
     file.write_text(file.read_text("utf-8") + "<script>window.ran = true</script>", "utf-8")
-    other = beamer.context.browser.new_page()  # type: ignore[union-attr]
+    other = small_screen.context.browser.new_page()  # type: ignore[union-attr]
     with other.expect_console_message(lambda said: "Content Security Policy" in said.text):
         other.goto(file.as_uri())
     expect(headline(other)).to_be_visible()

@@ -24,8 +24,8 @@ console.log(JSON.stringify([sizes, journal.at("host", journal.begin).get("quiet"
 @pytest.mark.slow
 def test_an_hour_does_not_grow_and_what_still_holds_is_kept(node_js: str) -> None:
     journal, messages, sizes = Journal(KEPT_S), [], []
-    news: list[Record | None] = []
-    journal.listeners.append(news.append)
+    updates: list[Record | None] = []
+    journal.listeners.append(updates.append)
     for second in range(3600):
         journal.advance(second)
         journal.set("host", "quiet", "as ever")
@@ -33,9 +33,9 @@ def test_an_hour_does_not_grow_and_what_still_holds_is_kept(node_js: str) -> Non
         journal.set("fault", str(second - 1), None)
         for kind in ("event", *["packet"] * 20):
             journal.add(kind, second)
-        messages.append({"begin": journal.begin, "now": journal.now, "records": news.copy()})
+        messages.append({"begin": journal.begin, "now": journal.now, "records": updates.copy()})
         sizes.append(len(journal.records))
-        news.clear()
+        updates.clear()
     command = [node_js, "--input-type=module", "-e", PLAYER]
     in_page, quiet = json.loads(
         subprocess.check_output(command, input=msgspec.json.encode(messages), cwd=FOLDER)

@@ -104,7 +104,7 @@ def test_the_keyboard_is_enough(page: Page, sh: Terminal) -> None:
 
 def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Terminal, tshark: Path) -> None:
     page.get_by_role("button", name=re.compile("^app .* packets")).click()
-    expect(page.get_by_text("leave the kernel's fast way")).to_be_visible()
+    expect(page.get_by_text("leave the kernel's fast path")).to_be_visible()
     page.get_by_role("list", name="The last packets").wait_for()
     button(page, "Span from here").click()
     expect(details(page)).to_contain_text(re.compile(r"\d\d packets"))
@@ -189,7 +189,7 @@ def test_a_read_only_page_changes_nothing(address: str, sh: Terminal) -> None:
         host(page, "node-2").get_by_role("button").first.click()
         expect(details(page)).to_contain_text("Host node-2")
         expect(button(page, "Kill")).to_have_count(0)
-        page.evaluate("shoal.tell('chaos partition node-2 --for 20s'); shoal.openTerminal('node-1', '')")
+        page.evaluate("shoal.send('chaos partition node-2 --for 20s'); shoal.openTerminal('node-1', '')")
         expect(answer(page)).to_have_text("this page is read-only")
         expect(page.locator(".xterm-rows")).to_contain_text("this page is read-only")
 
@@ -206,7 +206,7 @@ def test_a_host_comes_back_by_itself(page: Page, action: str, state: str) -> Non
 def test_a_fault_from_before_is_no_event_and_a_restart_ends_it(address: str, sh: Terminal) -> None:
     sh("shoal chaos delay 1ms --on node-2 --for 300s")
     with served(sh, "") as other, opened(other) as page:
-        expect(headline(page)).to_contain_text("Broken on purpose on node-2")
+        expect(headline(page)).to_contain_text("Injected fault on node-2")
         expect(page.get_by_role("main")).not_to_contain_text("A fault begins")
         host(page, "node-2").get_by_role("button").first.click()
         run(page, "Restart")

@@ -203,14 +203,14 @@ class StoreUnavailableForGood(membership.StoreUnavailable):
 
 # -- views ----------------------------------------------------------------------------------------
 
-News = AsyncIterator[Snapshot | Batch]
+Updates = AsyncIterator[Snapshot | Batch]
 
 
-def _tells_of_an_end(news: Snapshot | Batch) -> bool:
-    return isinstance(news, Batch) and any(event.item is None for event in news.events)
+def _has_deletion(updates: Snapshot | Batch) -> bool:
+    return isinstance(updates, Batch) and any(event.item is None for event in updates.events)
 
 
-def _twisted(stack: ExitStack, twist: Callable[[News], News]) -> None:
+def _twisted(stack: ExitStack, twist: Callable[[Updates], Updates]) -> None:
     swap(
         stack,
         store_cache,
@@ -229,11 +229,11 @@ def _twisted(stack: ExitStack, twist: Callable[[News], News]) -> None:
 def watch_skips_a_revision(stack: ExitStack) -> None:
     """A node misses every second deletion in the store."""
 
-    async def skip(news: News) -> News:
+    async def skip(updates: Updates) -> Updates:
         count = 0
-        async for one in news:
-            count += _tells_of_an_end(one)
-            if count % 2 or not _tells_of_an_end(one):
+        async for one in updates:
+            count += _has_deletion(one)
+            if count % 2 or not _has_deletion(one):
                 yield one
 
     _twisted(stack, skip)
@@ -243,10 +243,10 @@ def watch_skips_a_revision(stack: ExitStack) -> None:
 def news_out_of_order(stack: ExitStack) -> None:
     """A node processes a deletion in the store after the change that follows it."""
 
-    async def exchange(news: News) -> News:
+    async def exchange(updates: Updates) -> Updates:
         late = None
-        async for one in news:
-            if late is None and _tells_of_an_end(one):
+        async for one in updates:
+            if late is None and _has_deletion(one):
                 late = one
                 continue
             yield one
@@ -263,11 +263,11 @@ def relist_forgets_deletions(stack: ExitStack) -> None:
     swap(stack, mvcc, "HISTORY_BATCHES_MAX", lambda _: 2)
 
     def make(fold: Any) -> Any:
-        def lenient(self: view.View, news: Snapshot | Batch) -> Any:
-            if isinstance(news, Snapshot):
-                events = tuple(mvcc.Event(item.key, item) for item in news.items)
-                news = Batch(news.revision, events)
-            return fold(self, news)
+        def lenient(self: view.View, updates: Snapshot | Batch) -> Any:
+            if isinstance(updates, Snapshot):
+                events = tuple(mvcc.Event(item.key, item) for item in updates.items)
+                updates = Batch(updates.revision, events)
+            return fold(self, updates)
 
         return lenient
 
@@ -278,12 +278,12 @@ def relist_forgets_deletions(stack: ExitStack) -> None:
 def deaf_after_an_outage(stack: ExitStack) -> None:
     """A node does not watch the store again after the connection broke."""
 
-    async def once(news: News) -> News:
-        async for one in news:
+    async def once(updates: Updates) -> Updates:
+        async for one in updates:
             yield one
 
     def make(_: Any) -> Any:
-        def deaf(*arguments: Any, sleep: Any, **options: Any) -> News:
+        def deaf(*arguments: Any, sleep: Any, **options: Any) -> Updates:
             async def forever(seconds: float) -> None:
                 await sleep(1e6)
 

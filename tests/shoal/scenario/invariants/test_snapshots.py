@@ -28,7 +28,7 @@ LONG_S = 20.0
 Make = Callable[[float], SwarmSnapshot]
 
 
-def told(name: str, make: Make, moments: tuple[float, ...] = (0.0, LONG_S)) -> list[str]:
+def messages_of(name: str, make: Make, moments: tuple[float, ...] = (0.0, LONG_S)) -> list[str]:
     """What one invariant says of the same state at these moments."""
     (invariant,) = create_invariants((name,))
     return [violation.sentence for at in moments for violation in invariant.check(make(at))]
@@ -213,7 +213,7 @@ def test_an_invariant_says_what_is_wrong_once_and_says_it_again_when_it_comes_ba
 
 @pytest.mark.parametrize("name", [kind.name for kind in KINDS])
 def test_an_invariant_is_content_with_a_healthy_swarm(name: str) -> None:
-    assert told(name, moment) == []
+    assert messages_of(name, moment) == []
     assert KINDS[[kind.name for kind in KINDS].index(name)].description.endswith(".")
 
 
@@ -222,7 +222,7 @@ def test_an_invariant_is_content_with_a_healthy_swarm(name: str) -> None:
 )
 def test_what_follows_from_a_change_may_take_its_time(case: str) -> None:
     name, make, _ = SICK[case]
-    assert told(name, make, (0.0, 4.9)) == []
+    assert messages_of(name, make, (0.0, 4.9)) == []
 
 
 @pytest.mark.parametrize(
@@ -242,7 +242,7 @@ def test_a_real_program_may_start_slowly_after_its_endpoint_is_recorded() -> Non
     def starting(at: float) -> SwarmSnapshot:
         return with_node(at, endpoints=(), keys=None)
 
-    assert not told("held", starting, (0.0, 6.0))
-    assert len(told("held", starting, (0.0, 6.0, 31.0))) == 1
-    assert told("held", lambda at: with_node(at, endpoints=(), keys={}), (0.0, 6.0)), "a simulation"
-    assert told("held", lambda at: replace(with_node(at, keys=None), endpoints=(SECOND,)), (0.0, 6.0))
+    assert not messages_of("held", starting, (0.0, 6.0))
+    assert len(messages_of("held", starting, (0.0, 6.0, 31.0))) == 1
+    assert messages_of("held", lambda at: with_node(at, endpoints=(), keys={}), (0.0, 6.0)), "a simulation"
+    assert messages_of("held", lambda at: replace(with_node(at, keys=None), endpoints=(SECOND,)), (0.0, 6.0))
