@@ -25,7 +25,7 @@ from shoal.cluster.record import ClusterError, NodeEntry, load
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.errors import NodeError
+from shoal.node.errors import NodeError, Unavailable
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.capture import CaptureFilter, Caught
 
@@ -94,6 +94,8 @@ class Capture:
             self._waiting = self._recording.begin("packets at every place that they passed")
             await self._rounds(readers, limits)
             await asyncio.sleep(ROUND_S)  # the last packets still arrive
+            for name in sorted({entry.config.name for entry in entries} - self._capturing - {*self._errors}):
+                self._report(name, "has not begun to capture in time. Its packets are missing")
             await _ended(readers)
             await self._write(self._order.rest(), limits)
             await self._sink.write(self._recording.end(time.time_ns()))
@@ -151,6 +153,8 @@ class Capture:
                     self._report(name, "has stopped. Its packets are missing until it is back")
                 elif name not in self._errors and isinstance(error, Unreachable):
                     self._listener.emit(f"{name} does not answer. Its packets are missing until it does")
+                elif isinstance(error, Unavailable) and str(error) != str(self._errors.get(name)):
+                    self._report(name, f"does not capture, so its packets are missing: {error}")
                 self._errors[name] = error
             self._capturing.discard(name)
             if load(self._cluster) is None:  # "shoal down"
