@@ -23,7 +23,7 @@ def first_difference(first: Sequence[Line], second: Sequence[Line]) -> str:
                 "The same seed gave another run when it was played again. The first difference:\n"
                 f"  first run:  {_shown(one, start)}\n"
                 f"  second run: {_shown(other, start)}\n"
-                "Something does not follow the seed, so the failure may not repeat: see docs/testing.md."
+                "Something does not follow the seed, so the failure may not repeat: see docs/simulation.md."
             )
     return ""
 

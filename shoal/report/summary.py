@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from shoal.report import messages
-from shoal.scenario.descriptions import span
+from shoal.node.chaos.durations import span
 from shoal.scenario.fault_effects import fault_lines
 from shoal.scenario.judge_rules import describe_rule
 from shoal.scenario.model import Scenario
@@ -28,7 +28,7 @@ EXCHANGES_SHOWN = 10
 
 def moment(at: float, what: str) -> str:
     """Format one event with its time."""
-    return f"{at:9.3f}s  {what}"
+    return f"{at:z9.3f}s  {what}"
 
 
 def summary(scenario: Scenario, result: Result) -> Iterator[str]:
@@ -47,7 +47,7 @@ def summary(scenario: Scenario, result: Result) -> Iterator[str]:
         yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)
     yield from _swarm(scenario, result)
     yield f"{result.verdict.word.upper()}: {result.title} ({_played(result)}, {result.lasted_s:.1f} s)"
-    reasons = [f"at {one.at:.3f} s: {one.sentence}" for one in result.verdict.findings]
+    reasons = [f"at {one.at:z.3f} s: {one.sentence}" for one in result.verdict.findings]
     for some in (reasons, [f"not decided: {reason}" for reason in result.undecided]):
         yield from (f"  {_first_line(reason)}" for reason in some[:REASONS_SHOWN])
         if len(some) > REASONS_SHOWN:
@@ -67,7 +67,7 @@ def _swarm(scenario: Scenario, result: Result) -> Iterator[str]:
         if recovered.after_s is None:
             yield f"{after}: not recovered in time ({recovered.reason})"
         elif is_subject:
-            yield f"{after}: recovered in {recovered.after_s:.1f} s"
+            yield f"{after}: recovered in {recovered.after_s:.1f} s" + (f" ({recovered.reason})" if recovered.reason else "")
     if result.broken:
         yield f"Shoal's swarm, checked {result.moments} times: {result.broken[0].subject} did not hold"
     elif result.moments and is_subject:
@@ -108,7 +108,7 @@ def _answers(result: Result) -> Iterator[str]:
     by_subject: dict[str, list[str]] = {}
     for answer in result.answers:
         if answer.container:
-            by_subject.setdefault(answer.subject, []).append(f"{answer.said} ({answer.at:.1f} s)")
+            by_subject.setdefault(answer.subject, []).append(f"{answer.said} ({answer.at:z.1f} s)")
     for what, answers in sorted(by_subject.items()):
         more = ["..."] if len(answers) > ANSWERS_SHOWN else []
         yield f"{what}: {' -> '.join([*answers[:ANSWERS_SHOWN], *more])}"
@@ -121,7 +121,7 @@ def failure(result: Result, replay: str) -> Iterator[str]:
         return
     first = result.failures[0]
     who = "it" if result.world == "live" else f"seed {result.seed}"
-    yield f"{who} failed at {first.at:.3f} s: {first.text}"
+    yield f"{who} failed at {first.at:z.3f} s: {first.text}"
     if result.messages:
         yield "What containers said before:"
         yield from messages.text(result)
@@ -154,7 +154,7 @@ def _played(result: Result) -> str:
 
 
 def _line(line: Line) -> str:
-    return f"  {line.at:9.3f}s  {line.who:9} {line.what}"
+    return f"  {line.at:z9.3f}s  {line.who:9} {line.what}"
 
 
 def longest_silence(samples: list[Sample]) -> float:
