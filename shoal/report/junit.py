@@ -70,7 +70,7 @@ def _cases(result: Result) -> list[Case]:
 
 def suite(name: str, classname: str, cases: Sequence[Case], took_s: float | None) -> ElementTree.Element:
     """Return a test suite with its counts."""
-    counts = Counter(case.element for case in cases)
+    counts: Counter[str] = Counter(case.element for case in cases)
     root = _element("testsuite", took_s, name=name, tests=str(len(cases)))
     for attribute, element in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
         root.set(attribute, str(counts[element]))

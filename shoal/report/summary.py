@@ -6,8 +6,8 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 
-from shoal.report import messages
 from shoal.node.chaos.durations import span
+from shoal.report import messages
 from shoal.scenario.fault_effects import fault_lines
 from shoal.scenario.judge_rules import describe_rule
 from shoal.scenario.model import Scenario
@@ -67,7 +67,9 @@ def _swarm(scenario: Scenario, result: Result) -> Iterator[str]:
         if recovered.after_s is None:
             yield f"{after}: not recovered in time ({recovered.reason})"
         elif is_subject:
-            yield f"{after}: recovered in {recovered.after_s:.1f} s" + (f" ({recovered.reason})" if recovered.reason else "")
+            yield f"{after}: recovered in {recovered.after_s:.1f} s" + (
+                f" ({recovered.reason})" if recovered.reason else ""
+            )
     if result.broken:
         yield f"Shoal's swarm, checked {result.moments} times: {result.broken[0].subject} did not hold"
     elif result.moments and is_subject:

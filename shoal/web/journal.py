@@ -3,9 +3,9 @@
 | kind      | key              | value                                                              |
 |-----------|------------------|--------------------------------------------------------------------|
 | host      | NODE             | `state` (alive, silent, frozen, dead), and HostOverview            |
-| absent    | NODE             | a message,  while it is not alive                                  |
+| absent    | NODE             | a message, while it is not alive                                   |
 | fault     | ID/NODE          | what it does, and to whom                                          |
-| change    | network          | a message,  in a lab that knows its faults only as text            |
+| change    | network          | a message, in a lab that knows its faults only as text             |
 | traffic   | NETWORK          | packets a second                                                   |
 | unseen    | all              | true while no page is looked at, so that nothing is recorded       |
 | event     |                  | a message                                                          |

@@ -110,16 +110,16 @@ async def recorded_live(
     from shoal.web.collector import Collector  # gRPC is slow to import
 
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
-    gatherer = Collector(name, recording.journal, lambda: () if measures else _networks(recording.journal))
-    collecting = asyncio.create_task(gatherer.run())
+    collector = Collector(name, recording.journal, lambda: () if measures else _networks(recording.journal))
+    collecting = asyncio.create_task(collector.run())
     try:
         yield
     finally:
-        recording.origin = gatherer.now - testbed.now()
+        recording.origin = collector.now - testbed.now()
         collecting.cancel()
         await asyncio.wait([collecting])
         recording.journal.set("unseen", "all", None)
-        recording.journal.advance(gatherer.now)
+        recording.journal.advance(collector.now)
     if not collecting.cancelled():
         collecting.result()
 

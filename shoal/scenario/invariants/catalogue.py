@@ -42,6 +42,3 @@ def create_invariants(names: Iterable[str] = ()) -> tuple[Invariant, ...]:
     known = {kind.name: kind for kind in KINDS}
     wanted = tuple(names) or tuple(known)
     return tuple(known[name]() for name in wanted)
-
-
-checkers = create_invariants

@@ -52,11 +52,6 @@ class Invariant:
     within_s: float = 0.0
     """How long a problem may last before it is a violation."""
 
-    sentence: ClassVar[str]
-
-    def __init_subclass__(cls) -> None:
-        cls.sentence = getattr(cls, "description", "")
-
     def __init__(self) -> None:
         self._since: dict[str, float] = {}
         self._reported: dict[str, None] = {}
