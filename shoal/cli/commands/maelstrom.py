@@ -14,13 +14,13 @@ from click.core import ParameterSource
 
 from shoal.cli.output import CommandGroup, json_option, name_option, print_error, print_json
 from shoal.cli.seeds import SEEDS_HELP, chosen_seeds
+from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
 from shoal.suggestions import program, suggested
 
 if TYPE_CHECKING:
     from shoal.maelstrom.play import Watch
     from shoal.maelstrom.programs.choose import Choice
     from shoal.maelstrom.result import Result
-    from shoal.maelstrom.settings import Settings
 
 WORKLOADS = (
     "broadcast", "echo", "g-counter", "g-set", "kafka", "lin-kv", "pn-counter", "txn-list-append",
@@ -68,11 +68,13 @@ class Concurrency(click.ParamType[Any]):
         self, value: Any, param: click.Parameter | None, ctx: click.Context | None
     ) -> tuple[int, bool]:
         """Return the number, and whether it counts for each node."""
-        found = re.fullmatch(r"(\d{1,4})(n?)", str(value))
+        found = re.fullmatch(r"(\d{1,20})(n?)", str(value))
         if not found or int(found[1]) == 0:
             self.fail(
                 f"{value!r} is neither a number such as 10 nor one for each node such as 2n", param, ctx
             )
+        if int(found[1]) > CLIENTS_MAX:
+            self.fail(f"{value!r} is too many: write at most {CLIENTS_MAX}", param, ctx)
         return int(found[1]), bool(found[2])
 
 
@@ -119,10 +121,10 @@ SHARED = (
                  show_default=True,
                  help=f"What the program has to do: {', '.join(WORKLOADS)}."),
     click.option("--bin", "program", required=True, metavar="FILE", help="The program of a node."),
-    click.option("--node-count", type=click.IntRange(1, 100),
+    click.option("--node-count", type=click.IntRange(1, NODES_MAX),
                  help="Number of nodes: n0, n1 ...  [default: 5]"),
     click.option("--nodes", type=Listed(), help="Names of the nodes, instead of a number."),
-    click.option("--time-limit", type=click.FloatRange(0, 86_400), default=60, show_default=True,
+    click.option("--time-limit", type=click.FloatRange(0, TIME_LIMIT_S_MAX), default=60, show_default=True,
                  help="How long clients send requests, in seconds."),
     click.option("--rate", type=click.FloatRange(0, 100_000), default=5, show_default=True,
                  help="Requests per second, over all clients."),
@@ -134,8 +136,8 @@ SHARED = (
                  help="How the latency varies."),
     click.option("--nemesis", type=Listed((*FAULTS, "kill")), default="",
                  help=f"Faults, separated by commas: {', '.join(FAULTS)}."),
-    click.option("--nemesis-interval", type=click.FloatRange(0.01, 86_400), default=10, show_default=True,
-                 help="Mean time between two changes of a fault, in seconds."),
+    click.option("--nemesis-interval", type=click.FloatRange(0.01, TIME_LIMIT_S_MAX), default=10,
+                 show_default=True, help="Mean time between two changes of a fault, in seconds."),
     click.option("--topology", type=click.Choice(TOPOLOGIES), default="grid", show_default=True,
                  help="Topology that the broadcast workload sends to the nodes."),
     click.option("--availability", type=Availability(),
@@ -253,7 +255,6 @@ def _check_for_containers(options: dict[str, Any]) -> None:
 
 def _settings(options: dict[str, Any], choice: Choice) -> Settings:
     from shoal.maelstrom.network import Latency
-    from shoal.maelstrom.settings import Limits, Settings
     from shoal.maelstrom.workloads.workload import Options
 
     count = options["node_count"]

@@ -89,6 +89,7 @@ def test_too_few_answers_fail_the_run() -> None:
         ("--bin {here}/echo.py --speed 3", "No such option"),
         ("--bin {here}/echo.py --concurrency 0n", "'0n' is neither a number"),
         ("--bin {here}/echo.py --availability 2", "'2' is neither total nor a number from 0 to 1"),
+        ("--bin {here}/echo.py --concurrency 10000", "write at most 9999"),
         ("--bin {here}/echo.py --nodes n1,n1", "node names must be unique"),
         ("--bin {here}/absent", "there is no program"),
         ("--bin /bin/cat --clock virtual", "cannot run on virtual time"),
