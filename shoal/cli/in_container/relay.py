@@ -13,18 +13,19 @@ import asyncio
 import contextlib
 import ssl
 from collections.abc import Awaitable, Callable
+from functools import partial
 from pathlib import Path
 
 from shoal.cluster.record import ClusterError
 from shoal.node.api.http import json_bytes
+from shoal.node.edge.tls.transport import TlsTransport
+from shoal.node.stack.relay import copy, relay
 from shoal.suggestions import DEFAULT_CLUSTER, suggested
 
 CHUNK_BYTES = 64 * 1024
 CONNECTIONS_MAX = 256
 """For each port."""
 HANDSHAKE_S = 10.0
-LINGER_S = 2.0
-"""How long a refused client may take to read the reason."""
 
 
 class _Stream:
@@ -41,79 +42,30 @@ class _Stream:
         self._writer.write(data)
         await self._writer.drain()
 
-    async def write_eof(self) -> None:
+    def finish(self) -> None:
         self._writer.write_eof()
 
-    async def linger(self) -> None:
-        """Discard input for a while. A close with unread input resets the connection, and loses output."""
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(LINGER_S):
-                while await self.read():
-                    pass
+    async def wait_closed(self) -> None:
+        """Discard input until the connection is lost."""
+        while await self.read():
+            pass
+        await self._writer.wait_closed()
 
     def close(self) -> None:
         self._writer.close()
 
 
-class _TlsStream:
-    """The server's side of TLS on a stream. asyncio's own TLS has no half-close."""
-
-    def __init__(self, raw: _Stream, context: ssl.SSLContext) -> None:
-        self._raw = raw
-        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
-
-    async def handshake(self) -> None:
-        """Raises SSLError for a client that the context refuses. The client gets the alert."""
-        while True:
-            try:
-                return self._tls.do_handshake()
-            except ssl.SSLWantReadError:
-                pass
-            finally:
-                await self._flush()
-            await self._fill()
-
-    async def read(self) -> bytes:
-        """Return the next bytes, or b"" after close_notify. Raises OSError if the client is gone."""
-        while True:
-            try:
-                return self._tls.read(CHUNK_BYTES)
-            except ssl.SSLZeroReturnError:
-                return b""
-            except ssl.SSLWantReadError:
-                await self._fill()
-
-    async def write(self, data: bytes) -> None:
-        self._tls.write(data)
-        await self._flush()
-
-    async def write_eof(self) -> None:
-        with contextlib.suppress(ssl.SSLError):  # it has sent close_notify, and waits for the client's
-            self._tls.unwrap()
-        await self._flush()
-        await self._raw.write_eof()
-
-    async def _fill(self) -> None:
-        if not (data := await self._raw.read()):
-            raise ConnectionResetError("the client is gone")
-        self._incoming.write(data)
-
-    async def _flush(self) -> None:
-        if self._outgoing.pending:
-            await self._raw.write(self._outgoing.read())
-
-
 async def relay_port(address: str, port: int) -> asyncio.Server:
     """Relay a port of this address to the same port of 127.0.0.1. Raises OSError."""
+    slots = asyncio.Semaphore(CONNECTIONS_MAX)
 
     async def serve(client: _Stream) -> None:
-        with contextlib.closing(_Stream(*await asyncio.open_connection("127.0.0.1", port))) as server:
-            async with asyncio.TaskGroup() as group:
-                group.create_task(_copy(client, server))
-                group.create_task(_copy(server, client))
+        if not slots.locked():
+            async with slots:
+                with contextlib.closing(_Stream(*await asyncio.open_connection("127.0.0.1", port))) as server:
+                    await relay(client, server)
 
-    return await _listen(address, port, serve)
+    return await asyncio.start_server(partial(_accept, serve), address, port)
 
 
 async def relay_engine(
@@ -124,26 +76,40 @@ async def relay_engine(
     ``find_socket`` is called for each connection, because clusters come and go. If it raises ClusterError,
     the client gets the message.
     """
+    connections: set[TlsTransport] = set()
 
-    async def serve(raw: _Stream) -> None:
-        client = _TlsStream(raw, context)
+    class Connection(TlsTransport):
+        """Counts against CONNECTIONS_MAX from before its handshake, and ends at the client's FIN."""
+
+        def connection_made(self, transport: asyncio.BaseTransport) -> None:
+            super().connection_made(transport)
+            connections.add(self)
+            if len(connections) > CONNECTIONS_MAX:
+                self.abort()
+
+        def eof_received(self) -> bool:
+            return False
+
+        def connection_lost(self, exc: Exception | None) -> None:
+            connections.discard(self)
+            super().connection_lost(exc)
+
+    async def serve(client: _Stream) -> None:
         try:
-            async with asyncio.timeout(HANDSHAKE_S):
-                await client.handshake()
             engine = await _connect(find_socket())
-        except ssl.SSLError:
-            pass  # the alert has told the client why
         except ClusterError as error:
             async with asyncio.timeout(HANDSHAKE_S):
                 await client.read()  # Go's client complains of a response that comes before its request
             await client.write(_unavailable(str(error)))
-            await client.write_eof()
         else:
             with contextlib.closing(engine):
-                await _talk(raw, client, engine)
-        await raw.linger()
+                await _talk(client, engine)
 
-    return await _listen(address, port, serve)
+    def accept() -> asyncio.Protocol:
+        return asyncio.StreamReaderProtocol(asyncio.StreamReader(), partial(_accept, serve))
+
+    loop = asyncio.get_running_loop()
+    return await loop.create_server(partial(Connection, context, accept, HANDSHAKE_S), address, port)
 
 
 async def _connect(path: Path) -> _Stream:
@@ -155,26 +121,19 @@ async def _connect(path: Path) -> _Stream:
         raise ClusterError(f'{path.parent.name} does not answer ({error.strerror}): see "{status}"') from None
 
 
-async def _talk(raw: _Stream, client: _TlsStream, engine: _Stream) -> None:
+async def _talk(client: _Stream, engine: _Stream) -> None:
     """Copy both ways, until the engine has ended its output or the client is gone."""
 
     async def upload() -> None:
         with contextlib.suppress(BrokenPipeError):  # the engine reads no more, but its answer still counts
-            await _copy(client, engine)
-        while await raw.read():
-            pass
+            await copy(client, engine)
+        await client.wait_closed()
         raise ConnectionResetError("the client is gone")
 
     async with asyncio.TaskGroup() as group:
         uploading = group.create_task(upload())
-        await _copy(engine, client)
+        await copy(engine, client)
         uploading.cancel()
-
-
-async def _copy(source: _Stream | _TlsStream, target: _Stream | _TlsStream) -> None:
-    while data := await source.read():
-        await target.write(data)
-    await target.write_eof()
 
 
 def _unavailable(message: str) -> bytes:
@@ -187,17 +146,11 @@ def _unavailable(message: str) -> bytes:
     return head.encode() + body
 
 
-async def _listen(address: str, port: int, serve: Callable[[_Stream], Awaitable[None]]) -> asyncio.Server:
-    slots = asyncio.Semaphore(CONNECTIONS_MAX)
-
-    async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with contextlib.closing(_Stream(reader, writer)) as client:
-            if slots.locked():
-                return
-            try:
-                async with slots:
-                    await serve(client)
-            except* OSError:
-                pass  # one side has failed, and the other one sees its connection close
-
-    return await asyncio.start_server(accept, address, port)
+async def _accept(
+    serve: Callable[[_Stream], Awaitable[None]], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    with contextlib.closing(_Stream(reader, writer)) as client:
+        try:
+            await serve(client)
+        except* OSError:
+            pass  # one side has failed, and the other one sees its connection close
