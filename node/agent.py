@@ -17,7 +17,7 @@ from .builder.builder import Builder
 from .chaos.clock import FaultyClock
 from .chaos.container_ports import ContainerFaults
 from .chaos.control import FaultyControl
-from .chaos.failpoints import NameServerFailpoint, NewsFailpoint, PublishedPortFailpoint
+from .chaos.failpoints import NameServerFailpoint, PublishedPortFailpoint, UpdateFailpoint
 from .chaos.fast_path_policy import FastPathPolicy
 from .chaos.kinds import Plane
 from .chaos.lan_link import LanLink
@@ -145,7 +145,7 @@ class Agent:
             self.host,
             LAN_INTERFACE,
             PublishedPortFailpoint(self.faults, deps.clock, self.address_book.node_on_lan),
-            NewsFailpoint(self.faults, deps.clock, Plane.TRACKING),
+            UpdateFailpoint(self.faults, deps.clock, Plane.TRACKING),
         )
         self.machine = Machine(config, self.switchboard, self.host, firewall, self.rng)
         self.container_faults = ContainerFaults(
@@ -199,7 +199,7 @@ class Agent:
         self.reconciler = Reconciler(
             config.name, self.caches, self.drivers, self.endpoints, self.zones, self.machine
         )
-        self.reconciler.services.failpoint = NewsFailpoint(self.faults, self.deps.clock, Plane.BALANCERS)
+        self.reconciler.services.failpoint = UpdateFailpoint(self.faults, self.deps.clock, Plane.BALANCERS)
         self.balancers = Balancers(
             config.name,
             self.swarm_cache,

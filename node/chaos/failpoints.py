@@ -92,6 +92,3 @@ def apply_to_port(table: FaultTable, now: float, peer: str = "", *, is_establish
         return DELIVER
     traffic = Traffic(Plane.PORTS, Direction.INCOMING, peer, established=is_established)
     return table.apply(traffic, now)
-
-
-NewsFailpoint = UpdateFailpoint

@@ -81,7 +81,7 @@ SEEN = {
         "Name:\tapi",
         "Name:\tapi",
         "answer:\nName:\tapi\nAddress: 10.0.1.3\n\n",
-        "no news from the store",
+        "no watch events from the store",
         "Healed 1 fault",
         "answer:\nName:\tapi\nAddress: 10.0.1.3\n\n",
     ),
@@ -91,7 +91,7 @@ SEEN = {
         "lladdr 02:42:0a:00:09:09",
         "02:42:0a:00:09:09   node-1",
         "unknown_vni",
-        "no news from the store",
+        "no watch events from the store",
         "1 packets received",
     ),
     "stale-udp-flow": (
