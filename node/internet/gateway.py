@@ -24,8 +24,8 @@ from ..dns.outside import own_answer
 from ..drivers.machine import LAN_INTERFACE, LAN_MTU, Machine
 from ..interfaces import Internet, Stream
 from ..model.address import address_mac, format_ipv4, format_mac, parse_ipv4
-from ..networks.docker_proxy import join
 from ..stack.name_sockets import PORT as NAME_SERVER_PORT
+from ..stack.relay import join
 from ..stack.sandbox import Sandbox, answer_tcp, join_guest
 from ..tasks import TaskScope, start_task
 from ..wire import icmp, ipv4, tcp, udp
