@@ -16,7 +16,7 @@ TIME_TO_LIVE_S = 60
 _COMMON_ENDINGS = ("com", "org", "net", "edu", "gov", "dev", "info")
 
 
-def is_worth_asking(name: str) -> bool:
+def should_forward(name: str) -> bool:
     """Whether the internet may know a name. It knows no single word, and no private address (RFC 6303)."""
     backwards, is_reverse, _ = name.lower().partition(".in-addr.arpa")
     if not is_reverse:
@@ -30,7 +30,7 @@ def is_worth_asking(name: str) -> bool:
 def is_public(name: str) -> bool:
     """Whether a name looks like one of the internet, and not like that of a container."""
     ending = name.lower().rpartition(".")[2]
-    return is_worth_asking(name) and (ending in _COMMON_ENDINGS or (len(ending) == 2 and ending.isalpha()))
+    return should_forward(name) and (ending in _COMMON_ENDINGS or (len(ending) == 2 and ending.isalpha()))
 
 
 def question_in(query: bytes) -> str:
@@ -52,7 +52,7 @@ def own_answer(query: bytes, gateway: str, *, has_internet: bool) -> bytes | Non
     if name in MACHINE_NAMES:
         if question.rdtype == dns.rdatatype.A:
             response.answer = [dns.rrset.from_text(question.name, TIME_TO_LIVE_S, "IN", "A", gateway)]
-    elif not has_internet or (question.rdtype != dns.rdatatype.NS and not is_worth_asking(name)):
+    elif not has_internet or (question.rdtype != dns.rdatatype.NS and not should_forward(name)):
         response.set_rcode(dns.rcode.NXDOMAIN)
     else:
         return None

@@ -29,7 +29,7 @@ import dns.rdatatype
 import dns.rdtypes.ANY.PTR
 import dns.rrset
 
-from .outside import is_worth_asking
+from .outside import should_forward
 from .zone import Zone
 
 TIME_TO_LIVE_S = 600
@@ -126,7 +126,7 @@ class Resolver:
         if self.upstream:
             return Forward(raw, self.upstream[:UPSTREAM_MAX])
         name = question.name.to_text(omit_final_dot=True)
-        if is_worth_asking(name) and (servers := self.host_servers(name)):
+        if should_forward(name) and (servers := self.host_servers(name)):
             return Forward(raw, servers, from_host=True)
         return raw[:2] + _written(raw[2:], (), dns.rcode.NXDOMAIN, bytes_max)
 
@@ -158,7 +158,7 @@ class Resolver:
         return None
 
     def _addresses(self, name: str) -> tuple[str, ...]:
-        for first, network in _readings(name):
+        for first, network in _name_splits(name):
             for by_alias in (True, False):
                 for zone_link in self.zone_links:
                     # As in the engine, names of networks and aliases match exactly, others in any case.
@@ -199,7 +199,7 @@ def _code_only(query: bytes, code: dns.rcode.Rcode) -> bytes:
     return response.to_wire()
 
 
-def _readings(name: str) -> Iterator[tuple[str, str]]:
+def _name_splits(name: str) -> Iterator[tuple[str, str]]:
     """``a.b.c`` read as: a.b.c in any network, a.b in network c, a in network b.c."""
     yield name, ""
     dot = name.rfind(".")

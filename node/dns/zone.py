@@ -24,7 +24,7 @@ NAMES_PER_ENDPOINT_MAX = 256
 class _Entry:
     names: tuple[str, ...]
     address: str
-    is_pointed_back: bool
+    has_pointer_record: bool
 
 
 class Zone:
@@ -40,11 +40,13 @@ class Zone:
         self._reverse: dict[str, dict[str, str]] = {}
         self._entries: dict[str, _Entry] = {}
 
-    def add(self, endpoint: str, names: Sequence[str], address: str, *, is_pointed_back: bool = True) -> None:
+    def add(
+        self, endpoint: str, names: Sequence[str], address: str, *, has_pointer_record: bool = True
+    ) -> None:
         """Add an endpoint (by its id) with its names; they replace those that it had before.
 
         ``address`` is dotted quad without prefix length. The first name is the one that a reverse
-        lookup answers, if ``is_pointed_back``. Raises Unavailable if the zone is full.
+        lookup answers, if ``has_pointer_record``. Raises Unavailable if the zone is full.
         """
         self.remove(endpoint)
         if len(self._entries) >= ENDPOINTS_MAX or len(names) > NAMES_PER_ENDPOINT_MAX:
@@ -56,10 +58,10 @@ class Zone:
             return
         self.changes += 1
         self._table = None
-        self._entries[endpoint] = _Entry(tuple(name.lower() for name in names), address, is_pointed_back)
+        self._entries[endpoint] = _Entry(tuple(name.lower() for name in names), address, has_pointer_record)
         for name in self._entries[endpoint].names:
             self._names.setdefault(name, {})[endpoint] = address
-        if is_pointed_back:
+        if has_pointer_record:
             self._reverse.setdefault(address, {})[endpoint] = names[0]
 
     def remove(self, endpoint: str) -> None:
@@ -71,7 +73,7 @@ class Zone:
         self._table = None
         for name in dict.fromkeys(entry.names):
             _remove_from(self._names, name, endpoint)
-        if entry.is_pointed_back:
+        if entry.has_pointer_record:
             _remove_from(self._reverse, entry.address, endpoint)
 
     def addresses(self, name: str) -> tuple[str, ...]:

@@ -85,7 +85,7 @@ class Parents:
         port = machine.attach(segment, machine.host, name, mac, "", LAN_MTU)
         port.macvlan = Role.PARENT
         if segment.vtep is not None:
-            machine.host.stack.interfaces[name].beneath = LAN_INTERFACE
+            machine.host.stack.interfaces[name].parent_link = LAN_INTERFACE
         return Parent(segment, port)
 
 

@@ -49,8 +49,8 @@ async def ip(process: Process) -> int:
 
 
 def _title(one: InterfaceView) -> str:
-    beneath = f"if{one.peer_index}" if one.peer_index else one.beneath
-    return f"{one.name}@{beneath}" if beneath else one.name
+    parent_link = f"if{one.peer_index}" if one.peer_index else one.parent_link
+    return f"{one.name}@{parent_link}" if parent_link else one.name
 
 
 def _interface(one: InterfaceView, *, with_addresses: bool) -> str:

@@ -49,8 +49,8 @@ class Reader:
         self._backlog = 0
         self.backlog_bytes_max = BACKLOG_BYTES_MAX
         self._ended = False
-        self._keeps_up = asyncio.Event()
-        self._keeps_up.set()
+        self._drained = asyncio.Event()
+        self._drained.set()
 
     def receive(self, output: Output) -> None:
         """Add output, if the reader wants its stream."""
@@ -59,7 +59,7 @@ class Reader:
         self._backlog += len(output.data)
         self._queue.put_nowait(output)
         if self._backlog > SLOW_BYTES:
-            self._keeps_up.clear()
+            self._drained.clear()
         if self._backlog > self.backlog_bytes_max:
             self._queue.put_nowait(Output(STDERR, LOST.encode()))
             self.close()
@@ -68,13 +68,13 @@ class Reader:
         """End the output; what was received can still be read."""
         if not self._ended:
             self._ended = True
-            self._keeps_up.set()
+            self._drained.set()
             self._forget(self)
             self._queue.put_nowait(None)
 
-    async def keeps_up(self) -> None:
+    async def drained(self) -> None:
         """Wait until little output is unread, or the reader is closed."""
-        await self._keeps_up.wait()
+        await self._drained.wait()
 
     async def __aiter__(self) -> AsyncIterator[Output]:
         while self._earlier:
@@ -82,7 +82,7 @@ class Reader:
         while (output := await self._queue.get()) is not None:
             self._backlog -= len(output.data)
             if self._backlog <= SLOW_BYTES:
-                self._keeps_up.set()
+                self._drained.set()
             yield output
 
     async def batches(self, bytes_max: int) -> AsyncGenerator[Sequence[Output], None]:
@@ -170,7 +170,7 @@ class Console:
     async def drain(self) -> None:
         """Wait for readers that are slow."""
         for reader in list(self._readers):
-            await reader.keeps_up()
+            await reader.drained()
 
     def end(self) -> None:
         """The program has ended: log the last line, even without a newline, and close all readers."""

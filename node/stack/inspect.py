@@ -32,7 +32,7 @@ class TrafficView:
 class InterfaceView:
     """One interface. ``peer_index`` is the interface at the other end (``eth0@if7``), 0 if none is shown.
 
-    ``beneath`` is the interface that a VLAN's interface is built on (``eth0.10@eth0``); else empty.
+    ``parent_link`` is the interface that a VLAN's interface is built on (``eth0.10@eth0``); else empty.
     """
 
     index: int
@@ -45,7 +45,7 @@ class InterfaceView:
     mac: str
     broadcast_mac: str
     peer_index: int
-    beneath: str
+    parent_link: str
     addresses: tuple[AddressView, ...]
     received: TrafficView
     sent: TrafficView
@@ -114,7 +114,7 @@ def _interface(interface: Interface) -> InterfaceView:
         mac=format_mac(interface.mac),
         broadcast_mac=format_mac(interface.mac if is_loopback else BROADCAST_MAC),
         peer_index=interface.peer_index,
-        beneath=interface.beneath,
+        parent_link=interface.parent_link,
         addresses=tuple(_address(address, is_loopback) for address in interface.addresses),
         received=_traffic(interface.received),
         sent=_traffic(interface.sent),

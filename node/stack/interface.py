@@ -80,7 +80,7 @@ class Interface:
     """Called after the addresses have changed."""
     peer_index: int = 0
     """The index of the interface at the other end, as in ``eth0@if7``; 0 if none is shown."""
-    beneath: str = ""
+    parent_link: str = ""
     """The interface that a VLAN's interface is built on, as in ``eth0.10@eth0``."""
     addresses: tuple[InterfaceAddress, ...] = ()
     received: TrafficCounter = field(default_factory=TrafficCounter)
