@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.node.chaos.durations import span as span
+from shoal.node.chaos.durations import span
 from shoal.scenario import model
 from shoal.scenario import swarm_steps as swarm
 from shoal.scenario.fault_text import describe_scope

@@ -192,7 +192,7 @@ class FaultCounter:
         """Return what each fault has touched so far. ``drawn`` are the numbers of the steps of `chaos`."""
         await asyncio.gather(*(self._read(node) for node in list(self._unread)))
         in_force = {share.fault for shares in self._unread.values() for share in shares if share.is_exact}
-        effects = []
+        effects: list[FaultEffect] = []
         for number, fault in sorted(self._faults.items()):
             if isinstance(fault.step, FaultStep) and fault.planes:
                 effect = _of_nodes(fault, fault.step, subject, is_over=fault not in in_force)

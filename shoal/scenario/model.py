@@ -25,12 +25,10 @@ from shoal.scenario.containers import (
     Seconds,
     seconds,
 )
-from shoal.scenario.fault_steps import *  # noqa: F403
 from shoal.scenario.fault_steps import FAULT_STEPS
 from shoal.scenario.judge_rules import ScenarioRule
 from shoal.scenario.services import ScenarioService
-from shoal.scenario.step import FaultStep as FaultStep
-from shoal.scenario.step import Step
+from shoal.scenario.step import FaultStep, Step
 from shoal.scenario.swarm_steps import SwarmStep
 
 NODES_MAX = 1000
