@@ -43,7 +43,7 @@ class Zones:
         A reverse lookup does not find them (moby: libnetwork/service_common.go). Raises Unavailable.
         """
         if (zone := self._zones.get(endpoint.network)) is not None:
-            zone.add(_SERVICE + endpoint.id, names, address, is_pointed_back=False)
+            zone.add(_SERVICE + endpoint.id, names, address, has_pointer_record=False)
 
     def remove(self, endpoint: EndpointRecord) -> None:
         """Remove the names of an endpoint, and those of its service; no error if there are none."""
