@@ -44,7 +44,7 @@ def command(
     """
     from msgspec import structs
 
-    from shoal.cluster.testbed.compose import read_model
+    from shoal.cluster.testbed.compose import read_model, variables_of
     from shoal.cluster.testbed.play import play
     from shoal.report.summary import moment
     from shoal.scenario.chaos import drawn
@@ -58,7 +58,7 @@ def command(
         if not as_json:
             click.echo(moment(at, what))
 
-    def tell(what: str) -> None:
+    def log(what: str) -> None:
         starting.clear()
         click.echo(what, err=True)
 
@@ -75,7 +75,7 @@ def command(
             seed=seed,
             emit=emit,
             progress=starting.show,
-            tell=tell,
+            log=log,
             beside=partial(reports.record, scenario),
         )
     except (ScenarioError, NotHere) as error:
@@ -84,6 +84,8 @@ def command(
     given = {"--name": name, "--seed": written.chaos and str(seed), "--python": python.get("python")}
     words = [word for option, value in given.items() if value for word in (option, value)]
     again = suggested(f"play {shlex.join([str(file), *words])}")
+    if written.compose:
+        again = " ".join([*variables_of(Path(written.compose)), again])
     print_result(scenario, result, again, as_json=as_json)
     reports.write(scenario, result, again)
     return result.verdict.exit_code

@@ -33,7 +33,7 @@ def play(
     seed: int = 0,
     emit: Emit = ignore,
     progress: lifecycle.Progress = lambda _: None,
-    tell: Log | None = None,
+    log: Log | None = None,
     beside: Beside = lambda _name, _testbed: nullcontext(),
 ) -> Result:
     """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
@@ -47,9 +47,9 @@ def play(
         raise NotHere(f"this scenario cannot be played here: {reason}")
     scenario = drawn(scenario, seed)  # only now: what a cluster lacks is refused for every seed
     if name:
-        return _run(scenario, seed, name, emit, tell, beside)
+        return _run(scenario, seed, name, emit, log, beside)
     with own_cluster(scenario, progress) as started:
-        return _run(scenario, seed, started, emit, tell, beside)
+        return _run(scenario, seed, started, emit, log, beside)
 
 
 @contextmanager
