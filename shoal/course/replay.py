@@ -114,6 +114,3 @@ def _record_fault(recorder: Recorder, change: Change) -> None:
                     recorder.answered(node, well, ())
         case "network":
             journal.set("change", "network", f"The last change of the network: {change.text}.")
-
-
-MessageLog = NodeMessages

@@ -223,11 +223,11 @@ def replay(run: str | None, seed: int | None, until: float | None, as_json: bool
     """
     import msgspec
 
-    from shoal.course.replay import MessageLog, replay_page
+    from shoal.course.replay import NodeMessages, replay_page
     from shoal.maelstrom.play import Watch
     from shoal.report.messages import text_of
 
-    log = MessageLog()
+    log = NodeMessages()
     with reporting_errors("playing"):
         place = _here()
         if place.lab.cluster is not None:
