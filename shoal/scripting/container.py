@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 from shoal.scenario.commands import last_line
+from shoal.scenario.docker_client import Verb, error_message, ok
 from shoal.scenario.recovery import MAY_NOT_PING, NO_PING
 from shoal.scenario.testbed import Outcome
 from shoal.scripting.logs import LogLine
@@ -104,15 +105,24 @@ class Container:
 
     def start(self) -> None:
         """Start it again after it has ended. Its files stay. Raises Refused."""
-        self._session.change(self.name, self.host, "start")
+        self._change("start")
 
     def kill(self) -> None:
         """End its programs at once, as `docker kill` does. Raises Refused."""
-        self._session.change(self.name, self.host, "kill")
+        self._change("kill")
 
     def restart(self) -> None:
         """End its programs at once and start it again, as a crash does. Its files stay. Raises Refused."""
-        self._session.change(self.name, self.host, "crash")
+        self._change("crash")
+
+    def _change(self, verb: Verb) -> None:
+        session = self._session
+        session.note(f"docker {'restart' if verb == 'crash' else verb} {self.name}")
+        if verb != "kill":
+            session.logs.starts(self.name)
+        if not ok(outcome := session.wait_for(session.docker.change(self.name, verb, self.host))):
+            raise Refused(error_message(outcome))
+        session.has_killed |= verb != "start"
 
     def pause(self, *, seconds: float) -> None:
         """Freeze its programs for some seconds, as `docker pause` does. Raises Refused."""

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-import random
 import sys
-import warnings
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -22,7 +20,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.containers import Seconds
 from shoal.scenario.descriptions import describe
-from shoal.scenario.docker_client import DockerClient, Verb, error_message, ok
+from shoal.scenario.docker_client import DockerClient, error_message, ok
 from shoal.scenario.fault_counter import Subject
 from shoal.scenario.fault_effects import FaultEffect
 from shoal.scenario.fault_verdict import idle_text, unreached
@@ -48,8 +46,6 @@ PROPAGATION_S = 0.25
 """After this time, hosts without faults know where a new container is (shoal/simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """Less than the difference between the times of two lines."""
-IDLE_MAX = 10
-"""How many idle faults a verdict names."""
 ACTIONS_MAX = 1000
 """How many of the last things that a script did are remembered, for the story of a failure."""
 
@@ -61,21 +57,18 @@ class Refused(Exception):
 class Session:
     """Runs steps, requests and coroutines on a testbed. ``actions`` are the last ones, in words."""
 
-    def __init__(
-        self, testbed: Testbed, runner: asyncio.Runner, seed: int, python: str = sys.executable
-    ) -> None:
+    def __init__(self, testbed: Testbed, runner: asyncio.Runner, python: str = sys.executable) -> None:
         """``python`` is the interpreter of simulated containers."""
         self.testbed = testbed
         self._python = python
         self.docker = DockerClient(testbed)
         self.actions: deque[LogLine] = deque(maxlen=ACTIONS_MAX)
         self._runner = runner
-        self.rng = random.Random(f"{seed}/test")
-        self._unused_rng = self.rng.getstate()
         self._steps = 0
         self._refused: set[int] = set()
         """The numbers of the steps for which the script got Refused."""
-        self._has_killed = False
+        self.has_killed = False
+        """Container.kill or restart has acted. These are not listed as faults."""
         self.known_at = 0.0
         """When the other hosts know the newest container."""
         self.logs = Logs(lambda: self.wait_for(testbed.output(others=True)))
@@ -146,24 +139,11 @@ class Session:
         subject = Subject(containers=bool(self.docker.containers), services=False)
         return await self._executor.faults.effects(subject)
 
-    def verdict(self) -> Verdict:
+    def check(self) -> tuple[Verdict, tuple[str, ...], bool]:
         """Return what is wrong whatever the script asserts, and what makes its assertions worthless.
 
-        As in a scenario, each fault must touch something; if they were drawn at random, one must.
+        Idle faults are left out of that verdict: a message for each follows, and whether any fault has acted.
         """
-        verdict, idle, has_acted = self._check()
-        is_drawn = self.rng.getstate() != self._unused_rng
-        return verdict if is_drawn and has_acted else verdict + Verdict(undecided=idle[:IDLE_MAX])
-
-    def finish(self) -> None:
-        """Require the verdict. An idle fault only warns, so that scripts for earlier releases still run."""
-        verdict, idle, _ = self._check()
-        for text in idle[:1]:
-            warnings.warn(f"the fault {text}", stacklevel=1)
-        verdict.require()
-
-    def _check(self) -> tuple[Verdict, tuple[str, ...], bool]:
-        """Return the verdict apart from idle faults, a message for each of these, and whether any acted."""
         look = partial(self.wait_for, ignores_crashes=True)
         broken: list[Finding] = []
         snapshot = look(self.testbed.snapshot())
@@ -181,7 +161,7 @@ class Session:
         return (
             self._crashes + Verdict((*self._refusals, *broken), undecided),
             tuple(map(idle_text, idle)),
-            self._has_killed or any(one.matched for one in faults),
+            self.has_killed or any(one.matched for one in faults),
         )
 
     # -- steps and requests -----------------------------------------------------------------------
@@ -227,15 +207,6 @@ class Session:
         ):
             raise Refused(f"{step.node} does not run: start it first")
         return with_folders(alone, Path.cwd()).timeline[0]
-
-    def change(self, container: str, host: str, verb: Verb) -> None:
-        """Start, kill or crash a container. Unlike a step, this is not listed as a fault. Raises Refused."""
-        self.note(f"docker {'restart' if verb == 'crash' else verb} {container}")
-        if verb != "kill":
-            self.logs.starts(container)
-        if not ok(outcome := self.wait_for(self.docker.change(container, verb, host))):
-            raise Refused(error_message(outcome))
-        self._has_killed |= verb != "start"
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""

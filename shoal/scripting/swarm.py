@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
@@ -24,8 +25,9 @@ class Swarm:
     def __init__(self, session: Session, seed: int) -> None:
         self._session = session
         self.seed = seed
-        self.random = session.rng
+        self.random = random.Random(f"{seed}/test")
         """Random numbers for your script. They depend on the seed only, so a run can be repeated."""
+        self._unused_random = self.random.getstate()
 
     def __repr__(self) -> str:
         return f"<Swarm of {len(self.hosts)} {self._session.testbed.world} hosts, seed {self.seed}>"
@@ -112,8 +114,13 @@ class Swarm:
         return story(self._session.journal())
 
     def verdict(self) -> Verdict:
-        """Return what Shoal itself has found, such as crashes, and programs that never started."""
-        return self._session.verdict()
+        """Return what Shoal itself has found, such as crashes, and programs that never started.
+
+        As in a scenario, each fault must touch something; if the script has used ``random``, one must.
+        """
+        verdict, idle, has_acted = self._session.check()
+        is_drawn = self.random.getstate() != self._unused_random
+        return verdict if is_drawn and has_acted else verdict + Verdict(undecided=idle)
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
+import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -59,7 +60,7 @@ def simulated(
             world, testbed = await open_world(seed, nodes, swarm=formed, settings=settings)
             testbed.begin()
             python = str((settings or {}).get("python") or sys.executable)
-            return world, Session(testbed, runner, seed, python)
+            return world, Session(testbed, runner, python)
 
         async def end() -> None:
             await session.close()
@@ -68,7 +69,7 @@ def simulated(
         world, session = runner.run(begin())
         try:
             yield Swarm(session, seed)
-            session.finish()
+            _require_verdict(session)
         finally:
             runner.run(end())
 
@@ -92,7 +93,7 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
             async def begin() -> tuple[LiveTestbed, Session]:
                 testbed = await LiveTestbed(started, observes=False, is_new=not name).__aenter__()
                 testbed.begin()
-                return testbed, Session(testbed, runner, seed)
+                return testbed, Session(testbed, runner)
 
             async def end() -> None:
                 await session.close()
@@ -101,12 +102,20 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
             testbed, session = runner.run(begin())
             try:
                 yield Swarm(session, seed)
-                session.finish()
+                _require_verdict(session)
             finally:
                 runner.run(end())
     finally:
         if not name:
             lifecycle.stop(started)
+
+
+def _require_verdict(session: Session) -> None:
+    """End a script. An idle fault only warns here, so that scripts for earlier releases still run."""
+    verdict, idle, _ = session.check()
+    for text in idle[:1]:
+        warnings.warn(f"the fault {text}", stacklevel=1)
+    verdict.require()
 
 
 def play(scenario: str | Path, seed: int = 0, *, live: bool = False) -> Result:
