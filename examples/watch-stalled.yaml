@@ -1,8 +1,8 @@
-# etcd answers node-3, but does not send it any news about changes. node-3 is connected, but out of date.
+# etcd answers node-3, but does not send it any watch events. node-3 is connected, but out of date.
 #
 # What you can learn: A container that starts on another host does not exist for node-3. Its name does not
 # resolve there, but it does on all other hosts. This is a typical reason for "it works on two hosts, but not
-# on the third". When the fault ends, node-3 gets all the news at once.
+# on the third". When the fault ends, node-3 gets all the events at once.
 title: A stalled watch
 nodes: 3
 networks:

@@ -23,7 +23,7 @@ def options(name):
         "listen-peer-urls": "http://0.0.0.0:2380",
         "advertise-client-urls": f"http://{name}:2379",
         "listen-client-urls": "http://0.0.0.0:2379",
-        "heartbeat-interval": 200,  # ms, and patient enough for a small machine
+        "heartbeat-interval": 200,  # ms, and long enough for a small machine
         "election-timeout": 2000,
         "log-level": "error",
     }

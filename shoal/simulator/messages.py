@@ -122,6 +122,3 @@ def _folded(messages: Iterable[Message]) -> list[Message]:
             last[both] = len(found)
             found.append(message)
     return found
-
-
-MessageLog = ContainerMessages

@@ -26,7 +26,7 @@ from shoal.scenario.testbed import NotHere
 from shoal.scenario.validation import all_programs, is_python, live_only
 from shoal.simulator import loop
 from shoal.simulator.kernel.runtime import require_jails
-from shoal.simulator.messages import MessageLog
+from shoal.simulator.messages import ContainerMessages
 from shoal.simulator.testbed import SimulatedTestbed, open_world
 from shoal.simulator.world import World, WorldListener, random_numbers
 
@@ -139,12 +139,12 @@ class _Tracer(WorldListener):
 
 
 async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
-    messages: MessageLog | None = None
+    messages: ContainerMessages | None = None
 
     def listen(world: World) -> None:
         nonlocal messages
         if options.until < math.inf:
-            messages = MessageLog(world)
+            messages = ContainerMessages(world)
         if options.trace:
             _Tracer(world)
 

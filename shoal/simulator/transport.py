@@ -1,6 +1,6 @@
 """Carries datagrams and calls between simulated nodes, with a latency on virtual time.
 
-    node-1 --send--> fabric --(latency)--> node-2's receiver
+    node-1 --send--> transport --(latency)--> node-2's receiver
                                    `-----> its socket's buffer, while node-2 is frozen
 
 It never loses anything by itself: faults are added by the nodes (node/chaos/). Datagrams to a node that is
@@ -9,7 +9,7 @@ down are lost, as on a real network. All datagrams are counted:
     carried  =  arrived + nobody_there + buffer_full + waiting for a frozen node + in_flight
 
 Each datagram draws its own latency, so two that are close together may swap places. A delay with jitter
-promises to keep the order, but moves packets together: while one is in force, no datagram overtakes another.
+promises to keep the order, but moves packets together: while one is in force, no datagram is reordered.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class Latency:
 
 @dataclass(slots=True, eq=False)
 class TransportNode:
-    """One node on the fabric.
+    """One node on the transport.
 
     It handles what arrives in ``context``, which marks its tasks (task_owner.py).
     """
@@ -70,7 +70,7 @@ class TransportNode:
 
 
 class Order:
-    """Keeps datagrams from overtaking each other while a delay with jitter is in force."""
+    """Keeps datagrams in order while a delay with jitter is in force."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -229,7 +229,7 @@ class Transport:
 
 
 class SimulatedUnderlay:
-    """Connects one node to the fabric (Underlay in node/interfaces.py), and counts its datagrams."""
+    """Connects one node to the transport (Underlay in node/interfaces.py), and counts its datagrams."""
 
     def __init__(self, transport: Transport, address: str) -> None:
         self._transport = transport

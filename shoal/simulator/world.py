@@ -1,6 +1,6 @@
 """Builds a simulated swarm: real agents on virtual time, from one seed.
 
-    World(seed=7) --> node-1, node-2, node-3 --- fabric (datagrams, calls)
+    World(seed=7) --> node-1, node-2, node-3 --- transport (datagrams, calls)
                                              `-- MemoryCluster (the swarm's store)
 
 Everything that a node touches is simulated, but nothing inside the node: the Agent is the same as in a real
@@ -134,7 +134,8 @@ class World:
         self.clock = VirtualClock(loop)
         self.log = EventLog(self.clock.now)
         loop.set_exception_handler(partial(_report_bug, self.log))
-        self.transport = Transport(self.clock, random_numbers(seed, "fabric"), self.timing.transport)
+        rng = random_numbers(seed, "fabric")  # stored recordings replay only with this name
+        self.transport = Transport(self.clock, rng, self.timing.transport)
         self.plugins = SimulatedPlugins(self.clock)
         self.store = MemoryCluster(self.clock.now)
         self.stores = AllStores(self.clock.now, self.store)

@@ -1,4 +1,4 @@
-"""Starts the process of the fabric (node/edge/fast_path), and speaks to it for a node that is frozen."""
+"""Starts the process of the fast path (node/edge/fast_path), and speaks to it for a node that is frozen."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ANSWER_S = 2.0
 
 
 def fork(directory: Path, in_child: Callable[[], None]) -> int:
-    """Start the fabric of a cluster; return its process id. It calls ``in_child`` first."""
+    """Start the fast path of a cluster; return its process id. It calls ``in_child`` first."""
     listening = listen(directory)
 
     def work() -> None:
@@ -33,7 +33,7 @@ def fork(directory: Path, in_child: Callable[[], None]) -> int:
 
 
 def try_out(folder: Path) -> str:
-    """Make a fabric in an empty folder, and end it; return what this machine lacks for it, or ""."""
+    """Start a fast path in an empty folder, and end it; return what this machine lacks for it, or ""."""
     pid = fork(folder, lambda: None)
     try:
         asyncio.run(FastPathConnection.open(folder, "doctor")).close()

@@ -33,7 +33,7 @@ def test_who_lists_the_store_joins_those_whose_view_is_equal_and_nobody_else() -
     assert shared_views.fold(View(), Snapshot(2, ()))[0] is not first
 
 
-def test_gathered_news_are_one_batch_as_of_the_last() -> None:
+def test_gathered_updates_are_one_batch_as_of_the_last() -> None:
     shared_views = SharedViews()
     gathered = merge_batches([batch(2, "10.0.0.2"), batch(3, "10.0.0.3")])
     view, _ = shared_views.fold(View(), gathered)
