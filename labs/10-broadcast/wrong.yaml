@@ -3,7 +3,7 @@ sends once:
   loses: [Partitions and loss]
   says: must be sent again
 a storm:
-  replace: [[set(values) - known, set(values)], [neighbour != source, "True"], [waiting.update(new), waiting.update(new); tell(neighbour)]]
+  replace: [[set(values) - known, set(values)], [neighbour != source, "True"], [waiting.update(new), waiting.update(new); gossip_to(neighbour)]]
   loses: [Five nodes]
   says: storm of messages
 gives up:
@@ -17,7 +17,7 @@ asks another node when it reads:
   loses: [Partitions and loss]
   says: from its own copy
 each value by itself:
-  replace: [[waiting.update(new), waiting.update(new); new and tell(neighbour)]]
+  replace: [[waiting.update(new), waiting.update(new); new and gossip_to(neighbour)]]
   loses: [Few messages]
   says: can carry many values
 only the newest value:

@@ -8,7 +8,7 @@ the larger number wins:
   says: not always the newer one
 sends the change:
   replace:
-    - ["node.every(1, tell_all)", ""]
+    - ["node.every(1, gossip_to_all)", ""]
     - ['save("sums", sums)', '[node.send(other, "add", delta=delta) for other in node.others if message["src"][0] == "c"]']
   loses: [A bad network]
   says: counts twice
@@ -17,7 +17,7 @@ only in memory:
   loses: [Crashes]
   says: Save it before you answer
 nobody is told:
-  replace: [["node.every(1, tell_all)", ""]]
+  replace: [["node.every(1, gossip_to_all)", ""]]
   loses: [The right sum]
   says: does not show on all
 later than 10 seconds:
@@ -30,14 +30,14 @@ no sum below zero:
   says: A subtraction is lost
 the last message wins:
   replace:
-    - ["node.every(1, tell_all)", ""]
-    - ['save("sums", sums)', "save(\"sums\", sums)\n    tell_all()"]
+    - ["node.every(1, gossip_to_all)", ""]
+    - ['save("sums", sums)', "save(\"sums\", sums)\n    gossip_to_all()"]
     - ["sums=sums)", "sums={node.id: sums[node.id]})"]
     - ["list(map(max, sums.get(name, [0, 0]), theirs))", "theirs"]
   loses: [A bad network]
   says: order of merges
 each state is sent once:
-  replace: [["node.every(1, tell_all)", ""], ['save("sums", sums)', "save(\"sums\", sums)\n    tell_all()"]]
+  replace: [["node.every(1, gossip_to_all)", ""], ['save("sums", sums)', "save(\"sums\", sums)\n    gossip_to_all()"]]
   loses: [A bad network]
   says: must be sent again
 a client waits for another node:

@@ -18,7 +18,7 @@ old news outlive a restart:
   replace: [["[start, ", "[1, "], ["if theirs >", "if name != node.id and theirs >"]]
   loses: [Cuts and returns]
   says: newer than its old ones
-endless patience:
+no timeout:
   replace: [["= 4, 7", "= 4, 700"]]
   loses: [A crash is noticed]
   says: who lives

@@ -117,8 +117,8 @@ class Senders:
         if event == "send" and (field := self._fields.get(kind := str(message.body.get("type")))):
             what = f"{kind} with {field} {key_of(message.body.get(field))}"
             if (first := self._first.setdefault(what, message.src)) != message.src and self.verdict:
-                sentence = f"{first} and {message.src} have sent {what}"
-                self.verdict = Verdict((Finding("two senders", sentence, now - self._begun),))
+                text = f"{first} and {message.src} have sent {what}"
+                self.verdict = Verdict((Finding("two senders", text, now - self._begun),))
 
 
 class ProgramChecks:

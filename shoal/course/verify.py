@@ -94,7 +94,7 @@ def _unproven_fields(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]:
             if one.inspect and not one.apart_from and fits(one, None) and not is_proven:
                 yield (
                     f'the field "{one.inspect.field}" would pass also if it were misspelt: '
-                    f'add an answer to {WRONG} that gets the sentence "{one.why}"'
+                    f'add an answer to {WRONG} that gets the message "{one.why}"'
                 )
 
 
@@ -107,10 +107,11 @@ def _problem(found: Grade, wrong: WrongAnswer | None) -> str:
     if wrong is not None and set(failed) == set(wrong.loses):
         if any(wrong.says in mark.why for mark in failed.values()):
             return ""
-        expected = f'no sentence has "{wrong.says}"'
+        expected = f'no message has "{wrong.says}"'
     else:
         expected = f"it should lose {', '.join(wrong.loses) if wrong else 'nothing'}"
-    told = [
+    lines = [
         f'  "{mark.name}": {mark.why} {mark.seen}' for mark in failed.values() or found.marks[:1] if mark.why
     ]
-    return "\n".join([expected, *(told or ["  It gets all points."]), *(f"  {note}" for note in found.notes)])
+    notes = (f"  {note}" for note in found.notes)
+    return "\n".join([expected, *(lines or ["  It gets all points."]), *notes])

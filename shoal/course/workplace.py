@@ -47,10 +47,10 @@ class Workplace:
                 f'this is not the folder of a lab: go there with cd, or type "{suggested("lab list")}"'
             )
         try:
-            told = student_file((folder / STUDENT).read_bytes(), folder / STUDENT)
+            stored = student_file((folder / STUDENT).read_bytes(), folder / STUDENT)
         except UnknownFormat as error:
             raise LabError(str(error)) from None
-        return cls(folder, find(told.get("lab", "")), told.get("student", ""), told.get("course", ""))
+        return cls(folder, find(stored.get("lab", "")), stored.get("student", ""), stored.get("course", ""))
 
     @property
     def seed(self) -> int:

@@ -16,7 +16,7 @@ from itertools import accumulate
 
 from shoal.judge.contradiction import Contradiction
 from shoal.judge.counter_guide import CounterGuide
-from shoal.judge.explanations import finding_of, had, told
+from shoal.judge.explanations import describe, finding_of, had
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Counter
 from shoal.judge.verdict import Finding
@@ -93,8 +93,8 @@ def _schedule(
     for place, (read, deadline) in enumerate(zip(ordered, deadlines, strict=True)):
         if read.begin > deadline:
             earlier = min(ordered[place:], key=lambda one: one.end)
-            sentence = f"{told(read)}, although {earlier.result} {had(earlier, 'read')}"
-            return Finding("stale value", sentence, read.end, (earlier, read))
+            message = f"{describe(read)}, although {earlier.result} {had(earlier, 'read')}"
+            return Finding("stale value", message, read.end, (earlier, read))
         while waiting and waiting[-1].begin <= deadline:
             add = waiting.pop()
             heapq.heappush(begun, (add.end, sign * add.argument))
@@ -112,8 +112,8 @@ def _schedule(
 
 def _too_little(read: Operation, earlier: Operation | None, missing: int) -> Finding:
     assert earlier is not None, "the bounds decide about the first read"
-    sentence = (
-        f"{told(read)}, which lacks at least {missing:,} of the confirmed additions: "
+    message = (
+        f"{describe(read)}, which lacks at least {missing:,} of the confirmed additions: "
         f"{earlier.result} {had(earlier, 'read')}"
     )
-    return Finding("lost write", sentence, max(read.end, earlier.end), (earlier, read))
+    return Finding("lost write", message, max(read.end, earlier.end), (earlier, read))

@@ -26,18 +26,19 @@ Explanation = tuple[FindingKind, str]
 
 def finding_of(found: Contradiction) -> Finding:
     """Return the finding for answers that contradict each other."""
-    kind, sentence = explain(found.model, found)
-    return Finding(kind, sentence, found.last.end, (*found.others, found.last))
+    kind, message = explain(found.model, found)
+    return Finding(kind, message, found.last.end, (*found.others, found.last))
 
 
 @singledispatch
 def explain(model: Model, found: Contradiction) -> Explanation:
     """Return the kind of a mistake, and a sentence that says what happened."""
+    last = describe(found.last)
     if not found.others:
-        return "impossible answer", f"{told(found.last)}, which no order of the operations before it explains"
-    others = [told(one) for one in found.others[-NAMED_MAX:]]
+        return "impossible answer", f"{last}, which no order of the operations before it explains"
+    others = [describe(one) for one in found.others[-NAMED_MAX:]]
     more = f" and {len(found.others) - NAMED_MAX} earlier answers" if len(found.others) > NAMED_MAX else ""
-    return "contradiction", f"{told(found.last)}, which contradicts that {', and '.join(others)}{more}"
+    return "contradiction", f"{last}, which contradicts that {', and '.join(others)}{more}"
 
 
 @explain.register
@@ -46,7 +47,7 @@ def _register(model: Register, found: Contradiction) -> Explanation:
     if last.function == "cas" and last.result is False:
         return explain.dispatch(Model)(model, found)
     seen = _seen(last)
-    claim = told(last)
+    claim = describe(last)
     if seen != model.initial and not any(_writes(one, seen) for one in found.before):
         return _never_written(found, seen, claim)
     newer = [one for one in found.others if one.end < last.begin and _left(one) != seen]
@@ -61,11 +62,11 @@ def _register(model: Register, found: Contradiction) -> Explanation:
     elif writes:
         after = f", and nobody wrote {shown(seen)} after that"
     newer_value = f"{shown(value)} {had(evidence, 'read' if evidence.function == 'read' else 'confirmed')}"
-    sentence = f"{claim}, although {newer_value}{after}"
+    message = f"{claim}, although {newer_value}{after}"
     later = [one for one in found.operations if one.function == "read" and one.outcome is Outcome.OK]
     later = [one for one in later if one.begin > evidence.end]
     is_lost = last.function == "cas" or (len(later) > 1 and all(one.result != value for one in later))
-    return "lost write" if is_lost else "stale value", sentence
+    return "lost write" if is_lost else "stale value", message
 
 
 def _never_written(found: Contradiction, value: object, claim: str) -> Explanation:
@@ -89,7 +90,7 @@ def _counter(model: Counter, found: Contradiction) -> Explanation:
     last, added = found.last, [one for one in found.before if one.function == "add"]
     least = model.initial + sum(one.argument for one in added if one.end < last.begin or one.argument < 0)
     most = model.initial + sum(one.argument for one in added if one.end < last.begin or one.argument > 0)
-    claim = told(last)
+    claim = describe(last)
     if not isinstance(last.result, int | float):
         return "impossible answer", f"{claim}, which is no number"
     if last.result > most:
@@ -117,27 +118,28 @@ def _set(model: Set, found: Contradiction) -> Explanation:
         else frozenset({last.argument} if last.result else ())
     )
     if seen is None:
-        return "impossible answer", f"{told(last)}, which is no set"
+        return "impossible answer", f"{describe(last)}, which is no set"
     for element in sorted(seen, key=repr):
         adds = [one for one in found.before if one.function == "add" and one.argument == element]
         if not adds:
-            return "value from nowhere", f"{told(last)}, but nobody had added {shown(element)}"
+            return "value from nowhere", f"{describe(last)}, but nobody had added {shown(element)}"
         gone = [one for one in sure if one.function == "remove" and one.argument == element]
         if gone and all(one.end < gone[-1].begin for one in adds):
-            return "removed element", f"{told(last)}, although {shown(element)} {had(gone[-1], 'removed')}"
+            removal = had(gone[-1], "removed")
+            return "removed element", f"{describe(last)}, although {shown(element)} {removal}"
     for one in sure:
         is_missing = one.function == "add" and one.argument not in seen
         if is_missing and (last.function == "read" or last.argument == one.argument):
             removed = any(r.function == "remove" and r.argument == one.argument for r in found.before)
             if not removed:
-                return "lost write", f"{told(last)}, although {shown(one.argument)} {had(one, 'added')}"
+                return "lost write", f"{describe(last)}, although {shown(one.argument)} {had(one, 'added')}"
     return explain.dispatch(Model)(model, found)
 
 
 @explain.register
 def _queue(model: Queue, found: Contradiction) -> Explanation:
     last, item = found.last, found.last.result
-    claim = told(last)
+    claim = describe(last)
     if last.function == "dequeue" and item is not None:
         added = [one for one in found.before if one.function == "enqueue" and one.argument == item]
         if not added:
@@ -164,12 +166,13 @@ def _lock(model: Lock, found: Contradiction) -> Explanation:
     if last.function == "acquire" and last.result is not False and holders:
         holder = holders[-1]
         return "two holders", (
-            f"{told(last)}, although {holder.client} had got it at {holder.end:.2f} s and had not released it"
+            f"{describe(last)}, although {holder.client} had got it at {holder.end:.2f} s "
+            "and had not released it"
         )
     return explain.dispatch(Model)(model, found)
 
 
-def told(operation: Operation) -> str:
+def describe(operation: Operation) -> str:
     """Return what one operation was answered, as a part of a sentence."""
     key = "" if operation.key == "" else f" for key {operation.key}"
     who, at = operation.server or operation.client, f"at {operation.end:.2f} s"

@@ -35,9 +35,9 @@ def at_most(
         once = _first_of_each(found) if counted == "containers" else found
         if len(once) > number:
             more = f", and {len(once) - NAMED_MAX} more" if len(once) > NAMED_MAX else ""
-            seen = ", ".join(f"{container} at {at:.2f} s" for at, container, _ in once[:NAMED_MAX])
-            sentence = f'"{found[0][2]}" was printed by {seen}{more}; at most {_count(number, counted)} may'
-            findings.append(Finding("printed too often", sentence, once[number][0]))
+            seen = ", ".join(f"{container} at {at:z.2f} s" for at, container, _ in once[:NAMED_MAX])
+            message = f'"{found[0][2]}" was printed by {seen}{more}; at most {_count(number, counted)} may'
+            findings.append(Finding("printed too often", message, once[number][0]))
     return Verdict(tuple(sorted(findings, key=lambda finding: finding.at)))
 
 
@@ -52,10 +52,10 @@ def at_least(
     for text, found in (_matches(lines, pattern) or {pattern: []}).items():
         once = _first_of_each(found) if counted == "containers" else found
         if len(once) < number:
-            seen = ", ".join(f"{container} at {at:.2f} s" for at, container, _ in once[:NAMED_MAX])
-            told = f'"{found[0][2]}" was printed only by {seen}' if found else f'nobody printed "{text}"'
-            sentence = f"{told}; at least {_count(number, counted)} must"
-            findings.append(Finding("printed too seldom", sentence, found[-1][0] if found else 0.0))
+            seen = ", ".join(f"{container} at {at:z.2f} s" for at, container, _ in once[:NAMED_MAX])
+            said = f'"{found[0][2]}" was printed only by {seen}' if found else f'nobody printed "{text}"'
+            message = f"{said}; at least {_count(number, counted)} must"
+            findings.append(Finding("printed too seldom", message, found[-1][0] if found else 0.0))
     return Verdict(tuple(sorted(findings, key=lambda finding: finding.at)))
 
 
@@ -63,7 +63,7 @@ def never(lines: Iterable[Line], pattern: str) -> Verdict:
     """Judge that nobody prints it. Raises ValueError if the pattern is invalid."""
     return Verdict(
         tuple(
-            Finding("printed", f'{found[0][1]} printed "{found[0][2]}" at {found[0][0]:.2f} s', found[0][0])
+            Finding("printed", f'{found[0][1]} printed "{found[0][2]}" at {found[0][0]:z.2f} s', found[0][0])
             for found in _matches(lines, pattern).values()
         )
     )

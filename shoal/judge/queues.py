@@ -17,7 +17,7 @@ from itertools import accumulate, chain, repeat
 from typing import NamedTuple
 
 from shoal.judge.contradiction import Contradiction
-from shoal.judge.explanations import finding_of, had, shown, told
+from shoal.judge.explanations import describe, finding_of, had, shown
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Queue
 from shoal.judge.verdict import Finding, FindingKind
@@ -102,13 +102,13 @@ def _lost(
     first, count = min(missing, key=lambda one: one.end), len(missing) - excused
     confirmed = sum(one.outcome is Outcome.OK for found in enqueues.values() for one in found)
     key = "" if last.key == "" else f" for key {last.key}"
-    sentence = f"{count:,} of {confirmed:,} confirmed enqueues{key} {'is' if count == 1 else 'are'} lost"
+    message = f"{count:,} of {confirmed:,} confirmed enqueues{key} {'is' if count == 1 else 'are'} lost"
     if excused:
         takers = f"{excused:,} unanswered dequeue{'s' * (excused > 1)}"
-        sentence = f"at least {sentence} ({len(missing):,} missing, {takers})"
+        message = f"at least {message} ({len(missing):,} missing, {takers})"
     which = f"the first{' missing' if excused else ''} is {shown(first.argument)}"
     return Finding(
-        "lost item", f"{sentence}; {which}, confirmed at {first.end:.2f} s", last.end, (first, last)
+        "lost item", f"{message}; {which}, confirmed at {first.end:.2f} s", last.end, (first, last)
     )
 
 
@@ -160,10 +160,10 @@ def _disorder(
     if not wrong:
         return None
     dequeue, item = min(wrong, key=lambda pair: pair[0].end)
-    sentence = f"{told(dequeue)}, although {shown(item.enqueue.argument)} {had(item.enqueue, 'enqueued')}"
+    message = f"{describe(dequeue)}, although {shown(item.enqueue.argument)} {had(item.enqueue, 'enqueued')}"
     if dequeue.result is None:
-        sentence += ", and the queue was never empty meanwhile"
+        message += ", and the queue was never empty meanwhile"
     elif item.dequeue is None and unanswered:
-        sentence += ", and the dequeues without an answer are too few to have taken it"
+        message += ", and the dequeues without an answer are too few to have taken it"
     kind: FindingKind = "lost item" if dequeue.result is None else "wrong order"
-    return Finding(kind, sentence, dequeue.end, (item.enqueue, dequeue))
+    return Finding(kind, message, dequeue.end, (item.enqueue, dequeue))

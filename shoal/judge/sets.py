@@ -13,7 +13,7 @@ from bisect import bisect_right
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import accumulate
 
-from shoal.judge.explanations import had, shown, told
+from shoal.judge.explanations import describe, had, shown
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import Set
 from shoal.judge.set_guide import SetGuide, shown_by
@@ -32,7 +32,9 @@ def check_set(model: Set, operations: Sequence[Operation]) -> list[Finding] | No
     if (malformed := next(filter(_is_malformed, history.reads), None)) is not None:
         what = "no set" if malformed.function == "read" else "neither True nor False"
         return [
-            Finding("impossible answer", f"{told(malformed)}, which is {what}", malformed.end, (malformed,))
+            Finding(
+                "impossible answer", f"{describe(malformed)}, which is {what}", malformed.end, (malformed,)
+            )
         ]
     missing, returned = history.conflicts()
     findings = [*history.invented(), *history.lost(missing), *_returned(returned)] or [
@@ -120,8 +122,8 @@ class _SetHistory:
         adds = [one for one in self._operations if one.function == "add" and one.argument == element]
         if refused := [one for one in adds if one.outcome is Outcome.FAILED and one.begin <= read.end]:
             request = f"{refused[0].client}'s request of {refused[0].begin:.2f} s to add it"
-            sentence = f"{claim}, although {request} had failed for sure{more}"
-            yield Finding("failed write that happened", sentence, read.end, (refused[0], read))
+            message = f"{claim}, although {request} had failed for sure{more}"
+            yield Finding("failed write that happened", message, read.end, (refused[0], read))
         else:
             yield Finding("value from nowhere", f"{claim}, but nobody had added it{more}", read.end, (read,))
 
@@ -162,16 +164,16 @@ class _SetHistory:
             element, (add, read) = _first(lost)
             confirmed = sum(one.function == "add" and one.outcome is Outcome.OK for one in self.writes)
             key, verb = "" if add.key == "" else f" for key {add.key}", "is" if len(lost) == 1 else "are"
-            sentence = (
+            message = (
                 f"{len(lost):,} of {confirmed:,} confirmed adds{key} {verb} lost; "
                 f"the first is {shown(element)}, confirmed at {add.end:.2f} s"
             )
-            yield Finding("lost write", sentence, read.end, (add, read))
+            yield Finding("lost write", message, read.end, (add, read))
         if stale := {element: pair for element, pair in missing.items() if element not in lost}:
             element, (proof, read) = _first(stale)
             although = had(proof, "added" if proof.function == "add" else "read")
-            sentence = f"{_claim(read, element, 'without')}, although it {although}{_more(len(stale))}"
-            yield Finding("stale value", sentence, read.end, (proof, read))
+            message = f"{_claim(read, element, 'without')}, although it {although}{_more(len(stale))}"
+            yield Finding("stale value", message, read.end, (proof, read))
 
     def broken_chain(self) -> Iterator[Finding]:
         """Yield a finding if the reads do not show the elements that are never removed in one order.
@@ -229,20 +231,20 @@ def _returned(returned: Conflicts) -> Iterator[Finding]:
     if returned:
         element, (proof, read) = _first(returned)
         although = had(proof, "removed" if proof.function == "remove" else "found absent")
-        sentence = f"{_claim(read, element, 'with')}, although it {although}{_more(len(returned))}"
+        message = f"{_claim(read, element, 'with')}, although it {although}{_more(len(returned))}"
         kind: FindingKind = "removed element" if proof.function == "remove" else "value from nowhere"
-        yield Finding(kind, sentence, read.end, (proof, read))
+        yield Finding(kind, message, read.end, (proof, read))
 
 
 def _fork(
     one: Operation, other: Operation, ones: frozenset[Hashable], others: frozenset[Hashable]
 ) -> Finding:
     first, second = min(ones - others, key=repr), min(others - ones, key=repr)
-    sentence = (
+    message = (
         f"{_claim(one, first, 'with')} but without {shown(second)}, and {other.server or other.client} "
         f"the opposite at {other.end:.2f} s; nobody removed either"
     )
-    return Finding("contradiction", sentence, max(one.end, other.end), (one, other))
+    return Finding("contradiction", message, max(one.end, other.end), (one, other))
 
 
 def _out_of_order(latest: Operation, first: Operation) -> Finding:
@@ -250,17 +252,17 @@ def _out_of_order(latest: Operation, first: Operation) -> Finding:
         return f"{one.client}'s {one.function}{'' if one.function == 'read' else f' {shown(one.argument)}'}"
 
     key = "" if first.key == "" else f" for key {first.key}"
-    sentence = (
+    message = (
         f"the reads{key} put {named(latest)}, begun at {latest.begin:.2f} s, "
         f"before {named(first)}, which had ended at {first.end:.2f} s"
     )
-    return Finding("contradiction", sentence, latest.begin, (first, latest))
+    return Finding("contradiction", message, latest.begin, (first, latest))
 
 
 def _claim(read: Operation, element: Hashable, word: str) -> str:
     """Say that a read has or lacks an element, without the rest of its answer."""
     if read.function == "contains":
-        return told(read)
+        return describe(read)
     key = "" if read.key == "" else f" for key {read.key}"
     who = f"{read.server} answered" if read.server else f"{read.client} read"
     return f"{who} a set {word} {shown(element)}{key} at {read.end:.2f} s"

@@ -33,7 +33,7 @@ class _Read:
     own: tuple[Any, ...]
     """What the same transaction had written to the key before."""
 
-    def told(self, value: object) -> str:
+    def text(self, value: object) -> str:
         """Return the beginning of a sentence about this read."""
         asked = self.transaction
         shown = "nothing" if value is None else value
@@ -74,11 +74,11 @@ def judge_lists(operations: Iterable[Operation]) -> Verdict:
                 wrong[read.key, value] = _check_value(read, value, writes, is_end=is_end)
         if len({*values}) < len(values):
             twice = next(value for value in values if values.count(value) > 1)
-            what = f"{read.told(list(values))}: {twice} is in it twice, but was appended once"
+            what = f"{read.text(list(values))}: {twice} is in it twice, but was appended once"
             findings.append(_finding("doubled append", what, read.transaction))
         if read.own and values[-len(read.own) :] != read.own:
             what = (
-                f"{read.told(list(values))}, although the same transaction had appended {read.own[-1]} before"
+                f"{read.text(list(values))}, although the same transaction had appended {read.own[-1]} before"
             )
             findings.append(_finding("own write ignored", what, read.transaction))
     for reads in by_key.values():
@@ -88,7 +88,7 @@ def judge_lists(operations: Iterable[Operation]) -> Verdict:
 
 
 def _ignored(read: _Read, value: object) -> Finding:
-    what = f"{read.told(value)}, although the same transaction had written {read.own[-1]} before"
+    what = f"{read.text(value)}, although the same transaction had written {read.own[-1]} before"
     return _finding("own write ignored", what, read.transaction)
 
 
@@ -96,16 +96,16 @@ def _check_value(read: _Read, value: Hashable, writes: Writes, *, is_end: bool) 
     """Return what is wrong with one value that was read: who wrote it, and when?"""
     reader, write = read.transaction, writes.get((read.key, value))
     if write is None:
-        return _finding("value from nowhere", f"{read.told(value)}, but nobody ever wrote it", reader)
+        return _finding("value from nowhere", f"{read.text(value)}, but nobody ever wrote it", reader)
     writer = write.transaction
     if writer.outcome is Outcome.FAILED:
-        what = f"{read.told(value)}, although {writer.client}'s transaction that wrote it had failed for sure"
+        what = f"{read.text(value)}, although {writer.client}'s transaction that wrote it had failed for sure"
         return _finding("aborted read", what, writer, reader)
     if writer.begin > reader.end:
-        what = f"{read.told(value)}, but {writer.client} began to write it only at {writer.begin:.2f} s"
+        what = f"{read.text(value)}, but {writer.client} began to write it only at {writer.begin:.2f} s"
         return _finding("value from nowhere", what, reader, writer)
     if is_end and not write.is_last and writer is not reader:
-        what = f"{read.told(value)}, although {writer.client}'s transaction wrote to that key again after it"
+        what = f"{read.text(value)}, although {writer.client}'s transaction wrote to that key again after it"
         return _finding("intermediate read", what, writer, reader)
     return None
 
@@ -121,7 +121,7 @@ def _contradicting(reads: Sequence[_Read]) -> Iterator[Finding]:
             other = (
                 f"{longest.transaction.client} read {full[place]} there at {longest.transaction.end:.2f} s"
             )
-            what = f"{read.told(list(values))}: {values[place]} is number {place + 1} in it, but {other}"
+            what = f"{read.text(list(values))}: {values[place]} is number {place + 1} in it, but {other}"
             yield _finding("contradicting lists", what, read.transaction, longest.transaction)
             return
 
@@ -198,9 +198,9 @@ def _from(operation: Operation) -> str:
     return f" from {operation.server}" if operation.server else ""
 
 
-def _finding(kind: FindingKind, sentence: str, *operations: Operation) -> Finding:
+def _finding(kind: FindingKind, message: str, *operations: Operation) -> Finding:
     at = max(one.end for one in operations if one.outcome is Outcome.OK)
-    return Finding(kind, sentence, at, operations)
+    return Finding(kind, message, at, operations)
 
 
 def _verdict(operations: Sequence[Operation], findings: Iterable[Finding]) -> Verdict:

@@ -14,7 +14,7 @@ import msgspec
 
 from shoal.judge.history import Operation
 
-SENTENCES_MAX = 10
+MESSAGES_MAX = 10
 """How many sentences the text of a verdict has. ``findings`` has all."""
 
 FindingKind = Literal[
@@ -148,10 +148,10 @@ class Verdict:
         return self.decision is Decision.RIGHT
 
     def __str__(self) -> str:
-        sentences = [f"{finding.kind}: {finding.sentence}" for finding in self.findings]
-        sentences += [f"not decided: {reason}" for reason in self.undecided]
-        if len(sentences) > SENTENCES_MAX:
-            sentences[SENTENCES_MAX:] = [f"and {len(sentences) - SENTENCES_MAX} more"]
-        return "\n".join(sentences) or "right"
+        messages = [f"{finding.kind}: {finding.sentence}" for finding in self.findings]
+        messages += [f"not decided: {reason}" for reason in self.undecided]
+        if len(messages) > MESSAGES_MAX:
+            messages[MESSAGES_MAX:] = [f"and {len(messages) - MESSAGES_MAX} more"]
+        return "\n".join(messages) or "right"
 
     __repr__ = __str__  # pytest prints it when an assertion fails

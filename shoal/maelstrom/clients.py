@@ -42,13 +42,13 @@ class Clients:
         network: Network,
         clock: Clock,
         history: History,
-        chance: random.Random,
+        rng: random.Random,
         failed: Callable[[str], None],
     ) -> None:
         self._network = network
         self._clock = clock
         self._history = history
-        self._chance = chance
+        self._rng = rng
         self._failed = failed
         self._count = 0
         self._free: list[Seat] = []
@@ -60,7 +60,7 @@ class Clients:
         self._count += 1
         return Client(name or f"c{self._count - 1}", self._network, self._clock)
 
-    def sit_down(self, nodes: tuple[str, ...], concurrency: int) -> None:
+    def connect(self, nodes: tuple[str, ...], concurrency: int) -> None:
         """Let so many clients take their places, in turn at each node."""
         self._seats = [Seat(nodes[at % len(nodes)], self.new()) for at in range(concurrency)]
         self._free = list(self._seats)
@@ -69,13 +69,13 @@ class Clients:
         """Ask at this rate, in requests a second, until this time; wait for the last answers."""
         running: set[asyncio.Task[None]] = set()
         while rate:
-            await self._clock.sleep(self._chance.uniform(0.0, 2 / rate))
+            await self._clock.sleep(self._rng.uniform(0.0, 2 / rate))
             while not self._free:
                 self._freed.clear()
                 await self._freed.wait()
             if self._clock.now() >= until_s:
                 break
-            seat = self._free.pop(self._chance.randrange(len(self._free)))
+            seat = self._free.pop(self._rng.randrange(len(self._free)))
             task = scope.start(self._perform(workload, seat), f"client {seat.client.name}")
             running.add(task)
             task.add_done_callback(running.discard)

@@ -50,12 +50,12 @@ class Latency:
     mean_s: float = 0.0
     distribution: Distribution = "constant"
 
-    def draw(self, chance: random.Random) -> float:
+    def draw(self, rng: random.Random) -> float:
         """Return the time of one message, in seconds."""
         if self.distribution == "uniform":
-            return chance.uniform(0.0, 2 * self.mean_s)
+            return rng.uniform(0.0, 2 * self.mean_s)
         if self.distribution == "exponential" and self.mean_s:
-            return chance.expovariate(1 / self.mean_s)
+            return rng.expovariate(1 / self.mean_s)
         return self.mean_s
 
 
@@ -77,13 +77,13 @@ class Network:
     def __init__(
         self,
         clock: Clock,
-        chance: random.Random,
+        rng: random.Random,
         latency: Latency,
         flooded: Callable[[str], None],
         per_second_max: int = MESSAGES_PER_S_MIN,
     ) -> None:
         self._clock = clock
-        self._chance = chance
+        self._rng = rng
         self._latency = latency
         self._flooded = flooded
         self._is_flooded = False
@@ -172,11 +172,11 @@ class Network:
             self._kept.append((message, source))
             if not self.carries_nodes:
                 return None
-            if self.loss and self._chance.random() < self.loss:
+            if self.loss and self._rng.random() < self.loss:
                 return None
-            copies += bool(self.duplicates and self._chance.random() < self.duplicates)
+            copies += bool(self.duplicates and self._rng.random() < self.duplicates)
         for _ in range(copies):
-            self._deliver_in(max(SHORTEST_S, self._latency.draw(self._chance)), message, source)
+            self._deliver_in(max(SHORTEST_S, self._latency.draw(self._rng)), message, source)
         return None
 
     def _deliver_in(self, seconds: float, message: Message, source: str) -> None:

@@ -93,12 +93,12 @@ class Node:
         if self._program is not None:
             await self._program.resume()
 
-    def with_errors(self, sentence: str) -> str:
+    def with_errors(self, reason: str) -> str:
         """Add the program's last lines on standard error to a sentence."""
         lines = [*self._errors, *([self._text(self._error_rest)] if self._error_rest else [])]
         if not lines:
-            return f"{sentence}; it has written nothing to standard error"
-        return "\n".join((f"{sentence}. Its last lines on standard error:", *(f"  {line}" for line in lines)))
+            return f"{reason}; it has written nothing to standard error"
+        return "\n".join((f"{reason}. Its last lines on standard error:", *(f"  {line}" for line in lines)))
 
     def _receive(self, message: Message) -> None:
         if self._held is not None and self._network.is_node(message.src):
@@ -138,10 +138,10 @@ class Node:
         if self._program is not None:
             self._fail(f"{self.name} {how}")
 
-    def _fail(self, sentence: str) -> None:
+    def _fail(self, reason: str) -> None:
         if not self._is_over:
             self._is_over = True
-            self._failed(self.with_errors(sentence))
+            self._failed(self.with_errors(reason))
 
     @staticmethod
     def _text(line: bytes) -> str:

@@ -197,14 +197,14 @@ class Run:
         self._scope = TaskScope(self._report_bug)
         limit = busiest(len(settings.options.nodes), settings.rate)
         self._network = Network(
-            clock, self._chance("network"), settings.latency, partial(self._fail, kind=FLOOD), limit
+            clock, self._rng("network"), settings.latency, partial(self._fail, kind=FLOOD), limit
         )
         self._network.carries_nodes = place.wires is None
         if watch.messages is not None:
             self._network.watch = watch.messages
         self._history = History(clock.now)
-        self._clients = Clients(self._network, clock, self._history, self._chance("clients"), self._fail)
-        self._workload = WORKLOADS[settings.workload](settings.options, self._chance("workload"))
+        self._clients = Clients(self._network, clock, self._history, self._rng("clients"), self._fail)
+        self._workload = WORKLOADS[settings.workload](settings.options, self._rng("workload"))
         self._nodes = [
             Node(name, self._network, place.launcher, self._fail, watch.errors)
             for name in settings.options.nodes
@@ -258,16 +258,16 @@ class Run:
         if any(isinstance(step, Repeat) for step in settings.script):
             self._network.keep_messages()
         if settings.has_services:
-            start_services(self._network, self._chance("services"))
+            start_services(self._network, self._rng("services"))
         preparation = workload.preparation()
         cluster.preparation = None if preparation is None else preparation.body
         try:
             await cluster.start()
-            self._clients.sit_down(settings.options.nodes, settings.options.concurrency)
+            self._clients.connect(settings.options.nodes, settings.options.concurrency)
             until = self._clock.now() + settings.time_limit_s
             wires = self._place.wires or self._network
             faults = RandomFaults(
-                cluster.names, self._chance("faults"), self._clock.now, settings.fault_interval_s, until
+                cluster.names, self._rng("faults"), self._clock.now, settings.fault_interval_s, until
             )
             # Two of them: a script's `start` and its default nodes concern only its own faults.
             script, nemesis = (
@@ -304,15 +304,15 @@ class Run:
         found = sum(one.outcome.value == "ok" for one in operations) / len(operations)
         if found >= wanted:
             return ()
-        sentence = f"{found:.2%} of the requests have succeeded, and --availability asks for {wanted:.2%}"
-        return (Finding("not available", sentence, 0.0),)
+        reason = f"{found:.2%} of the requests have succeeded, and --availability asks for {wanted:.2%}"
+        return (Finding("not available", reason, 0.0),)
 
-    def _chance(self, part: str) -> random.Random:
+    def _rng(self, part: str) -> random.Random:
         return random.Random(f"{self._seed}/{part}")
 
-    def _fail(self, sentence: str, kind: MaelstromKind = BROKEN) -> None:
+    def _fail(self, reason: str, kind: MaelstromKind = BROKEN) -> None:
         now = self._clock.now()
-        self._end_with(Finding(kind, f"at {now:.2f} s, {sentence}", now))
+        self._end_with(Finding(kind, f"at {now:.2f} s, {reason}", now))
 
     def _end_with(self, finding: Finding) -> None:
         if not self._failure.done():

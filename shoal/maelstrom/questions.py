@@ -82,17 +82,17 @@ class Questions:
         silent = [one for one in problems if one is not None and one.kind == SILENT]
         if silent and not found:
             raise Unexpected(silent[0])
-        sentence = (
+        reason = (
             f"for {step.within:g} s, not exactly one of {', '.join(nodes)} has answered {_shown(step.body)} "
             f"with {_shown(step.answer)}; in the end, {' and '.join(found) or 'none'} did"
         )
-        raise Unexpected(self._finding(WRONG, "", sentence))
+        raise Unexpected(self._finding(WRONG, "", reason))
 
     async def _ask_all(self, step: steps.Ask, nodes: Sequence[str], earlier: int = 0) -> list[Finding | None]:
         """``earlier`` is how often the step has asked before."""
         if not nodes:
-            sentence = "the script asks while no node runs: it needs a `start` or `heal` before"
-            raise Unexpected(self._finding(WRONG, "", sentence))
+            reason = "the script asks while no node runs: it needs a `start` or `heal` before"
+            raise Unexpected(self._finding(WRONG, "", reason))
         body = step.body | ({step.rising: step.body[step.rising] + earlier} if step.rising else {})
         if step.source:  # only one client can have that name at a time
             return [await self._ask_one(step, node, body, ANSWER_S) for node in nodes]
@@ -104,8 +104,8 @@ class Questions:
         try:
             answer = await client.ask(node, body, timeout_s)
         except Unanswered:
-            sentence = f"{node} does not answer {_shown(body)} within {timeout_s:g} s"
-            return None if step.fails else self._finding(SILENT, node, sentence)
+            reason = f"{node} does not answer {_shown(body)} within {timeout_s:g} s"
+            return None if step.fails else self._finding(SILENT, node, reason)
         except Refused as refused:
             answer, refusal = {"type": "error", "code": refused.code}, refused
         finally:
@@ -127,8 +127,8 @@ class Questions:
             self._given[value] = f"{node} did at {self._clock.now():.2f} s"
         return None
 
-    def _finding(self, kind: MaelstromKind, node: str, sentence: str) -> Finding:
-        return Finding(kind, sentence, self._clock.now(), subject=node)
+    def _finding(self, kind: MaelstromKind, node: str, reason: str) -> Finding:
+        return Finding(kind, reason, self._clock.now(), subject=node)
 
 
 def _lasting(first: Finding, last: Finding, within_s: float) -> Finding:

@@ -79,8 +79,8 @@ class LinearizableStore:
 class SequentialStore:
     """seq-kv: a client can see an old state, but never an older one than before."""
 
-    def __init__(self, chance: random.Random) -> None:
-        self._chance = chance
+    def __init__(self, rng: random.Random) -> None:
+        self._rng = rng
         self._states: deque[Pairs] = deque([{}], OLD_STATES)
         self._newest = 0
         """The number of the newest state. They are numbered from 0."""
@@ -90,7 +90,7 @@ class SequentialStore:
     def answer(self, client: str, request: Body) -> Body:
         """See Service."""
         oldest = self._newest - len(self._states) + 1
-        number = self._chance.randint(max(oldest, self._seen.get(client, 0)), self._newest)
+        number = self._rng.randint(max(oldest, self._seen.get(client, 0)), self._newest)
         new, answer = change(self._states[number - oldest], request)
         if new is not None:
             newest = self._states[-1]
@@ -106,16 +106,16 @@ class SequentialStore:
 class LastWriteWinsStore:
     """lww-kv: copies that answer independently, and tell each other of newer values now and then."""
 
-    def __init__(self, chance: random.Random) -> None:
-        self._chance = chance
+    def __init__(self, rng: random.Random) -> None:
+        self._rng = rng
         self._replicas: list[dict[Hashable, Stored]] = [{} for _ in range(REPLICAS)]
         self._times = [0] * REPLICAS
         """The Lamport clock of each copy."""
 
     def answer(self, client: str, request: Body) -> Body:
         """See Service."""
-        self._merge(self._chance.randrange(REPLICAS), self._chance.randrange(REPLICAS))
-        asked = self._chance.randrange(REPLICAS)
+        self._merge(self._rng.randrange(REPLICAS), self._rng.randrange(REPLICAS))
+        asked = self._rng.randrange(REPLICAS)
         new, answer = change(self._replicas[asked], request, self._times[asked])
         if new is not None:
             self._replicas[asked][key_of(request["key"])] = new
@@ -149,12 +149,12 @@ class TimestampOracle:
         return {"type": "ts_ok", "ts": self._next - 1}
 
 
-def start_services(network: Network, chance: random.Random) -> None:
+def start_services(network: Network, rng: random.Random) -> None:
     """Let the four services join the network."""
     services: dict[str, Service] = {
         "lin-kv": LinearizableStore(),
-        "seq-kv": SequentialStore(chance),
-        "lww-kv": LastWriteWinsStore(chance),
+        "seq-kv": SequentialStore(rng),
+        "lww-kv": LastWriteWinsStore(rng),
         "lin-tso": TimestampOracle(),
     }
     for name, service in services.items():

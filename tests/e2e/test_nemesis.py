@@ -30,7 +30,7 @@ async def test_a_live_cluster_survives_the_stress_test(
 ) -> None:
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("lab")))
     # A machine that runs tests is sometimes slow.
-    patient = StressPlan(5.0, users=3, nemeses=1, promised_s=60.0)
-    history = await live(1, 3, patient)
+    plan = StressPlan(5.0, users=3, nemeses=1, promised_s=60.0)
+    history = await live(1, 3, plan)
     assert history.found == []
     assert history.counts["user"] > 30

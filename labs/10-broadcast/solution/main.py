@@ -15,7 +15,7 @@ def learn(values, source):
             waiting.update(new)
 
 
-def tell(neighbour):
+def gossip_to(neighbour):
     values = sorted(unconfirmed[neighbour])
 
     def confirmed(reply):
@@ -24,10 +24,10 @@ def tell(neighbour):
     node.call(neighbour, "gossip", confirmed, values=values)
 
 
-def tell_all():
+def gossip_to_all():
     for neighbour, waiting in unconfirmed.items():
         if waiting:
-            tell(neighbour)
+            gossip_to(neighbour)
 
 
 @node.on("topology")
@@ -53,5 +53,5 @@ def read(message):
     node.reply(message, messages=sorted(known))
 
 
-node.every(0.4, tell_all)
+node.every(0.4, gossip_to_all)
 node.run()

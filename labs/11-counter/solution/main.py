@@ -26,10 +26,10 @@ def merge(message):
         sums[name] = list(map(max, sums.get(name, [0, 0]), theirs))
 
 
-def tell_all():
+def gossip_to_all():
     for other in node.others:
         node.send(other, "merge", sums=sums)
 
 
-node.every(1, tell_all)
+node.every(1, gossip_to_all)
 node.run()

@@ -5,7 +5,7 @@ import time
 
 from node import Node, load, save
 
-FANOUT, PATIENCE_S = 4, 7
+FANOUT, TIMEOUT_S = 4, 7
 node = Node()
 start = load("starts", 0) + 1
 save("starts", start)
@@ -13,7 +13,7 @@ beats, heard_at = {}, {}
 
 
 def is_alive(name):
-    return name == node.id or time.monotonic() - heard_at[name] < PATIENCE_S
+    return name == node.id or time.monotonic() - heard_at[name] < TIMEOUT_S
 
 
 @node.on("init")

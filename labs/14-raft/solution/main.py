@@ -105,8 +105,8 @@ def replicate(other):
             next_index[other] = min(before, reply["length"])
             replicate(other)
 
-    news = {"before": before, "before_term": log[before][0], "entries": log[before + 1 :]}
-    node.call(other, "append_entries", answered, term=term, committed=applied, **news)
+    fields = {"before": before, "before_term": log[before][0], "entries": log[before + 1 :]}
+    node.call(other, "append_entries", answered, term=term, committed=applied, **fields)
 
 
 @node.on("append_entries")

@@ -57,7 +57,7 @@ class Judge:
         self.socket.connect(str(Path(__file__).with_name(JUDGE)))
         self._lock = threading.Lock()
 
-    def tell(self, kind: bytes, content: bytes) -> None:
+    def report(self, kind: bytes, content: bytes) -> None:
         """Tell the judge something."""
         with self._lock:
             self.socket.sendall(HEADER.pack(kind, len(content)) + content)
@@ -176,11 +176,11 @@ class Program:
             destination, kind = message["dest"], message["body"]["type"]
             is_for_node = destination in self._nodes
         except (ValueError, KeyError, TypeError, RecursionError):
-            return self._judge.tell(LINE, line)
+            return self._judge.report(LINE, line)
         if kind == "init_ok":
             self._begin()
         if is_for_node:
-            self._judge.tell(LINE, line)
+            self._judge.report(LINE, line)
         return self._wire.send(destination if is_for_node else CLIENTS, line)
 
     def _begin(self) -> None:
@@ -211,7 +211,7 @@ class Program:
     def _pass_errors_on(self) -> None:
         assert self._process.stderr is not None
         while text := self._process.stderr.read1(PIECE_BYTES):  # type: ignore[attr-defined]
-            self._judge.tell(ERRORS, text)
+            self._judge.report(ERRORS, text)
 
 
 def start(work: Callable[..., None], *arguments: object) -> threading.Thread:
@@ -228,11 +228,11 @@ def carry_for_clients(judge: Judge) -> None:
         if line == KNOCK:
             wire.send(sender, KNOCK)
         else:
-            judge.tell(LINE, sender.encode() + b" " + line)
+            judge.report(LINE, sender.encode() + b" " + line)
 
     wire = Wire(CLIENTS, take)
     wire.open()
-    judge.tell(STARTED, CLIENTS.encode())
+    judge.report(STARTED, CLIENTS.encode())
     for line in judge.socket.makefile("rb"):
         wire.send(json.loads(line)["dest"], line)
 
@@ -246,12 +246,12 @@ def main(name: str, nodes: str, *command: str) -> int:
     try:
         program = Program(name, frozenset(nodes.split(",")), list(command), judge)
     except OSError as error:
-        judge.tell(NOT_STARTED, f"{command[0]} does not start in a container: {error.strerror}".encode())
+        judge.report(NOT_STARTED, f"{command[0]} does not start in a container: {error.strerror}".encode())
         return 1
     program.connect()
-    judge.tell(STARTED, name.encode())
+    judge.report(STARTED, name.encode())
     code = program.run()
-    judge.tell(ENDED, str(code).encode())
+    judge.report(ENDED, str(code).encode())
     return code if code >= 0 else 128 - code
 
 

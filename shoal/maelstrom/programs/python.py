@@ -58,9 +58,9 @@ class VirtualPython:
         self, clock: Clock, start: Start, output: Output, running: ProgramProcess, inodes: Inodes
     ) -> None:
         self._output = output
-        chance = random.Random(start.seed)
+        rng = random.Random(start.seed)
         self._userland = Userland(
-            Sandbox(start.name, clock, chance, Counters()), clock, chance, start.name, Files()
+            Sandbox(start.name, clock, rng, Counters()), clock, rng, start.name, Files()
         )
         self._stdin = Pipe()
         lines = Lines(output.take_line, self._break_off)

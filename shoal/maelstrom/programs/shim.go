@@ -99,7 +99,7 @@ func shoalTurns(start shoalStart, judge *os.File) {
 		main()
 		ends = true
 	}()
-	news := bufio.NewReader(judge)
+	reader := bufio.NewReader(judge)
 	for {
 		synctest.Wait()
 		now := time.Since(begin)
@@ -115,7 +115,7 @@ func shoalTurns(start shoalStart, judge *os.File) {
 		if ends {
 			syscall.Exit(0)
 		}
-		line, err := news.ReadBytes('\n')
+		line, err := reader.ReadBytes('\n')
 		if err != nil {
 			syscall.Exit(1)
 		}

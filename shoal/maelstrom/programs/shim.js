@@ -91,10 +91,10 @@ if (builtinModules.includes('timers/promises')) {
   promised.setInterval = async function * (delay, value) { for (;;) yield await sleep(delay, value) }
 }
 
-// --- chance: mulberry32, from the seed ----------------------------------------------------------
+// --- rng: mulberry32, from the seed -------------------------------------------------------------
 
 let state = crypto.createHash('sha256').update(START.seed).digest().readUInt32LE()
-const chance = () => {
+const rng = () => {
   state = (state + 0x6D2B79F5) >>> 0
   let t = state
   t = Math.imul(t ^ (t >>> 15), t | 1)
@@ -103,7 +103,7 @@ const chance = () => {
 }
 const fill = bytes => {
   const view = new Uint8Array(bytes.buffer || bytes, bytes.byteOffset || 0, bytes.byteLength)
-  for (let i = 0; i < view.length; i++) view[i] = Math.floor(chance() * 256)
+  for (let i = 0; i < view.length; i++) view[i] = Math.floor(rng() * 256)
   return bytes
 }
 const later = (result, done) => done ? void process.nextTick(done, null, result) : result
@@ -113,13 +113,13 @@ const uuid = () => {
   bytes[8] = (bytes[8] & 0x3f) | 0x80
   return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 }
-Math.random = chance
+Math.random = rng
 crypto.randomBytes = (size, done) => later(fill(Buffer.alloc(size)), done)
 crypto.randomFillSync = bytes => fill(bytes)
 crypto.randomUUID = uuid
 crypto.randomInt = (low, high, done) => {
   if (high === undefined || typeof high === 'function') [low, high, done] = [0, low, high]
-  return later(low + Math.floor(chance() * (high - low)), done)
+  return later(low + Math.floor(rng() * (high - low)), done)
 }
 for (const web of [crypto.webcrypto, globalThis.crypto]) {
   if (web) Object.defineProperties(web, { getRandomValues: { value: fill }, randomUUID: { value: uuid } })
@@ -160,7 +160,7 @@ syncBuiltinESMExports()
 
 // --- turns --------------------------------------------------------------------------------------
 
-const tell = message => {
+const report = message => {
   let rest = Buffer.from(JSON.stringify(message) + '\n')
   while (rest.length) rest = rest.subarray(real.writeSync(START.channel, rest))
 }
@@ -217,7 +217,7 @@ const turn = () => {
   if (!listens && ![...timers.values()].some(timer => timer.isReferenced)) return // Node.js ends here, too
   const lines = written
   written = []
-  tell([now, lines, timer ? timer.at : null, false])
+  report([now, lines, timer ? timer.at : null, false])
   const [time, given] = hear()
   now = Math.max(now, time)
   for (const line of given) input.write(line)
@@ -225,6 +225,6 @@ const turn = () => {
 }
 process.on('exit', () => {
   if (partial) written.push(partial)
-  tell([now, written, null, true])
+  report([now, written, null, true])
 })
 settle(turn)

@@ -171,8 +171,8 @@ class TurnProgram:
                 self._begins = False
             else:
                 lines, self._given = self._given, []
-                news = [self._clock.now(), [line.decode() for line in lines]]
-                self._connection.sendall(msgspec.json.encode(news) + b"\n")
+                request = [self._clock.now(), [line.decode() for line in lines]]
+                self._connection.sendall(msgspec.json.encode(request) + b"\n")
             searched, until = 0, time.monotonic() + self._timeout_s
             while (end := self._received.find(b"\n", searched)) < 0:
                 searched = len(self._received)

@@ -36,9 +36,9 @@ class GrowingCounter(Workload):
 
     def next_request(self, client: str) -> Request:
         """See Workload."""
-        if self.chance.random() < 0.5:
+        if self.rng.random() < 0.5:
             return _read("read")
-        delta = self.chance.randint(self.delta_min, DELTA_MAX)
+        delta = self.rng.randint(self.delta_min, DELTA_MAX)
         return Request("add", {"type": "add", "delta": delta}, argument=delta)
 
     def follow_up(self, client: str, request: Request, answer: Any) -> None:
@@ -67,11 +67,11 @@ class GrowingCounter(Workload):
         difference = first.result - (most if first.result > most else least)
         kind = f"{difference} too many" if difference > 0 else f"{-difference} too few"
         shown = ", ".join(f"{one.server} {one.result}" for one in reads)
-        sentence = (
+        text = (
             f"{first.server} shows {first.result} at {moment(first.end)}, but the sum of all additions is "
             f"{expected}{because}: that is {kind} (last reads: {shown})"
         )
-        return Judgement((Finding("wrong sum", sentence, first.end, (first,)),), figures=figures)
+        return Judgement((Finding("wrong sum", text, first.end, (first,)),), figures=figures)
 
 
 class Counter(GrowingCounter):

@@ -24,7 +24,7 @@ class Echo(Workload):
 
     def next_request(self, client: str) -> Request:
         """See Workload."""
-        text = f"Please echo {self.chance.randrange(128)}"
+        text = f"Please echo {self.rng.randrange(128)}"
         body = {"type": "echo", "echo": text}
         return Request("echo", body, argument=text, read_answer=lambda answer: field_of(answer, "echo"))
 
@@ -34,8 +34,8 @@ class Echo(Workload):
         if not wrong:
             return Judgement(undecided=unjudged(operations, "echo"))
         one = wrong[0]
-        sentence = f"{one.server} answers {short(one.result)} instead of {short(one.argument)}"
-        return Judgement((Finding("wrong echo", f"{sentence}, at {moment(one.end)}", one.end, (one,)),))
+        reason = f"{one.server} answers {short(one.result)} instead of {short(one.argument)}"
+        return Judgement((Finding("wrong echo", f"{reason}, at {moment(one.end)}", one.end, (one,)),))
 
 
 class UniqueIds(Workload):
@@ -57,8 +57,8 @@ class UniqueIds(Workload):
         if not twice:
             return Judgement((), unjudged(operations, "generate"), figures)
         first, second = twice[0]
-        sentence = (
+        reason = (
             f"{len(twice):,} ids are given more than once: the first is {short(first.result)}, from "
             f"{first.server} at {moment(first.end)} and from {second.server} at {moment(second.end)}"
         )
-        return Judgement((Finding("doubled id", sentence, second.end, (first, second)),), figures=figures)
+        return Judgement((Finding("doubled id", reason, second.end, (first, second)),), figures=figures)

@@ -42,10 +42,10 @@ class Kafka(Workload):
     def next_request(self, client: str) -> Request:
         """See Workload."""
         positions = self._positions.get(client)
-        if positions is None or self.chance.random() < 0.05:
-            count = min(len(self._keys), self.chance.randint(1, KEYS_OF_A_CLIENT_MAX))
-            return _assign(self.chance.sample(self._keys, count))
-        if self.chance.random() < 0.5:
+        if positions is None or self.rng.random() < 0.05:
+            count = min(len(self._keys), self.rng.randint(1, KEYS_OF_A_CLIENT_MAX))
+            return _assign(self.rng.sample(self._keys, count))
+        if self.rng.random() < 0.5:
             return _poll(positions)
         return self._send()
 
@@ -77,7 +77,7 @@ class Kafka(Workload):
         return judge(operations)
 
     def _send(self) -> Request:
-        key = self.chance.choice(self._keys)
+        key = self.rng.choice(self._keys)
         self._written[key] += 1
         if self._written[key] >= self.options.max_writes_per_key * 4:
             new = str(len(self._written))

@@ -66,12 +66,12 @@ def _find_invented(operations: Sequence[Operation], records: Iterable[Record], m
     for record in records:
         if (record.key, key_of(record.message)) not in sent:
             shows = f"{record.by.server} shows {short(record.message)} in key {record.key}"
-            sentence = f"{shows} at {moment(record.by.end)}, but no client has sent it there"
-            _add(mistakes, "invented value", sentence, record.by)
+            text = f"{shows} at {moment(record.by.end)}, but no client has sent it there"
+            _add(mistakes, "invented value", text, record.by)
 
 
-def _add(mistakes: Mistakes, kind: FindingKind, sentence: str, by: Operation) -> None:
-    mistakes.setdefault(kind, Finding(kind, sentence, by.end, (by,)))
+def _add(mistakes: Mistakes, kind: FindingKind, text: str, by: Operation) -> None:
+    mistakes.setdefault(kind, Finding(kind, text, by.end, (by,)))
 
 
 def _records(sends: Iterable[Operation], polls: Iterable[Operation]) -> Iterable[Record]:
@@ -96,11 +96,11 @@ def _find_doubled(records: Iterable[Record], mistakes: Mistakes) -> None:
     for record in records:
         first = places.setdefault((record.key, key_of(record.message)), record)
         if first.offset != record.offset:
-            sentence = (
+            text = (
                 f"key {record.key} has message {short(record.message)} at the offsets {first.offset} and "
                 f"{record.offset}; {record.by.server} shows the second at {moment(record.by.end)}"
             )
-            return _add(mistakes, "doubled message", sentence, record.by)
+            return _add(mistakes, "doubled message", text, record.by)
     return None
 
 
@@ -119,12 +119,12 @@ def _find_lost(known: dict[Place, Record], shown: set[Place], mistakes: Mistakes
     )
     if lost:
         first = lost[0]
-        sentence = (
+        text = (
             f"{len(lost):,} accepted messages are never shown: the first is {short(first.message)}, which "
             f"{first.by.server} put at offset {first.offset} of key {first.key} at {moment(first.by.end)}; "
             f"readers have come to offset {last[first.key]} without it"
         )
-        _add(mistakes, "lost message", sentence, first.by)
+        _add(mistakes, "lost message", text, first.by)
 
 
 def _find_disorder(polls: Sequence[Operation], known: dict[Place, Record], mistakes: Mistakes) -> None:

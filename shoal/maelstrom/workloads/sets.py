@@ -41,7 +41,7 @@ class GrowingSet(Workload):
 
     def next_request(self, client: str) -> Request:
         """See Workload."""
-        if self.chance.random() < 0.5:
+        if self.rng.random() < 0.5:
             return self._read("read")
         element = self._next
         self._next += 1
@@ -107,8 +107,8 @@ def _wrong_element(adds: Adds, reads: list[Operation], seen: Seen) -> Iterator[F
                 yield Finding("invented value", f"{shows}, but no client has ever sent it", read.end, (read,))
                 return
             if adds[text].outcome is Outcome.FAILED:
-                sentence = f"{shows}, but {adds[text].server} had refused it"
-                yield Finding("refused value", sentence, read.end, (adds[text], read))
+                reason = f"{shows}, but {adds[text].server} had refused it"
+                yield Finding("refused value", reason, read.end, (adds[text], read))
                 return
             if text in once:
                 yield Finding("doubled value", f"{shows} twice in one answer", read.end, (read,))
@@ -127,22 +127,22 @@ def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Findi
     end = last_reads[0].end
     if everywhere := set.intersection(*missing.values()):
         gone = sorted((expected[text] for text in everywhere), key=lambda one: one.end)
-        sentence = (
+        reason = (
             f"{len(gone):,} accepted values are on no node any more: "
             f"{listed([one.argument for one in gone])}; {gone[0].server} had accepted "
             f"{short(gone[0].argument)} at {moment(gone[0].end)}"
         )
-        yield Finding("lost value", sentence, end, tuple(gone[:1]))
+        yield Finding("lost value", reason, end, tuple(gone[:1]))
         return
     node, lost = max(missing.items(), key=lambda item: len(item[1]))
     gone = sorted((expected[text] for text in lost), key=lambda one: one.begin)
     others = sum(bool(texts) for texts in missing.values()) - 1
-    sentence = (
+    reason = (
         f"{node} has never got {len(gone):,} of {len(expected):,} values: "
         f"{listed([one.argument for one in gone])}; {gone[0].server} got {short(gone[0].argument)} "
         f"from a client at {moment(gone[0].begin)}" + (f"; {others} more nodes lack values" if others else "")
     )
-    yield Finding("missing value", sentence, end, tuple(gone[:1]))
+    yield Finding("missing value", reason, end, tuple(gone[:1]))
 
 
 def _spread(adds: Adds, reads: list[Operation], seen: Seen) -> Judgement:

@@ -36,8 +36,8 @@ class LinearizableStore(Workload):
     def next_request(self, client: str) -> Request:
         """See Workload."""
         key = self._choose_key()
-        kind = self.chance.choice(("read", "write", "cas"))
-        value, other = self.chance.randint(0, VALUE_MAX), self.chance.randint(0, VALUE_MAX)
+        kind = self.rng.choice(("read", "write", "cas"))
+        value, other = self.rng.randint(0, VALUE_MAX), self.rng.randint(0, VALUE_MAX)
         body: Body = {"type": kind, "key": key}
         if kind == "read":
             return Request(kind, body, key, None, _value, self._timeout_s, {ABSENT: None})
@@ -58,7 +58,7 @@ class LinearizableStore(Workload):
         return Judgement(verdict.findings, verdict.undecided, {"keys": f"{len(self._requests)}"})
 
     def _choose_key(self) -> int:
-        at = self.chance.randrange(len(self._keys))
+        at = self.rng.randrange(len(self._keys))
         key = self._keys[at]
         self._requests[key] += 1
         if self._requests[key] >= REQUESTS_PER_KEY:

@@ -106,7 +106,7 @@ class Transactions(Workload):
 
     def next_request(self, client: str) -> Request:
         """See Workload."""
-        steps = tuple(self._choose() for _ in range(self.chance.randint(1, self.options.max_txn_length)))
+        steps = tuple(self._choose() for _ in range(self.rng.randint(1, self.options.max_txn_length)))
 
         def completed(answer: Body) -> Steps:
             return _completed(steps, field_of(answer, "txn", list))
@@ -134,9 +134,9 @@ class Transactions(Workload):
         return Judgement(verdict.findings, verdict.undecided, {"checked": checked})
 
     def _choose(self) -> Step:
-        at = self.chance.randrange(len(self._keys))
+        at = self.rng.randrange(len(self._keys))
         key = self._keys[at]
-        if self.chance.random() < 0.5:
+        if self.rng.random() < 0.5:
             return "r", key, None
         self._writes[key] += 1
         value = self._writes[key]
@@ -164,12 +164,12 @@ def _without_cycles(operations: Sequence[Operation], *, with_reads: bool) -> Ver
     if not (cycle := find_cycle(operations, with_reads=with_reads)):
         return Verdict()
     more = f", and {len(cycle) - FINDINGS_MAX} more" if len(cycle) > FINDINGS_MAX else ""
-    named = ", ".join(map(_told, cycle[:FINDINGS_MAX]))
-    sentence = (
+    named = ", ".join(map(_describe, cycle[:FINDINGS_MAX]))
+    text = (
         f"each of these transactions must come before the next, and the last before the first: {named}{more}"
     )
     at = max(one.end if one.outcome is Outcome.OK else one.begin for one in cycle)
-    return Verdict((Finding("contradiction", sentence, at, cycle),))
+    return Verdict((Finding("contradiction", text, at, cycle),))
 
 
 def _in_one_order(operations: Sequence[Operation], models: frozenset[str]) -> Verdict:
@@ -194,14 +194,14 @@ def _in_one_order(operations: Sequence[Operation], models: frozenset[str]) -> Ve
 def _explained(found: Finding) -> Finding:
     """Tell in the words of transactions which answers contradict each other."""
     *others, last = found.operations
-    against = ", ".join(map(_told, others[-NAMED_MAX:])) or "what was there before"
+    against = ", ".join(map(_describe, others[-NAMED_MAX:])) or "what was there before"
     if len(others) > NAMED_MAX:
         against += f" and {len(others) - NAMED_MAX:,} earlier ones"
-    sentence = f"no order of all transactions explains {_told(last)}, together with {against}"
-    return Finding("not strict-serializable", sentence, found.at, found.operations)
+    text = f"no order of all transactions explains {_describe(last)}, together with {against}"
+    return Finding("not strict-serializable", text, found.at, found.operations)
 
 
-def _told(operation: Operation) -> str:
+def _describe(operation: Operation) -> str:
     """Describe a transaction: "read 3: nothing, write 3: 1 from n5 at 0.51 s"."""
     words = {"r": "read", "w": "write"}
     steps = operation.result if operation.outcome is Outcome.OK else operation.argument

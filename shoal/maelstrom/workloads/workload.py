@@ -81,9 +81,9 @@ class Workload:
     has_last_requests = False
     """Whether clients ask once more at the end, when all faults are over."""
 
-    def __init__(self, options: Options, chance: random.Random) -> None:
+    def __init__(self, options: Options, rng: random.Random) -> None:
         self.options = options
-        self.chance = chance
+        self.rng = rng
 
     def preparation(self) -> Request | None:
         """Return what each node is asked once after ``init``, before anything else."""

@@ -55,3 +55,7 @@ def test_a_wrong_pattern_is_refused(pattern: str, reason: str) -> None:
 
 def test_bytes_that_are_no_text_do_no_harm() -> None:
     assert at_least([(1.0, "n1", "ready \udcff")], "ready")
+
+
+def test_a_line_from_just_before_the_start_has_no_negative_zero() -> None:
+    assert str(never([(-0.001, "n1", "PANIC")], "PANIC")).endswith("at 0.00 s")

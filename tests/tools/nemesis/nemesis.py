@@ -48,7 +48,7 @@ class Nemesis:
     def __init__(self, name: str, testbed: Testbed, history: History, absences: Absences, seed: int) -> None:
         self.name = name
         self._testbed = testbed
-        self._story = history
+        self._history = history
         self._absences = absences
         self._rng = random.Random(f"{seed}/{name}")
         self._faults = 0
@@ -68,12 +68,12 @@ class Nemesis:
             try:
                 await self._rng.choice(acts)()
             except NodeError as error:
-                self._story.find(f"{self.name} cannot go on: {error}")
+                self._history.find(f"{self.name} cannot go on: {error}")
             await self._testbed.sleep_until(self._testbed.now() + self._rng.uniform(*PAUSE_S))
 
     async def _kill(self) -> None:
         if (node := self._victim()) is not None:
-            self._story.add(self.name, f"kills {node}")
+            self._history.add(self.name, f"kills {node}")
             await self._testbed.kill(node)
             await self._testbed.sleep_until(self._testbed.now() + self._rng.choice(AWAY_S))
             await self._testbed.start(node)
@@ -81,7 +81,7 @@ class Nemesis:
 
     async def _freeze(self) -> None:
         if (node := self._victim()) is not None:
-            self._story.add(self.name, f"freezes {node}")
+            self._history.add(self.name, f"freezes {node}")
             await self._testbed.pause(node)
             await self._testbed.sleep_until(self._testbed.now() + self._rng.choice(AWAY_S))
             await self._testbed.resume(node)
@@ -98,23 +98,23 @@ class Nemesis:
 
     def _back(self, node: str) -> None:
         self._absences.end(node)
-        self._story.add(self.name, f"has given {node} back")
+        self._history.add(self.name, f"has given {node} back")
 
     async def _fault(self) -> None:
         self._faults += 1
         step = fault(self._rng, self._testbed.nodes(), f"{self.name[-4:]}-{self._faults}")
-        self._story.add(self.name, describe(step))
+        self._history.add(self.name, describe(step))
         for node, injection in injections(step, self._testbed.nodes(), {}):
             try:
                 await self._testbed.inject(node, injection)
             except Unavailable:  # it is down or busy; the users check whether it should answer
-                self._story.add(self.name, f"does not reach {node}")
+                self._history.add(self.name, f"does not reach {node}")
 
     async def _lose_member(self) -> None:
         if self._testbed.world == "simulated":
             return await self._fault()  # its store has no members
         member, lasts = self._rng.randint(1, MEMBERS), float(self._rng.choice(LASTS_S))
-        self._story.add(self.name, f"store member {member} is lost for {lasts:g} s")
+        self._history.add(self.name, f"store member {member} is lost for {lasts:g} s")
         return await self._testbed.lose_store_member(member, lasts)
 
 

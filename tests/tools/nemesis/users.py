@@ -37,7 +37,7 @@ class Client:
         """``promised_s`` is the time in which a living node must answer."""
         self.name = name
         self.testbed = testbed
-        self._story = history
+        self._history = history
         self._absences = absences
         self.rng = random.Random(f"{seed}/{name}")
         self._promised_s = promised_s
@@ -64,15 +64,15 @@ class Client:
     def _check(self, node: str, asked: str, began: float, outcome: Outcome) -> None:
         took = self.testbed.now() - began
         said = "" if 0 <= outcome.code < 400 else f" {error_message(outcome)}"
-        self._story.add(self.name, f"{node} {asked}: {outcome.code}{said} ({took:.3f} s)")
+        self._history.add(self.name, f"{node} {asked}: {outcome.code}{said} ({took:.3f} s)")
         if BUG in outcome.text:
-            self._story.find(f"{node} {asked}: {outcome.text}")
+            self._history.find(f"{node} {asked}: {outcome.text}")
         if self._absences.touch(node, began):
             return
         if outcome.code < 0 and "exec" not in asked:
-            self._story.find(f"{node} is alive, but does not answer {asked}: {outcome.text}")
+            self._history.find(f"{node} is alive, but does not answer {asked}: {outcome.text}")
         if took > self._promised_s:
-            self._story.find(f"{node} is alive, but needs {took:.1f} s for {asked}")
+            self._history.find(f"{node} is alive, but needs {took:.1f} s for {asked}")
 
 
 class User(Client):

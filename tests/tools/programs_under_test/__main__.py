@@ -29,16 +29,16 @@ def main(arguments: list[str]) -> int:
                 found, run = played(name, seed)
                 print(
                     run.story(),
-                    *(f"{kind}: {sentence}\n" for kind, sentence in found.items()),
+                    *(f"{kind}: {message}\n" for kind, message in found.items()),
                     sep="",
                     end="",
                 )
             continue
         begun, shown = time.monotonic(), dict[str, list[int]]()
         for seed, found in explore(name, seeds, options.processes):
-            for kind, sentence in found.items():
+            for kind, message in found.items():
                 if kind not in shown:
-                    print(f"{name}, seed {seed}: {kind}: {sentence}", flush=True)
+                    print(f"{name}, seed {seed}: {kind}: {message}", flush=True)
                 shown.setdefault(kind, []).append(seed)
         rate = len(seeds) / (time.monotonic() - begun) * 60
         counts = (

@@ -21,8 +21,8 @@ def played(name: str, seed: int) -> tuple[dict[str, str], Run]:
         return LIBRARIES[name].judge(run), run
     bug = BUGS[name.removeprefix(RIGHT)]
     run = bug.play(seed, is_planted=not name.startswith(RIGHT))
-    sentence = bug.judge(run)
-    return {"wrong": sentence} if sentence else {}, run
+    message = bug.judge(run)
+    return {"wrong": message} if message else {}, run
 
 
 def _findings(name: str, seed: int) -> dict[str, str]:

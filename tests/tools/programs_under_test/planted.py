@@ -25,7 +25,7 @@ SEEDS_MAX = 200
 class Bug:
     """A bug, and what finds it."""
 
-    sentence: str
+    description: str
     file: str
     right: str
     wrong: str

@@ -72,12 +72,12 @@ def judge_pysyncobj(run: Run) -> dict[str, str]:
                 changes[function].append(replace(state, function="read", key="", result=state.result[place]))
     for operations, model in ((changes["add"], Sum()), (changes["write"], Register(""))):
         together = [replace(one, key="") for one in operations]
-        if sentence := contradiction(_unsure(together), model):
-            found["contradiction"] = sentence
-        elif sentence := contradiction(together, model):
-            found["failed, but has happened"] = sentence
-    if sentence := contradiction(_unsure(one for one in asked if one.function != "add"), Register("")):
-        found["stale read"] = sentence
+        if message := contradiction(_unsure(together), model):
+            found["contradiction"] = message
+        elif message := contradiction(together, model):
+            found["failed, but has happened"] = message
+    if message := contradiction(_unsure(one for one in asked if one.function != "add"), Register("")):
+        found["stale read"] = message
     if warnings := never(run.logs, "truncating already-applied").findings:
         found["warning"] = warnings[0].sentence
     return found

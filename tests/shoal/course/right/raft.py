@@ -162,8 +162,8 @@ def push(other):
         if was != following[other] < len(log) and "only with heartbeats" not in STYLES:
             push(other)
 
-    news = {"prev": before, "prev_term": log[before][0], "entries": entries, "commit": commit}
-    node.call(other, "append_entries", pushed, term=term, **news)
+    body = {"prev": before, "prev_term": log[before][0], "entries": entries, "commit": commit}
+    node.call(other, "append_entries", pushed, term=term, **body)
 
 
 @node.on("append_entries")

@@ -13,8 +13,8 @@ import time
 from requests_as_lines import ask
 
 SETTLE_S = 60.0
-name, seconds, wishes, *servers = sys.argv[1:]
-requests = [wish.split(":") for wish in wishes.split(",")]
+name, seconds, specs, *servers = sys.argv[1:]
+requests = [spec.split(":") for spec in specs.split(",")]
 number = 0
 
 

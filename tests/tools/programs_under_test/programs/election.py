@@ -19,7 +19,7 @@ votes, leads = {me}, False
 term, vote = load("/vote", (0, None))
 
 
-def tell(names, kind):
+def notify(names, kind):
     """Send a message to other members. It may be lost."""
     for name in names:
         try:
@@ -28,12 +28,12 @@ def tell(names, kind):
             continue
 
 
-def patience():
+def timeout_s():
     """Return until when to wait for a leader."""
     return time.monotonic() + random.uniform(3, 6) * HEARTBEAT_S
 
 
-tick, deadline = 0.0, patience()
+tick, deadline = 0.0, timeout_s()
 while True:
     try:
         link.settimeout(max(0.001, tick - time.monotonic()))
@@ -41,10 +41,10 @@ while True:
     except TimeoutError:
         tick = time.monotonic() + HEARTBEAT_S
         if not leads and time.monotonic() > deadline:
-            term, vote, votes, deadline = term + 1, me, {me}, patience()
+            term, vote, votes, deadline = term + 1, me, {me}, timeout_s()
             save("/vote", (term, vote))
         if vote == me:
-            tell(others, "heartbeat" if leads else "candidate")
+            notify(others, "heartbeat" if leads else "candidate")
         continue
     if its_term > term:
         term, vote, leads = its_term, None, False
@@ -52,11 +52,11 @@ while True:
     if its_term < term:
         continue
     if kind == "heartbeat":
-        deadline = patience()
+        deadline = timeout_s()
     elif kind == "candidate" and vote in (None, sender):
-        vote, deadline = sender, patience()
+        vote, deadline = sender, timeout_s()
         save("/vote", (term, vote))
-        tell([sender], "vote")
+        notify([sender], "vote")
     elif kind == "vote":
         votes.add(sender)
         if len(votes) > len(sys.argv[1:]) / 2 and not leads:
