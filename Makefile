@@ -52,8 +52,8 @@ explore: dev ## plant bugs, and check that the invariants find them; one: make e
 ifdef LABS
 	@.venv/bin/shoal lab verify $(patsubst all,labs/[0-9]*,$(LABS)) --only-solution --seeds $(or $(SEEDS),1000)
 else
-	@$(PYTHON_HERE) $(if $(PROGRAMS),-m tests.tools.programs_under_test $(PROGRAMS) $(if $(SEEDS),--seeds $(SEEDS)), \
-		-m tests.tools.defects $(if $(ONLY),--only $(ONLY))) $(ARGS)
+	@$(PYTHON_HERE) $(if $(PROGRAMS),-m tests.tools.programs_under_test $(PROGRAMS), \
+		-m tests.tools.defects $(if $(ONLY),--only $(ONLY))) $(if $(SEEDS),--seeds $(SEEDS)) $(ARGS)
 endif
 
 maelstrom: dev ## run the demos of a checkout of Maelstrom: make maelstrom DEMOS=FOLDER

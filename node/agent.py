@@ -58,7 +58,7 @@ from .forming.swarm_mode import SwarmMode
 from .images.images import Images
 from .images.transfers import Transfers
 from .interfaces import Channel
-from .internet.egress import way_out
+from .internet.egress import connect_egress
 from .internet.notices import Notices
 from .model.times import rfc3339
 from .networks import bootstrap
@@ -137,7 +137,12 @@ class Agent:
     def _build_datapath(self) -> None:
         config, deps, counters = self.config, self.deps, self.counters
         self.underlay = FaultyUnderlay(
-            deps.underlay, self.faults, deps.clock, self.address_book, counters.swallow, counters.lose
+            deps.underlay,
+            self.faults,
+            deps.clock,
+            self.address_book,
+            counters.count_fault_drop,
+            counters.lose,
         )
         self.switchboard = Switchboard(self.underlay.send, self.counters)
         self.host = self._sandbox(config.name)
@@ -243,7 +248,7 @@ class Agent:
             self.images, self.transfers, deps.content, self.containers, self.programs, clock
         )
         self.execs = Execs(self.container_records, self.instances, self.supervisor, clock, rng, self.tasks)
-        sandboxes.host_names = way_out(
+        sandboxes.host_names = connect_egress(
             self.config,
             deps.internet,
             self.machine,

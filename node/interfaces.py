@@ -192,7 +192,7 @@ class Outside(Protocol):
     def open(self, port: HostPort, connect: Callable[[], Awaitable[Conversation]]) -> RealPort:
         """Open a port wherever it is free on the real machine; ``connect`` is called for each client."""
 
-    def obstacle(self, port: HostPort) -> str:
+    def unavailable_reason(self, port: HostPort) -> str:
         """What would not work if the port were opened now, as a sentence; "" if everything would."""
 
     def listing(self) -> tuple[HostPort, ...]:
@@ -211,7 +211,7 @@ class NoOutside:
     def close(self) -> None:
         """See Closable."""
 
-    def obstacle(self, port: HostPort) -> str:
+    def unavailable_reason(self, port: HostPort) -> str:
         """See Outside."""
         return ""
 

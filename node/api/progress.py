@@ -13,7 +13,7 @@ from typing import Any
 
 from ..builder.running import CommandFailed
 from ..errors import NodeError
-from ..images.content import Tell
+from ..images.content import ReportProgress
 from ..tasks import start_task
 from .http import JSON_TYPE, Stream, json_bytes
 
@@ -27,7 +27,7 @@ def error_line(error: NodeError) -> dict[str, Any]:
     return {"errorDetail": {**code, "message": str(error)}, "error": str(error)}
 
 
-async def progress(work: Callable[[Tell], Awaitable[object]]) -> Stream:
+async def progress(work: Callable[[ReportProgress], Awaitable[object]]) -> Stream:
     """Begin some work, and return what it tells. Raises what it raises before its first line."""
     lines: asyncio.Queue[dict[str, Any] | Exception | None] = asyncio.Queue(WAITING_MAX)
 
@@ -59,23 +59,23 @@ async def progress(work: Callable[[Tell], Awaitable[object]]) -> Stream:
     return Stream(pieces(first), {"Content-Type": JSON_TYPE}, working.cancel)
 
 
-def quietly(build: Callable[[Tell], Awaitable[str]]) -> Callable[[Tell], Awaitable[None]]:
+def quietly(build: Callable[[ReportProgress], Awaitable[str]]) -> Callable[[ReportProgress], Awaitable[None]]:
     """`docker build --quiet`: tell only the id of the image, or the last lines before a failure."""
     held: deque[dict[str, Any]] = deque(maxlen=WAITING_MAX)
 
-    async def work(tell: Tell) -> None:
+    async def work(report_progress: ReportProgress) -> None:
         async def hold(line: dict[str, Any]) -> None:
             if not held:
-                await tell({"aux": {}})  # only a stream that has begun ends when its client leaves
+                await report_progress({"aux": {}})  # only a stream that has begun ends when its client leaves
             held.append(line)
 
         try:
             identity = await build(hold)
         except NodeError:
             for line in held:
-                await tell(line)
+                await report_progress(line)
             raise
-        await tell({"aux": {"ID": identity}})
-        await tell({"stream": f"{identity}\n"})
+        await report_progress({"aux": {"ID": identity}})
+        await report_progress({"stream": f"{identity}\n"})
 
     return work

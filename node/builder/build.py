@@ -33,7 +33,7 @@ from ..model.reference import parse_reference
 from ..runtime import catalogue
 from . import settings
 from .copying import copy_work, is_ignored
-from .dockerfile import Instruction, Mistake, parse
+from .dockerfile import Instruction, InstructionError, parse
 from .running import Runner, mounts_of
 from .stages import declared, stages_of, with_position
 from .step import StepContext, Work
@@ -103,7 +103,7 @@ class Build:
         return _configured(image, labels={**image.config.labels, **dict(sorted(options.labels.items()))})
 
     async def _log(self, line: str) -> None:
-        await self._runner.tell({"stream": f"{line}\n"})
+        await self._runner.report_progress({"stream": f"{line}\n"})
 
     async def _announce(self, instruction: Instruction) -> None:
         every = self._instructions
@@ -154,16 +154,18 @@ class Build:
 
     async def _source(self, number: int, name: str) -> Folder | ImageFiles:
         if name and any(name.lower() == stage.name for stage in self._stages[number:]):
-            raise Mistake(f"expected the stage {name} above this one", name)
+            raise InstructionError(f"expected the stage {name} above this one", name)
         return (await self._image(number, name, "")).files if name else self._context
 
     async def _source_of_trigger(self, number: int, name: str) -> Folder | ImageFiles:
         """The user has not written this instruction, so it gets nothing of the machine."""
         if name and self._earlier(number, name) is None and parse_reference(name).is_local:
-            raise Mistake(f"an ONBUILD of this image is refused: {name} is in a registry of this machine")
+            raise InstructionError(
+                f"an ONBUILD of this image is refused: {name} is in a registry of this machine"
+            )
         source = await self._source(number, name)
         if isinstance(source, ImageFiles) and source.base:
-            raise Mistake(f"an ONBUILD of this image is refused: {name} has files of this machine")
+            raise InstructionError(f"an ONBUILD of this image is refused: {name} has files of this machine")
         return source
 
     async def _image(self, number: int, name: str, platform: str) -> ImageRecord:
@@ -177,7 +179,7 @@ class Build:
             try:
                 self._found[key] = await self._fetch(*key)
             except (InvalidParameter, NotFound) as error:
-                raise Mistake(str(error), name) from None
+                raise InstructionError(str(error), name) from None
         return self._found[key]
 
     async def _fetch(self, term: str, platform: str) -> ImageRecord:
@@ -190,7 +192,7 @@ class Build:
             is_good = fits and not self._options.pulls
         if image is None or not is_good:
             credentials = self._options.credentials.get(name.registry, ANONYMOUS)
-            image = await self._transfers.pull(name, platform, credentials, self._runner.tell)
+            image = await self._transfers.pull(name, platform, credentials, self._runner.report_progress)
         self._runner.lease.hold(image)
         return image
 

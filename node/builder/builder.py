@@ -13,7 +13,7 @@ from ..containers.containers import Containers
 from ..containers.defaults import BUILD_LABEL, config_of, with_image
 from ..containers.programs import Programs
 from ..errors import Conflict, Failed, InvalidParameter, NotFound, Unavailable
-from ..images.content import Content, Tell
+from ..images.content import Content, ReportProgress
 from ..images.images import Images
 from ..images.transfers import Transfers
 from ..interfaces import Clock
@@ -50,7 +50,9 @@ class Builder:
     def _now(self) -> datetime:
         return datetime.fromtimestamp(self.clock.wall(), UTC)
 
-    async def build(self, archive: AsyncIterator[bytes], options: BuildOptions, tell: Tell) -> str:
+    async def build(
+        self, archive: AsyncIterator[bytes], options: BuildOptions, report_progress: ReportProgress
+    ) -> str:
         """Build the Dockerfile in a tar archive, the build context."""
         native = Platform("linux", self.content.architecture)
         if options.platform and not native.fits(options.platform):
@@ -61,13 +63,13 @@ class Builder:
         template = replace(options.container, environment=tuple(proxies))
         async with self.content.lease() as lease:
             context = await lease.build_files.receive(archive)
-            runner = Runner(self.containers, self.programs, self.content, lease, template, tell)
+            runner = Runner(self.containers, self.programs, self.content, lease, template, report_progress)
             image = await Build(options, context, runner, self.transfers, self._now).run()
             await self.images.add(image, options.tags, "create")
-        await tell({"aux": {"ID": image.id}})
-        await tell({"stream": f"Successfully built {short_digest(image.id)}\n"})
+        await report_progress({"aux": {"ID": image.id}})
+        await report_progress({"stream": f"Successfully built {short_digest(image.id)}\n"})
         for tag in options.tags:
-            await tell({"stream": f"Successfully tagged {tag}\n"})
+            await report_progress({"stream": f"Successfully tagged {tag}\n"})
         return image.id
 
     async def commit(self, term: str, wanted: ContainerSpec, options: CommitOptions) -> str:

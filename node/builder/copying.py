@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from ..errors import NotFound
 from ..images.content import Permissions, Selection
 from ..model.pattern import wildcard
-from .dockerfile import Instruction, Mistake
+from .dockerfile import Instruction, InstructionError
 from .settings import absolute
 from .step import StepContext, Work, mode_of
 from .words import expand
@@ -20,10 +20,12 @@ _GIT = re.compile(r"git@.*|(git|ssh)://.*|https?://[^#]*\.git(#.*)?")
 
 
 def paths_of(instruction: Instruction) -> Sequence[str]:
-    """Return the sources, and then the destination. Raises Mistake."""
+    """Return the sources, and then the destination. Raises InstructionError."""
     paths = instruction.listed or instruction.words
     if len(paths) < 2:
-        raise Mistake(f"expected a source and a destination after {instruction.verb}", instruction.rest)
+        raise InstructionError(
+            f"expected a source and a destination after {instruction.verb}", instruction.rest
+        )
     return paths
 
 
@@ -56,16 +58,16 @@ async def _select(step: StepContext, word: str) -> Selection:
             return await files.select(files.write(heredoc.name, text.encode(), 0o644), "*", extracts=False)
     path = step.value_of(word)
     if _GIT.fullmatch(path):
-        raise Mistake("a Git repository as a source is not supported: use RUN git clone", word)
+        raise InstructionError("a Git repository as a source is not supported: use RUN git clone", word)
     if url := _URL.fullmatch(path):
         if not adds:
-            raise Mistake("expected a path: only ADD takes a URL", word)
+            raise InstructionError("expected a path: only ADD takes a URL", word)
         folder, digest = await files.download(path, posixpath.basename(url[1]) or "index")
         if step.flag("checksum") not in ("", digest):
-            raise Mistake(f"{path} has the checksum {digest}", "--checksum")
+            raise InstructionError(f"{path} has the checksum {digest}", "--checksum")
         return await files.select(folder, "*", extracts=False)
     if step.flag("checksum"):
-        raise Mistake("expected a URL as the source of ADD --checksum", word)
+        raise InstructionError("expected a URL as the source of ADD --checksum", word)
     return await select(step, step.flag("from"), path, extracts=adds)
 
 
@@ -76,7 +78,7 @@ async def select(step: StepContext, origin: str, path: str, *, extracts: bool = 
         return await step.files.select(source, path, extracts=extracts)
     except NotFound:
         where = origin or "the build context, or .dockerignore excludes it"
-        raise Mistake(f'"{path}" is not found in {where}', path) from None
+        raise InstructionError(f'"{path}" is not found in {where}', path) from None
 
 
 def is_ignored(path: str, dockerignore: str) -> bool:

@@ -31,7 +31,7 @@ _ARITHMETIC = re.compile(r"\(\((?:[^()]|\([^()]*\))*+\)\)")
 """In $(( 1 << 2 )), the shell shifts a number."""
 
 
-class Mistake(InvalidParameter):
+class InstructionError(InvalidParameter):
     """Something is wrong with an instruction. ``near`` is the text at that place."""
 
     def __init__(self, reason: str, near: str = "") -> None:
@@ -81,9 +81,9 @@ class Instruction:
         except (ValueError, RecursionError):
             return None
         except AttributeError:
-            raise Mistake("expected only double-quoted strings in this list", "[") from None
+            raise InstructionError("expected only double-quoted strings in this list", "[") from None
 
-    def with_position(self, error: Mistake) -> InvalidParameter:
+    def with_position(self, error: InstructionError) -> InvalidParameter:
         """Return the error for the user, with line and column."""
         number, text = self.lines[0]
         column = len(text) - len(text.lstrip())
@@ -110,13 +110,13 @@ def parse(text: str) -> list[Instruction]:
         instruction = Instruction(joined, "", escape=escape)
         try:
             if len(instructions) == INSTRUCTIONS_MAX or len(instruction.text) > INSTRUCTION_CHARACTERS_MAX:
-                raise Mistake(
+                raise InstructionError(
                     f"expected at most {INSTRUCTIONS_MAX} instructions "
                     f"of {INSTRUCTION_CHARACTERS_MAX} characters"
                 )
             instruction = _split(instruction)
             instructions.append(replace(instruction, heredocs=tuple(_heredocs(instruction, numbered))))
-        except Mistake as error:
+        except InstructionError as error:
             raise instruction.with_position(error) from None
     return instructions
 
@@ -130,10 +130,10 @@ def _escape(lines: Sequence[str]) -> str:
         name, value, where = found[1].lower(), found[2], Instruction(((number, line),), "")
         if name == "syntax" and not _SYNTAX.fullmatch(value):
             raise where.with_position(
-                Mistake(f"the syntax {value} is not supported: expected docker/dockerfile", value)
+                InstructionError(f"the syntax {value} is not supported: expected docker/dockerfile", value)
             )
         if name == "escape" and value not in ("\\", "`"):
-            raise where.with_position(Mistake("expected \\ or ` as the escape character", value))
+            raise where.with_position(InstructionError("expected \\ or ` as the escape character", value))
         escape = value if name == "escape" else escape
     return escape
 
@@ -161,7 +161,7 @@ def _split(instruction: Instruction) -> Instruction:
     first, *others = _words(text, instruction.escape)
     if (verb := first[0].upper()) not in VERBS:
         similar = difflib.get_close_matches(verb, VERBS, n=1) or sorted(VERBS)
-        raise Mistake(f"unknown instruction: {first[0][:80]}; expected {', '.join(similar)}")
+        raise InstructionError(f"unknown instruction: {first[0][:80]}; expected {', '.join(similar)}")
     flags: list[tuple[str, str]] = []
     for word in others:
         if not word[0].startswith("--"):
@@ -169,11 +169,11 @@ def _split(instruction: Instruction) -> Instruction:
         name, _, value = word[0][2:].partition("=")
         if name not in FLAGS.get(verb, ()):
             offered = ", ".join(f"--{flag}" for flag in FLAGS.get(verb, ())) or "no flag"
-            raise Mistake(f"{verb} --{name} is not supported: expected {offered}", f"--{name}")
+            raise InstructionError(f"{verb} --{name} is not supported: expected {offered}", f"--{name}")
         if not value and name != "link":
-            raise Mistake(f"expected a value, as in --{name}=VALUE", f"--{name}")
+            raise InstructionError(f"expected a value, as in --{name}=VALUE", f"--{name}")
         flags.append((name, value))
-    raise Mistake(f"expected arguments after {verb}")
+    raise InstructionError(f"expected arguments after {verb}")
 
 
 def _heredocs(instruction: Instruction, numbered: Iterator[tuple[int, str]]) -> Iterator[Heredoc]:
@@ -188,7 +188,7 @@ def _heredocs(instruction: Instruction, numbered: Iterator[tuple[int, str]]) -> 
                 break
             body.append(f"{text}\n")
         else:
-            raise Mistake(f"expected a line {name} that ends this heredoc", found[0])
+            raise InstructionError(f"expected a line {name} that ends this heredoc", found[0])
         yield Heredoc(found[0], name, "".join(body), expands=not quote)
 
 

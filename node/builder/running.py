@@ -18,14 +18,14 @@ from ..containers.containers import Containers
 from ..containers.defaults import BUILD_LABEL
 from ..containers.programs import Programs
 from ..errors import Failed, NodeError, NotFound
-from ..images.content import BuildFiles, Content, Lease, Selection, Tell
+from ..images.content import BuildFiles, Content, Lease, ReportProgress, Selection
 from ..model.container import ContainerSpec
 from ..model.ids import short
 from ..model.image import ImageConfig, ImageRecord, Layer, new_image
 from ..model.output import STDERR, STDOUT, AttachSpec
 from ..tasks import start_task
 from .copying import select
-from .dockerfile import Instruction, Mistake
+from .dockerfile import Instruction, InstructionError
 from .settings import DEFAULT_SHELL, Expand, absolute, command_of, variables_of
 from .step import StepContext, Work, mode_of
 
@@ -47,17 +47,17 @@ class CommandFailed(Failed):
         self.code = code
 
 
-class MountNotOffered(Mistake):
+class MountNotOffered(InstructionError):
     """A mount needs BuildKit. That does not matter in a stage that is not built."""
 
 
 def mounts_of(instruction: Instruction, value_of: Expand) -> list[dict[str, str]]:
-    """Read each --mount. Raises Mistake."""
+    """Read each --mount. Raises InstructionError."""
     mounts = []
     for flag, text in instruction.flags:
         if flag == "network":
             if text not in ("default", "none", "host"):
-                raise Mistake("expected default, none or host", "--network")
+                raise InstructionError("expected default, none or host", "--network")
             continue
         pairs = (option.partition("=") for option in value_of(text).strip('"').split(","))
         mount = {_SPELLINGS.get(name, name): value if equals else "true" for name, equals, value in pairs}
@@ -72,9 +72,9 @@ def mounts_of(instruction: Instruction, value_of: Expand) -> list[dict[str, str]
                     f"RUN --mount=type={kind},{name} is not supported: expected {offered}", text
                 )
         if (sharing := mount.get("sharing", "shared")) not in _SHARINGS and "$" not in sharing:
-            raise Mistake("expected shared, private or locked", "sharing")
+            raise InstructionError("expected shared, private or locked", "sharing")
         if not mount.get("target"):
-            raise Mistake("expected target=PATH", text)
+            raise InstructionError("expected target=PATH", text)
         mounts.append({**mount, "type": kind})
     return mounts
 
@@ -89,7 +89,7 @@ class Runner:
     lease: Lease
     template: ContainerSpec
     """What the user wants for all its containers: network, limits, variables for proxies."""
-    tell: Tell
+    report_progress: ReportProgress
 
     async def work(self, step: StepContext) -> Work:
         """Choose the files that a RUN mounts. Raises NodeError."""
@@ -156,7 +156,7 @@ class Runner:
         try:
             identity, warnings = await asyncio.shield(creating)
             for line in (*(f"[Warning] {text}" for text in warnings), f"Running in {short(identity)}"):
-                await self.tell({"stream": f" ---> {line}\n"})
+                await self.report_progress({"stream": f" ---> {line}\n"})
             wanted = AttachSpec(stream=True, stdout=True, stderr=True)
             with contextlib.closing(self.programs.attach(identity, wanted)) as terminal:
                 ended = self.programs.wait(identity, "next-exit")
@@ -165,7 +165,9 @@ class Runner:
                 decoders = {one: codecs.getincrementaldecoder("utf-8")("replace") for one in (STDOUT, STDERR)}
                 async for output in terminal:
                     text = decoders[output.stream].decode(output.data)
-                    await self.tell({"stream": f"\x1b[91m{text}\x1b[0m" if output.stream == STDERR else text})
+                    await self.report_progress(
+                        {"stream": f"\x1b[91m{text}\x1b[0m" if output.stream == STDERR else text}
+                    )
             if code := (await ended).exit_code:
                 raise CommandFailed(spec.command, code)
             return await self.lease.commit(self.containers.find(identity))

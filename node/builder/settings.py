@@ -13,7 +13,7 @@ from ..errors import InvalidParameter
 from ..model.image import Healthcheck, ImageConfig
 from ..model.times import parse_go_duration
 from ..runtime.signals import number_of
-from .dockerfile import Instruction, Mistake, parse, with_heredocs
+from .dockerfile import Instruction, InstructionError, parse, with_heredocs
 from .words import expand
 
 Expand = Callable[[str], str]
@@ -42,7 +42,7 @@ def absolute(path: str, config: ImageConfig) -> str:
 
 
 def changed(config: ImageConfig, instruction: Instruction, value_of: Expand) -> ImageConfig:
-    """Apply one instruction. Raises Mistake."""
+    """Apply one instruction. Raises InstructionError."""
     match instruction.verb:
         case "ENV":
             variables = variables_of(config) | dict(_pairs(instruction, value_of))
@@ -56,12 +56,12 @@ def changed(config: ImageConfig, instruction: Instruction, value_of: Expand) -> 
         case "EXPOSE":
             ports = [*itertools.islice(_ports(value_of(instruction.rest).split()), PORTS_MAX + 1)]
             if len(ports) > PORTS_MAX:
-                raise Mistake(f"expected at most {PORTS_MAX} ports", instruction.rest)
+                raise InstructionError(f"expected at most {PORTS_MAX} ports", instruction.rest)
             return replace(config, exposed_ports=config.exposed_ports | {port: {} for port in ports})
         case "VOLUME":
             paths = [value_of(word) for word in instruction.listed or instruction.words]
             if not all(paths):
-                raise Mistake("expected a path that is not empty", instruction.rest)
+                raise InstructionError("expected a path that is not empty", instruction.rest)
             return replace(config, volumes=config.volumes | {path: {} for path in paths})
         case "USER":
             return replace(config, user=value_of(instruction.rest))
@@ -71,14 +71,14 @@ def changed(config: ImageConfig, instruction: Instruction, value_of: Expand) -> 
             return replace(config, stop_signal=_signal(value_of(instruction.rest)))
         case "SHELL":
             if not instruction.listed:
-                raise Mistake('expected a list, such as ["/bin/bash", "-c"]', instruction.rest)
+                raise InstructionError('expected a list, such as ["/bin/bash", "-c"]', instruction.rest)
             return replace(config, shell=instruction.listed)
         case "HEALTHCHECK":
             return replace(config, healthcheck=_healthcheck(instruction))
         case "ONBUILD":
             trigger(with_heredocs(instruction))
             return replace(config, on_build=(*config.on_build, with_heredocs(instruction)))
-    raise Mistake(f"{instruction.verb} is not a valid change command")
+    raise InstructionError(f"{instruction.verb} is not a valid change command")
 
 
 def with_changes(config: ImageConfig, changes: Sequence[str]) -> ImageConfig:
@@ -90,13 +90,13 @@ def with_changes(config: ImageConfig, changes: Sequence[str]) -> ImageConfig:
 
 
 def trigger(text: str) -> Instruction:
-    """Read what follows ONBUILD. Raises Mistake."""
+    """Read what follows ONBUILD. Raises InstructionError."""
     try:
         found = parse(text)
     except InvalidParameter as error:
-        raise Mistake(f"after ONBUILD: {str(error).partition(': ')[2]}") from None
+        raise InstructionError(f"after ONBUILD: {str(error).partition(': ')[2]}") from None
     if len(found) != 1 or found[0].verb in ("ONBUILD", "FROM", "MAINTAINER"):
-        raise Mistake("expected another instruction after ONBUILD, but not FROM or MAINTAINER")
+        raise InstructionError("expected another instruction after ONBUILD, but not FROM or MAINTAINER")
     return found[0]
 
 
@@ -107,7 +107,7 @@ def _pairs(instruction: Instruction, value_of: Expand) -> Iterator[tuple[str, st
     for word in words:
         name, equals, value = word.partition("=")
         if not equals or not value_of(name):
-            raise Mistake(f'expected NAME=VALUE, not "{word}"', word)
+            raise InstructionError(f'expected NAME=VALUE, not "{word}"', word)
         yield value_of(name), value_of(value)
 
 
@@ -115,7 +115,7 @@ def _ports(words: Sequence[str]) -> Iterator[str]:
     for word in words:
         found = _PORTS.fullmatch(word.lower())
         if found is None or not 0 < int(found[1]) <= int(found[2] or found[1]) < 65536:
-            raise Mistake(f'expected a port such as 80, 53/udp or 8000-8010, not "{word}"', word)
+            raise InstructionError(f'expected a port such as 80, 53/udp or 8000-8010, not "{word}"', word)
         for number in range(int(found[1]), int(found[2] or found[1]) + 1):
             yield f"{number}/{found[3] or 'tcp'}"
 
@@ -124,7 +124,7 @@ def _signal(name: str) -> str:
     try:
         number_of(name)
     except InvalidParameter:
-        raise Mistake(f'expected a signal such as SIGTERM, not "{name}"', name) from None
+        raise InstructionError(f'expected a signal such as SIGTERM, not "{name}"', name) from None
     return name
 
 
@@ -133,7 +133,7 @@ def _healthcheck(instruction: Instruction) -> Healthcheck:
     if kind.upper() == "NONE" and not command:
         return Healthcheck(("NONE",))
     if kind.upper() != "CMD" or not command:
-        raise Mistake("expected CMD and a command, or NONE", kind)
+        raise InstructionError("expected CMD and a command, or NONE", kind)
     listed = Instruction((), "CMD", rest=command[0]).listed
     numbers = {name.replace("-", "_"): _number(name, text) for name, text in instruction.flags}
     return Healthcheck(("CMD", *listed) if listed else ("CMD-SHELL", command[0]), **numbers)
@@ -143,9 +143,9 @@ def _number(flag: str, text: str) -> int:
     """Read the number of retries, or a duration as nanoseconds."""
     if flag == "retries" or text == "0":
         if not re.fullmatch("[0-9]{1,9}", text):
-            raise Mistake(f'expected a number, not "{text}"', f"--{flag}")
+            raise InstructionError(f'expected a number, not "{text}"', f"--{flag}")
         return int(text)
     duration_ns = parse_go_duration(text or "0s")
     if duration_ns is None or duration_ns >= 1 << 63:  # clients read it as an int64
-        raise Mistake(f'expected a duration such as 30s or 1m30s, not "{text}"', f"--{flag}")
+        raise InstructionError(f'expected a duration such as 30s or 1m30s, not "{text}"', f"--{flag}")
     return duration_ns

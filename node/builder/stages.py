@@ -11,7 +11,7 @@ from ..errors import InvalidParameter
 from ..model.image import ImageConfig
 from . import settings
 from .copying import paths_of
-from .dockerfile import Instruction, Mistake
+from .dockerfile import Instruction, InstructionError
 from .running import MountNotOffered, mounts_of
 from .words import expand
 
@@ -33,10 +33,10 @@ class Stage:
 
 @contextmanager
 def with_position(instruction: Instruction) -> Iterator[None]:
-    """Give each Mistake its line and column."""
+    """Give each InstructionError its line and column."""
     try:
         yield
-    except Mistake as error:
+    except InstructionError as error:
         raise instruction.with_position(error) from None
 
 
@@ -48,7 +48,7 @@ def declared(
     for word in instruction.words:
         name, equals, default = word.partition("=")
         if not name:
-            raise Mistake("expected a name before =", word)
+            raise InstructionError("expected a name before =", word)
         if name in given:
             found[name] = given[name]
         elif equals:
@@ -75,7 +75,7 @@ def stages_of(
             elif instruction.verb == "ARG":
                 outer |= declared(instruction, outer, given, {})
             else:
-                raise Mistake(f"expected FROM before {instruction.verb}")
+                raise InstructionError(f"expected FROM before {instruction.verb}")
     if not stages:
         raise InvalidParameter("the Dockerfile has no FROM: it begins with a line such as FROM alpine")
     return stages, outer
@@ -84,19 +84,19 @@ def stages_of(
 def _stage(instruction: Instruction, outer: Mapping[str, str], before: Sequence[Stage]) -> Stage:
     base, *rest = instruction.words
     if rest and not re.fullmatch(r"as [a-z][a-z0-9_.-]*", " ".join(rest).lower()):
-        raise Mistake("expected FROM IMAGE, or FROM IMAGE AS NAME", rest[0])
+        raise InstructionError("expected FROM IMAGE, or FROM IMAGE AS NAME", rest[0])
     name = rest[1].lower() if rest else ""
     if name and any(stage.name == name for stage in before):
-        raise Mistake(f"expected a new name: another stage is called {name}", rest[1])
+        raise InstructionError(f"expected a new name: another stage is called {name}", rest[1])
     if len(before) == STAGES_MAX:
-        raise Mistake(f"expected at most {STAGES_MAX} stages")
+        raise InstructionError(f"expected at most {STAGES_MAX} stages")
     if not (image := expand(base, outer, instruction.escape)):
-        raise Mistake(f"{base} is empty: expected an ARG for it before the first FROM", base)
+        raise InstructionError(f"{base} is empty: expected an ARG for it before the first FROM", base)
     return Stage(instruction, image, name, expand(dict(instruction.flags).get("platform", ""), outer))
 
 
 def _check(instruction: Instruction) -> None:
-    """Raise what is a Mistake whatever the variables are."""
+    """Raise what is a InstructionError whatever the variables are."""
     if instruction.verb in ("COPY", "ADD"):
         paths_of(instruction)
     elif instruction.verb == "RUN":

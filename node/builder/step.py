@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ..images.content import BuildFiles, Folder
 from ..model.image import ImageFiles, ImageRecord, Layer
-from .dockerfile import Instruction, Mistake
+from .dockerfile import Instruction, InstructionError
 from .settings import variables_of
 from .words import expand
 
@@ -32,7 +32,7 @@ class StepContext:
         return {**self.arguments, **variables_of(self.image.config)}
 
     def value_of(self, word: str) -> str:
-        """Replace the variables in a word. Raises Mistake."""
+        """Replace the variables in a word. Raises InstructionError."""
         return expand(word, self.variables, self.instruction.escape)
 
     def flag(self, name: str) -> str:
@@ -50,7 +50,7 @@ class Work:
 
 
 def mode_of(text: str) -> int:
-    """Read the permissions of a file. Raises Mistake."""
+    """Read the permissions of a file. Raises InstructionError."""
     if not re.fullmatch("0?[0-7]{1,4}", text):
-        raise Mistake(f'expected permissions as a number such as 755, not "{text}"', text)
+        raise InstructionError(f'expected permissions as a number such as 755, not "{text}"', text)
     return int(text, 8)

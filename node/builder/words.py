@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping
 
 from ..model.pattern import wildcard
-from .dockerfile import Mistake
+from .dockerfile import InstructionError
 
 CHARACTERS_MAX = 1 << 20
 DEPTH_MAX = 20
@@ -19,7 +19,7 @@ _OPERATOR = re.compile(r"\}|:?[-+?]|##?|%%?")
 
 
 def expand(text: str, variables: Mapping[str, str], escape: str = "\\", *, has_quotes: bool = True) -> str:
-    """Return a text with the values of its variables. Raises Mistake.
+    """Return a text with the values of its variables. Raises InstructionError.
 
     >>> expand('"${NAME:-nobody} lives in $HOME"', {"HOME": "/root"})
     'nobody lives in /root'
@@ -37,7 +37,7 @@ class _Reader:
         begun, result = self._at, ""
         while (character := self._next()) != end:
             if not character:
-                raise Mistake(f"expected a closing {end}", self._text[begun - 1 :].split()[0])
+                raise InstructionError(f"expected a closing {end}", self._text[begun - 1 :].split()[0])
             if end == "'":
                 result += character
             elif character == "$":
@@ -54,7 +54,9 @@ class _Reader:
             else:
                 result += character
             if len(result) > CHARACTERS_MAX:
-                raise Mistake(f"expected at most {CHARACTERS_MAX} characters with the values of variables")
+                raise InstructionError(
+                    f"expected at most {CHARACTERS_MAX} characters with the values of variables"
+                )
         return result
 
     def _next(self) -> str:
@@ -72,7 +74,7 @@ class _Reader:
         self._next()
         name, operator = self._take(_NAME), self._take(_OPERATOR)
         if not name or not operator or depth > DEPTH_MAX:
-            raise Mistake("expected ${NAME}, or one of :- :+ :? # % after the name", f"${{{name}")
+            raise InstructionError("expected ${NAME}, or one of :- :+ :? # % after the name", f"${{{name}")
         value = self._variables.get(name, "")
         if operator == "}":
             return value
@@ -83,14 +85,16 @@ class _Reader:
         if operator[-1] == "+":
             return word if is_set else ""
         if operator[-1] == "?" and not is_set:
-            raise Mistake(f"{name}: {word or 'expected a value'}", f"${{{name}")
+            raise InstructionError(f"{name}: {word or 'expected a value'}", f"${{{name}")
         return value if is_set else word
 
 
 def _trimmed(value: str, operator: str, pattern: str) -> str:
     """Remove the shortest (#) or longest (##) beginning that fits a pattern, or such an end (%, %%)."""
     if len(value) > TRIMMED_CHARACTERS_MAX:
-        raise Mistake(f"expected at most {TRIMMED_CHARACTERS_MAX} characters before {operator}", operator)
+        raise InstructionError(
+            f"expected at most {TRIMMED_CHARACTERS_MAX} characters before {operator}", operator
+        )
     cuts = range(len(value) + 1)
     for cut in cuts if operator in ("#", "%%") else reversed(cuts):
         removed, left = (value[:cut], value[cut:]) if operator[0] == "#" else (value[cut:], value[:cut])

@@ -181,7 +181,7 @@ class ContainerFaults:
         self._senders.current = None
         if router is None or (piece := transit.read(frame)) is None:
             return NO_PLACE
-        came = transit.came_as(router, piece.flow)
+        came = transit.original_flow(router, piece.flow)
         if came is None:
             return NO_PLACE
         if router is transit.host and transit.is_from_host(came):

@@ -55,9 +55,9 @@ class FaultyOutside:
 
         return self._inner.open(port, connect_stream if port.protocol == "tcp" else connect_datagrams)
 
-    def obstacle(self, port: HostPort) -> str:
+    def unavailable_reason(self, port: HostPort) -> str:
         """See Outside."""
-        return self._inner.obstacle(port)
+        return self._inner.unavailable_reason(port)
 
     def listing(self) -> tuple[HostPort, ...]:
         """See Outside."""

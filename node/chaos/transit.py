@@ -84,11 +84,11 @@ class Transit:
             key = _key(router, piece.flow, is_error=piece.is_error)
             _put(self._by_flow, key, self.senders.current, FLOWS_MAX)
 
-    def came_as(self, router: Sandbox, flow: Flow) -> Flow | None:
+    def original_flow(self, router: Sandbox, flow: Flow) -> Flow | None:
         """Return the flow whose data a router sends as ``flow``; None if it is no container's."""
         if isinstance(router, BalancingSandbox):
-            return router.balancer.came_as(flow)
-        flow = self._firewall.translator.came_as(flow)
+            return router.balancer.original_flow(flow)
+        flow = self._firewall.translator.original_flow(flow)
         if not self.is_from_host(flow):
             return flow
         if (relay := self.host.stack.rules.relays.find(flow)) is not None:
@@ -109,7 +109,7 @@ class Transit:
             return True
         if self._firewall.is_published(flow.protocol, flow.destination):
             return False
-        answered = self.came_as(self.host, flow.reversed)
+        answered = self.original_flow(self.host, flow.reversed)
         return answered is not None and self.is_from_host(answered)
 
 

@@ -71,7 +71,7 @@ class Runtimes:
             wanted = joined.runtime
         reason = ""
         for runtime in [self._find(wanted)] if wanted else list(self._runtimes.values()):
-            error = await runtime.obstacle(image, mounts)
+            error = await runtime.unavailable_reason(image, mounts)
             if not error:
                 return runtime, f"{NO_REAL_PROGRAMS}: {reason}" if reason else runtime.notice
             reason = reason or error

@@ -48,7 +48,7 @@ class Counters:
     observers: Observers = field(default_factory=Observers, repr=False, compare=False)
     """They see every hop of the frames that are counted here."""
 
-    def pass_by(self, sent: int, sent_bytes: int, received: int) -> None:
+    def count_bypassed(self, sent: int, sent_bytes: int, received: int) -> None:
         """Count frames that went past the switchboard."""
         self.transmitted += sent
         self.transmitted_bytes += sent_bytes
@@ -61,7 +61,7 @@ class Counters:
         self.count(name)
         self.observers.dropped(name)
 
-    def swallow(self) -> None:
+    def count_fault_drop(self) -> None:
         """Count a frame that a fault drops on its way out."""
         self.drop(Drop.UNDERLAY_FAULT)
 

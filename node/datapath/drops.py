@@ -90,7 +90,7 @@ EXPLANATIONS: dict[Drop, str] = {
     Drop.UNKNOWN_VLAN: "a frame arrived for a VLAN in which this host has no interface",
     Drop.NOT_A_PEER: "a frame arrived from an address that is not a peer of its network",
     Drop.MALFORMED_FRAME: "a frame too short to have an Ethernet header, or a malformed ARP packet",
-    Drop.NO_FORWARDING_ENTRY: "nobody knows where this hardware address is, and the segment does not flood",
+    Drop.NO_FORWARDING_ENTRY: "the destination MAC address is unknown, and the segment does not flood",
     Drop.NO_SUCH_NEIGHBOR: "an ARP request for an address that no endpoint has",
     Drop.NO_RECEIVER: "a broadcast on a segment that has no other port",
     Drop.HAIRPIN: "it would have left through the port at which it arrived",

@@ -24,7 +24,7 @@ from ..model.container import ContainerRecord
 from ..model.image import ImageFiles, ImageRecord, Layer
 from ..model.reference import Reference
 
-Tell = Callable[[dict[str, Any]], Awaitable[None]]
+ReportProgress = Callable[[dict[str, Any]], Awaitable[None]]
 """Takes a message about progress, as the docker command reads it (moby: pkg/jsonmessage)."""
 Folder = str
 """The path of files that exist as long as their lease."""
@@ -136,13 +136,17 @@ class Lease(Protocol):
     def hold(self, image: ImageRecord) -> None:
         """Protect the layers of an image."""
 
-    async def pull(self, name: Reference, platform: str, credentials: Credentials, tell: Tell) -> ImageRecord:
+    async def pull(
+        self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
+    ) -> ImageRecord:
         """Fetch an image. It has one digest, and no tag."""
 
     def last_pulled(self, name: Reference, platform: str) -> ImageRecord | None:
         """Return what `pull` has last returned on any host; None if the store does not have all of it."""
 
-    async def push(self, image: ImageRecord, name: Reference, credentials: Credentials, tell: Tell) -> str:
+    async def push(
+        self, image: ImageRecord, name: Reference, credentials: Credentials, report_progress: ReportProgress
+    ) -> str:
         """Send an image to a registry. Return its digest there."""
 
     async def load(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:

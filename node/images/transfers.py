@@ -11,7 +11,7 @@ from ..errors import InvalidParameter, NotFound, Unavailable
 from ..model.image import ImageRecord
 from ..model.reference import Reference, parse_reference
 from ..runtime import catalogue
-from .content import ANONYMOUS, Content, Credentials, RateLimited, Tell
+from .content import ANONYMOUS, Content, Credentials, RateLimited, ReportProgress
 from .images import Images
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
@@ -35,40 +35,44 @@ class Transfers:
         except NotFound:
             return None
 
-    async def pull(self, name: Reference, platform: str, credentials: Credentials, tell: Tell) -> ImageRecord:
+    async def pull(
+        self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
+    ) -> ImageRecord:
         """Fetch an image. Without a registry, its last pull stands for it, or else a built-in image."""
         before = self.present(str(name))
         if before is not None and catalogue.has_no_original(name):
-            await tell({"status": f"Status: Image is up to date for {name}"})
+            await report_progress({"status": f"Status: Image is up to date for {name}"})
             return before
         is_new, status = before is None or before.id in catalogue.records(), "Downloaded newer image"
         try:
             async with self._content.lease() as lease:
                 try:
-                    image = await lease.pull(name, platform, credentials, tell)
+                    image = await lease.pull(name, platform, credentials, report_progress)
                 except (Unavailable, RateLimited) as error:
                     if not is_new or (earlier := lease.last_pulled(name, platform)) is None:
                         raise
-                    await tell({"status": f"{name} is not pulled: {error}"})
+                    await report_progress({"status": f"{name} is not pulled: {error}"})
                     image, status = earlier, "Using the image of an earlier pull"
                 await self._images.add(image, [str(name), *image.digests], "pull")
         except Unavailable as error:
             if not is_new:
                 raise
-            return await self._built_in_fallback(name, str(error), tell)
-        await tell({"status": f"Digest: {image.digests[0].partition('@')[2]}"})
+            return await self._built_in_fallback(name, str(error), report_progress)
+        await report_progress({"status": f"Digest: {image.digests[0].partition('@')[2]}"})
         status = "Image is up to date" if before and before.id == image.id else status
-        await tell({"status": f"Status: {status} for {name}"})
+        await report_progress({"status": f"Status: {status} for {name}"})
         return image
 
-    async def _built_in_fallback(self, name: Reference, reason: str, tell: Tell) -> ImageRecord:
+    async def _built_in_fallback(
+        self, name: Reference, reason: str, report_progress: ReportProgress
+    ) -> ImageRecord:
         built_in = catalogue.find(name.repository)
         if built_in is None:
             raise NoRegistry(catalogue.missing(str(name), reason))
         if self.present(str(name)) is None:
             await self._images.add(catalogue.records()[built_in.id], [str(name)], "pull")
-        await tell({"status": f"{name} is not pulled: {reason}"})
-        await tell({"status": f"Status: {built_in.warning}"})
+        await report_progress({"status": f"{name} is not pulled: {reason}"})
+        await report_progress({"status": f"Status: {built_in.warning}"})
         return self._images.find(str(name))
 
     async def pull_quietly(self, term: str) -> ImageRecord:
@@ -105,9 +109,9 @@ class Transfers:
         async with self._content.registry(Reference(server, ""), credentials) as registry:
             await registry.log_in()
 
-    async def push(self, name: Reference, credentials: Credentials, tell: Tell) -> None:
+    async def push(self, name: Reference, credentials: Credentials, report_progress: ReportProgress) -> None:
         """Send an image to its registry; without a tag, all of that repository."""
-        await tell({"status": f"The push refers to repository [{name.registry}/{name.path}]"})
+        await report_progress({"status": f"The push refers to repository [{name.registry}/{name.path}]"})
         tags = [tag for tag in self._tags_of(name) if not name.tag or tag == str(name)]
         if not tags:
             raise NotFound(f"An image does not exist locally with the tag: {name.repository}")
@@ -119,7 +123,7 @@ class Transfers:
                     "bring it to other hosts with docker save and docker load"
                 )
             async with self._content.lease() as lease:
-                digest = await lease.push(image, parse_reference(tag), credentials, tell)
+                digest = await lease.push(image, parse_reference(tag), credentials, report_progress)
                 await self._images.add(image, [f"{name.repository}@{digest}"], "push")
 
     async def load(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:

@@ -15,7 +15,7 @@ from .gateway import Gateway
 from .notices import SIMULATED, SWITCHED_OFF, Notices
 
 
-def way_out(
+def connect_egress(
     config: NodeConfig,
     internet: Internet | None,
     machine: Machine,

@@ -185,7 +185,9 @@ def _plug(config: NodeConfig, machine: Machine, sandbox: Sandbox, link: LanLink)
 
     def deliver(frame: bytes, timestamp: float) -> None:
         if machine.lan.bridge.addresses.find(frame[6:12], timestamp) is not None:  # else it has its own copy
-            link.carry(Direction.OUTGOING, frame, lambda late: receive(late, now()), board.counters.swallow)
+            link.carry(
+                Direction.OUTGOING, frame, lambda late: receive(late, now()), board.counters.count_fault_drop
+            )
 
     def transmit(frame: bytes, _timestamp: float) -> None:
         lost = partial(board.counters.count, Drop.UNDERLAY_FAULT)

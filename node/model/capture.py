@@ -52,7 +52,7 @@ class CapturePoint(msgspec.Struct, frozen=True, kw_only=True):
     """The reason for the drop; "" if the frame was not dropped."""
 
 
-class Caught(msgspec.Struct, frozen=True, kw_only=True):
+class CapturedFrames(msgspec.Struct, frozen=True, kw_only=True):
     """Holds captured frames in the order in which they moved. It stores columns, because one record for
     each frame would cost more than to forward the frame.
     """

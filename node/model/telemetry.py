@@ -69,7 +69,7 @@ class Recent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 @dataclass(frozen=True, slots=True)
-class Message:
+class MqttMessage:
     """What is handed to a broker. A retained one is kept there, and given to whoever subscribes later."""
 
     topic: str

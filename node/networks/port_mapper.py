@@ -259,7 +259,7 @@ class PortMapper:
         else:
             requests = []
         ports = [HostPort("", request.protocol, request.host_address, request.first) for request in requests]
-        return [text for port in ports if (text := self._outside.obstacle(port))]
+        return [text for port in ports if (text := self._outside.unavailable_reason(port))]
 
 
 def _default_address(network: NetworkRecord) -> str:

@@ -23,7 +23,7 @@ from ..datapath.switchboard import Switchboard
 from ..errors import InvalidParameter, NotFound
 from ..interfaces import Channel, Clock
 from ..model.address import parse_ipv4, parse_mac
-from ..model.capture import CaptureFilter, CaptureInterface, CapturePoint, Caught, Outer
+from ..model.capture import CapturedFrames, CaptureFilter, CaptureInterface, CapturePoint, Outer
 from ..model.ids import short
 from ..state.store_cache import StoreCache
 from ..swarm.address_book import LAN
@@ -66,7 +66,7 @@ class Captures:
         try:
             test = parse(wanted.expression, self._address_of) if wanted.expression else None
         except ExpressionError as error:
-            raise InvalidParameter(f'"{wanted.expression}" is no filter: {error}') from None
+            raise InvalidParameter(f'"{wanted.expression}" is not a valid filter: {error}') from None
         if wanted.container and not self.macs_of(wanted.container):
             raise NotFound(f"node {self.config.name} knows no running container {wanted.container}")
         if wanted.network and not self._knows(wanted.network):
@@ -154,7 +154,7 @@ class Capture:
         self._capture_points: dict[hop.ObservationPoint, CapturePoint] = {}
         self._stale_at = -math.inf
         self._wall_offset_s = 0.0
-        self.look_around()
+        self.refresh()
         takes_all = wanted == CaptureFilter(frame_bytes_max=wanted.frame_bytes_max)
         self.close = captures.observers.add(self._keep if takes_all else self._observe)
         """Catch nothing more."""
@@ -177,14 +177,14 @@ class Capture:
         """More has come than was taken."""
         return bool(self._at)
 
-    def take(self) -> Caught:
+    def take(self) -> CapturedFrames:
         """What has come since, or a part of it if it is much; empty if nothing has."""
         clock = self._captures.clock
         now, new_interfaces = clock.now(), tuple[CaptureInterface, ...]()
         if now >= self._stale_at:
             self._stale_at = now + FRESH_S
             self._wall_offset_s = wall_offset_s(clock)
-            self.look_around()
+            self.refresh()
             new_interfaces = self._new_interfaces()
         at, places, moved = self._some()
         if lead := self._captures.lead():
@@ -197,7 +197,7 @@ class Capture:
         again = list(map(is_, moved, [None, *moved]))
         frames = list(compress(moved, map(not_, again)))
         cut = self._wanted.frame_bytes_max
-        return Caught(
+        return CapturedFrames(
             interfaces=new_interfaces,
             points=tuple(points),
             where=list(map(numbers.__getitem__, places)),
@@ -219,7 +219,7 @@ class Capture:
         del at[:count], places[:count], frames[:count]
         return some
 
-    def look_around(self) -> None:
+    def refresh(self) -> None:
         """Containers and networks come and go: find out again what is wanted."""
         wanted, captures = self._wanted, self._captures
         self._capture_points.clear()

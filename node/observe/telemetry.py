@@ -15,7 +15,7 @@ import msgspec
 
 from ..config import NodeConfig
 from ..model.metrics import NodeMetrics
-from ..model.telemetry import Message, NodeState, Recent, TelemetryEvent, Value, cut, topic
+from ..model.telemetry import MqttMessage, NodeState, Recent, TelemetryEvent, Value, cut, topic
 
 METRICS_S = 5.0
 RECENT_MAX = 50
@@ -35,12 +35,12 @@ class TelemetryReporter:
     def __init__(self, config: NodeConfig, started: str) -> None:
         self._cluster = config.cluster
         self._started = started
-        self.introduce(config)
+        self.set_identity(config)
         self._sequence = 0
         self._recent: deque[TelemetryEvent] = deque(maxlen=RECENT_MAX)
         self.forget()
 
-    def introduce(self, config: NodeConfig) -> None:
+    def set_identity(self, config: NodeConfig) -> None:
         """Who the node is, as far as it knows: one that joins learns its role while it starts."""
         self._identity = NodeState(
             node=config.name,
@@ -59,7 +59,7 @@ class TelemetryReporter:
         """The sequence number up to which ``recent`` was published."""
         self._metrics_due = 0.0
 
-    def happened(self, event: str, fields: Mapping[str, object], at: str) -> Message:
+    def event_message(self, event: str, fields: Mapping[str, object], at: str) -> MqttMessage:
         """An event, as Telemetry is told it: "container.start"."""
         kind, dot, action = event.partition(".")
         if not dot:
@@ -76,7 +76,7 @@ class TelemetryReporter:
         self._recent.append(record)
         return self._message(f"events/{record.kind}", record)
 
-    def look(self, snapshot: NodeMetrics, now: float, *, caught_up: bool = True) -> list[Message]:
+    def look(self, snapshot: NodeMetrics, now: float, *, caught_up: bool = True) -> list[MqttMessage]:
         """What a snapshot makes worth publishing; ``now`` in seconds of any clock that runs evenly.
 
         ``caught_up``: all events were published. Before that, ``recent`` would overtake them.
@@ -102,20 +102,20 @@ class TelemetryReporter:
             messages.append(self._message("metrics", snapshot))
         return messages
 
-    def will(self) -> Message:
+    def will(self) -> MqttMessage:
         """What the broker says for the node when it has lost it."""
         return self._state_message(self._identity)
 
-    def farewell(self, at: str) -> Message:
+    def final_state(self, at: str) -> MqttMessage:
         """What the node says itself when it ends in order."""
         return self._state_message(msgspec.structs.replace(self._identity, at=at))
 
-    def _state_message(self, state: NodeState) -> Message:
+    def _state_message(self, state: NodeState) -> MqttMessage:
         return self._message("state", state, retain=True)
 
-    def _message(self, rest: str, payload: msgspec.Struct, *, retain: bool = False) -> Message:
+    def _message(self, rest: str, payload: msgspec.Struct, *, retain: bool = False) -> MqttMessage:
         where = topic(self._cluster, self._identity.node, rest)
-        return Message(where, msgspec.json.encode(payload), retain)
+        return MqttMessage(where, msgspec.json.encode(payload), retain)
 
 
 def _plain(value: object) -> Value:

@@ -244,7 +244,7 @@ class SimulatedRuntime:
         self.clock_of: Callable[[str], Clock] = lambda name: clock
         """Returns the clock for a container that starts. Faults can make it differ from the node's."""
 
-    async def obstacle(self, image: Image, mounts: Sequence[MountPoint]) -> str:
+    async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
         """See Runtime."""
         if not image.is_simulated:
             return f"{image.name} has real programs only{''.join(map(advice, image.entrypoint))}"

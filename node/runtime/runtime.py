@@ -203,7 +203,7 @@ class Runtime(Protocol):
     def notice(self) -> str:
         """What users should know about its programs on this machine, as a sentence; "" if nothing."""
 
-    async def obstacle(self, image: Image, mounts: Sequence[MountPoint]) -> str:
+    async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
         """Why it cannot run an image with these mounts here, as a sentence for the user; "" if it can.
 
         Raises InvalidParameter for a path of this machine that does not exist, or that no container may have.

@@ -36,12 +36,12 @@ def debug(scenario: Scenario, seed: int) -> Verdict:
     program opens a debugger.
     """
     from shoal.report.summary import moment
-    from shoal.simulator.kernel.fork_server import lend_terminal
+    from shoal.simulator.kernel.fork_server import enable_debugger
     from shoal.simulator.play import play
 
     verdict = play(scenario, seed).result.verdict
     failures = verdict.findings
-    lend_terminal(scenario.settings.get("python", sys.executable))
+    enable_debugger(scenario.settings.get("python", sys.executable))
     homes = {name: container.on for name, container in scenario.containers.items()}
 
     async def prompt(testbed: Testbed) -> None:

@@ -25,7 +25,7 @@ from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.address import format_ipv4, parse_ipv4
-from shoal.node.model.capture import CaptureFilter, Caught
+from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.node.wire import arp, ethernet, show
 from shoal.node.wire.malformed import Malformed
 from shoal.scenario.fault_text import describe
@@ -159,7 +159,9 @@ class Steps:
         self._left_out: set[str] = set()
         self._updated = asyncio.Event()
 
-    async def read(self, node: str, answers: AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]) -> None:
+    async def read(
+        self, node: str, answers: AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]
+    ) -> None:
         """Collect the steps of one node until it goes away."""
         with suppress(Unreachable, NodeError):
             async for caught, _ in answers:

@@ -70,7 +70,7 @@ class ClusterOptions:
     settings: Mapping[str, str] = field(default_factory=dict)
     """Further settings of every node (node/config.py), as text."""
     lan_hairpin: bool = False
-    plugin_patience_s: float = 30.0
+    plugin_timeout_s: float = 30.0
     insecure: bool = False
     """Use no certificates and passwords: every user of this machine has access."""
     broker: str | None = None
@@ -134,7 +134,7 @@ def _config(options: ClusterOptions, directory: Path, block: int, number: int) -
         )
         chosen = {
             "lease_s": options.lease_s,
-            "plugin_timeout_s": options.plugin_patience_s,
+            "plugin_timeout_s": options.plugin_timeout_s,
             "broker": _broker(options, directory, block),
         }
         variables = {key: f"{ENVIRONMENT_PREFIX}{key.upper()}" for key in FROM_ENVIRONMENT}

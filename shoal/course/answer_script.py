@@ -26,7 +26,7 @@ from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.model.times import parse_duration
 from shoal.packages import install_command
 from shoal.simulator.kernel.folders import give_to_programs, make_root, remove
-from shoal.simulator.kernel.fork_server import Execution, fork_server
+from shoal.simulator.kernel.fork_server import ExecRequest, fork_server
 from shoal.simulator.kernel.processes import JailedProcess
 
 SCRIPT = "answer.sh"
@@ -117,7 +117,7 @@ class AnswerScript:
             {"source": str(source), "target": target, "is_read_only": True}
             for target, source in shown.items()
         ]
-        execution = Execution(
+        execution = ExecRequest(
             command=("/bin/bash", "-c", PRELUDE.read_text(), SCRIPT),
             environment={
                 **ENVIRONMENT,

@@ -34,8 +34,8 @@ DEVICES = ("null", "zero", "full", "random", "urandom")
 DEVICE_LINKS = {"fd": "fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}
 NOBODY = 65534
 PARTS = ("files", "processes", "network", "disk")
-OWN_NAMESPACES = syscalls.NEW_MOUNT | syscalls.NEW_NETWORK | syscalls.NEW_IPC | syscalls.NEW_UTS
-PROC_FLAGS = syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV | syscalls.MOUNT_NOEXEC
+OWN_NAMESPACES = syscalls.CLONE_NEWNS | syscalls.CLONE_NEWNET | syscalls.CLONE_NEWIPC | syscalls.CLONE_NEWUTS
+PROC_FLAGS = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
 
 
 @dataclass(frozen=True)
@@ -118,9 +118,9 @@ def prepare(directory: str, paths: Iterable[str]) -> Template:
     and exits with the same code.
     """
     _become_pid_1()
-    syscalls.leave_keys()
-    syscalls.mount("", "/", flags=syscalls.MOUNT_RECURSIVE | syscalls.MOUNT_PRIVATE)
-    syscalls.mount("tmpfs", directory, "tmpfs", syscalls.MOUNT_NOSUID, "size=16m,mode=0755")
+    syscalls.join_session_keyring()
+    syscalls.mount("", "/", flags=syscalls.MS_REC | syscalls.MS_PRIVATE)
+    syscalls.mount("tmpfs", directory, "tmpfs", syscalls.MS_NOSUID, "size=16m,mode=0755")
     links = {path: os.readlink(path) for path in FOLDERS if os.path.islink(path)}
     visible = _outermost(path for path in (*FOLDERS, *SETTINGS, *paths) if path not in links)
     for index, path in enumerate(visible):
@@ -133,7 +133,7 @@ def prepare(directory: str, paths: Iterable[str]) -> Template:
 
 def _become_pid_1() -> None:
     """Continue as PID 1 of a new PID namespace: `fork` must return to a namespace that this user owns."""
-    namespaces.unshare(syscalls.NEW_PID)
+    namespaces.unshare(syscalls.CLONE_NEWPID)
     child = _fork()
     if child == 0:
         return
@@ -167,7 +167,7 @@ def _bind_read_only(path: str, target: str) -> None:
         with open(path, "rb") as original, open(target, "wb") as copy:
             copy.write(original.read())
         path = target
-    syscalls.mount(path, target, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
+    syscalls.mount(path, target, flags=syscalls.MS_BIND | syscalls.MS_REC)
     _make_read_only(target)
 
 
@@ -176,10 +176,10 @@ def _make_devices(folder: str) -> None:
     os.mkdir(folder)
     for name in DEVICES:
         _make_target(f"{folder}/{name}", is_folder=False)
-        syscalls.mount(f"/dev/{name}", f"{folder}/{name}", flags=syscalls.MOUNT_BIND)
+        syscalls.mount(f"/dev/{name}", f"{folder}/{name}", flags=syscalls.MS_BIND)
     for name, target in DEVICE_LINKS.items():
         os.symlink(f"/proc/self/{target}", f"{folder}/{name}")
-    syscalls.mount(folder, folder, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
+    syscalls.mount(folder, folder, flags=syscalls.MS_BIND | syscalls.MS_REC)
     _make_read_only(folder)
 
 
@@ -187,7 +187,7 @@ def _find_missing(template: Template) -> dict[str, str]:
     """Try what some machines forbid although they permit the rest."""
 
     def mount_proc() -> None:
-        syscalls.unshare(syscalls.NEW_MOUNT)
+        syscalls.unshare(syscalls.CLONE_NEWNS)
         syscalls.mount("proc", "/proc", "proc", PROC_FLAGS)
 
     def nest_user_namespace() -> None:
@@ -209,7 +209,7 @@ def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
     Other processes of the same user find it at /proc/PROCESS/root/FOLDER.
     """
     options = f"size={bytes_max},nr_inodes={files_max},mode=0755,uid={owner},gid={os.getegid()}"
-    syscalls.mount("tmpfs", folder, "tmpfs", syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV, options)
+    syscalls.mount("tmpfs", folder, "tmpfs", syscalls.MS_NOSUID | syscalls.MS_NODEV, options)
 
 
 # --- for each program ---------------------------------------------------------------------------------------
@@ -219,13 +219,13 @@ def fork(template: Template) -> int:
     """Fork, as os.fork does. The child is process 1, and sees no others."""
     if template.pid_namespace < 0:
         return _fork()
-    syscalls.unshare(syscalls.NEW_PID)
+    syscalls.unshare(syscalls.CLONE_NEWPID)
     child = -1
     try:
         child = _fork()
     finally:
         if child:
-            syscalls.setns(template.pid_namespace, syscalls.NEW_PID)
+            syscalls.setns(template.pid_namespace, syscalls.CLONE_NEWPID)
     return child
 
 
@@ -289,7 +289,7 @@ def _pivot_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None:
         if mount.source and mount.is_read_only:
             syscalls.make_read_only(fd)
     machine = os.open("/", syscalls.O_PATH | os.O_DIRECTORY)
-    syscalls.mount(jail.root, jail.root, flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE)
+    syscalls.mount(jail.root, jail.root, flags=syscalls.MS_BIND | syscalls.MS_REC)
     os.chdir(jail.root)
     syscalls.pivot_root_here()
     os.fchdir(machine)
@@ -306,9 +306,7 @@ def _pivot_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None:
         else:
             _make_target(mount.target, is_folder=True, owner=owner)
             options = f"size={mount.bytes_max},mode=1777"
-            syscalls.mount(
-                "tmpfs", mount.target, "tmpfs", syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV, options
-            )
+            syscalls.mount("tmpfs", mount.target, "tmpfs", syscalls.MS_NOSUID | syscalls.MS_NODEV, options)
             if mount.is_read_only:
                 _make_read_only(mount.target)
 

@@ -74,7 +74,7 @@ def enter_new_user(maps: IdMaps, proc: int | None = None) -> None:
     """
     if all(len(lines) == 1 and lines[0][2] == 1 for lines in maps.values()):
         with step(USER_STEP):
-            syscalls.unshare(syscalls.NEW_USER)
+            syscalls.unshare(syscalls.CLONE_NEWUSER)
             _write_maps("/proc/self" if proc is None else "self", maps, proc)
         return
     # Only a process outside the namespace may map further ids.
@@ -93,7 +93,7 @@ def enter_new_user(maps: IdMaps, proc: int | None = None) -> None:
     os.close(done)
     try:
         with step(USER_STEP):
-            syscalls.unshare(syscalls.NEW_USER)
+            syscalls.unshare(syscalls.CLONE_NEWUSER)
         os.write(go, b"1")
         reply = os.read(answer, 4096).decode()
     finally:
@@ -107,7 +107,7 @@ def enter_new_user(maps: IdMaps, proc: int | None = None) -> None:
 def join_user(namespace: int) -> None:
     """Move this process into the user namespace of a file descriptor. Its user must have made it."""
     with step(USER_STEP):
-        syscalls.setns(namespace, syscalls.NEW_USER)
+        syscalls.setns(namespace, syscalls.CLONE_NEWUSER)
 
 
 def become_root() -> None:

@@ -61,7 +61,7 @@ def forbid_user_namespaces() -> None:
         _instruction(_IF_EQUAL, number["unshare"], 2, 0),
         _unless(number["clone"], _RET_ALLOW),
         _instruction(_LOAD, _FIRST_ARGUMENT),
-        _when(syscalls.NEW_USER, _RET_ERRNO | errno.ENOSPC, _IF_ANY_BIT),
+        _when(syscalls.CLONE_NEWUSER, _RET_ERRNO | errno.ENOSPC, _IF_ANY_BIT),
     )
 
 

@@ -8,13 +8,13 @@ import fcntl
 import os
 import struct
 
-NEW_MOUNT, NEW_UTS, NEW_IPC = 0x0002_0000, 0x0400_0000, 0x0800_0000
-NEW_USER, NEW_PID, NEW_NETWORK = 0x1000_0000, 0x2000_0000, 0x4000_0000
-NEW_CONTROL_GROUP = 0x0200_0000
+CLONE_NEWNS, CLONE_NEWUTS, CLONE_NEWIPC = 0x0002_0000, 0x0400_0000, 0x0800_0000
+CLONE_NEWUSER, CLONE_NEWPID, CLONE_NEWNET = 0x1000_0000, 0x2000_0000, 0x4000_0000
+CLONE_NEWCGROUP = 0x0200_0000
 """Kinds of namespaces (clone(2))."""
 
-MOUNT_NOSUID, MOUNT_NODEV, MOUNT_NOEXEC = 2, 4, 8
-MOUNT_BIND, MOUNT_RECURSIVE, MOUNT_PRIVATE = 0x1000, 0x4000, 0x4_0000
+MS_NOSUID, MS_NODEV, MS_NOEXEC = 2, 4, 8
+MS_BIND, MS_REC, MS_PRIVATE = 0x1000, 0x4000, 0x4_0000
 """Flags of mount(2)."""
 
 O_PATH, F_SETPIPE_SZ, CLOCK_BOOTTIME = 0o1000_0000, 1031, 7
@@ -55,12 +55,12 @@ def _check(result: int, *names: str) -> int:
 
 
 def unshare(kinds: int) -> None:
-    """Move this process into new namespaces; with NEW_PID, its children (unshare(2))."""
+    """Move this process into new namespaces; with CLONE_NEWPID, its children (unshare(2))."""
     _check(_libc.unshare(kinds))
 
 
 def setns(namespace: int, kind: int) -> None:
-    """Move this process into the namespace of a file descriptor; with NEW_PID, its children (setns(2))."""
+    """Enter the namespace of a file descriptor; with CLONE_NEWPID, its children (setns(2))."""
     _check(_libc.setns(namespace, kind))
 
 
@@ -178,7 +178,7 @@ def drop_capabilities() -> None:
     _check(_libc.capset(struct.pack("=Ii", _LINUX_CAPABILITY_VERSION_3, 0), bytes(24)))
 
 
-def leave_keys() -> None:
+def join_session_keyring() -> None:
     """Forget the session's keys, such as those to encrypted folders (session-keyring(7))."""
     try:
         _check(_libc.syscall(_KEYCTL, _KEYCTL_JOIN_SESSION_KEYRING, None))

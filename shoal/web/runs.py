@@ -82,7 +82,7 @@ class _WorldObserver:
         world, now = self._world, self._world.clock.now()
         self._recorder.advance(now)
         for (node, network), (_, capture) in self._captures.items():
-            capture.look_around()
+            capture.refresh()
             while capture.is_behind:
                 self._walks[network].take(node, capture.take(), 0.0, now)
         for network in _networks(self._journal):

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from shoal.cluster.capture import pcapng
 from shoal.cluster.capture.packets import outer_headers
-from shoal.node.model.capture import CapturePoint, Caught
+from shoal.node.model.capture import CapturedFrames, CapturePoint
 from shoal.node.model.times import NANOSECONDS
 from shoal.node.wire import show
 from shoal.web.journal import Journal
@@ -54,7 +54,7 @@ class Walks:
         self._budget, self._budget_at = float(PACKETS_PER_S_MAX), 0.0
         self._left_out = 0
 
-    def take(self, node: str, caught: Caught, offset_s: float, now: float) -> None:
+    def take(self, node: str, caught: CapturedFrames, offset_s: float, now: float) -> None:
         """Take what a node has captured. ``offset_s`` turns its times into those of the journal."""
         self._budget = min(PACKETS_PER_S_MAX, self._budget + (now - self._budget_at) * PACKETS_PER_S_MAX)
         self._budget_at = now

@@ -15,7 +15,7 @@ import pytest
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import do_to_node, restart, start, stop
 from shoal.cluster.record import Cluster, existing
-from shoal.linux.syscalls import leave_keys
+from shoal.linux.syscalls import join_session_keyring
 from tests.e2e.conftest import Docker, Done
 from tests.support.waiting import wait_until
 
@@ -29,7 +29,7 @@ On = Callable[..., Done]
 @pytest.fixture(scope="module")
 def own_cluster(lab_home: Path) -> Iterator[Cluster]:
     """Two nodes, started in a session with keys of its own."""
-    leave_keys()
+    join_session_keyring()
     yield start(ClusterOptions(name=NAME, nodes=2), lambda _: None)
     stop(NAME)
 

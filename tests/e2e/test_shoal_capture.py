@@ -230,7 +230,7 @@ def test_a_capture_that_is_refused_leaves_the_file_as_it_was(shoal: Shoal, tmp_p
     path.write_text("yesterday's")
     refused = shoal.start("capture", "all", "foo", "bar", "-w", str(path))
     _, said = refused.communicate(timeout=30)
-    assert (refused.returncode, said.count("is no filter")) == (1, 1), said
+    assert (refused.returncode, said.count("is not a valid filter")) == (1, 1), said
     assert path.read_text() == "yesterday's"
 
 

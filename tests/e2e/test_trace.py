@@ -14,7 +14,7 @@ import pytest
 from shoal.cli.packet_trace import Steps, Walk, fitted, story, trace
 from shoal.cluster.record import Cluster, existing
 from shoal.node.chaos.changes import FaultChange
-from shoal.node.model.capture import Caught
+from shoal.node.model.capture import CapturedFrames
 from tests.e2e.conftest import Docker
 
 
@@ -106,9 +106,9 @@ async def test_a_trace_waits_for_busy_nodes_and_says_who_has_not_told_all(
 ) -> None:
     """Answers from before the ping may still be on their way: however many there are, they do not count."""
 
-    async def answers(*moments: float) -> AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]:
+    async def answers(*moments: float) -> AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]:
         for moment in moments:
-            yield Caught(told_until=moment), ()
+            yield CapturedFrames(told_until=moment), ()
 
     monkeypatch.setattr("shoal.cli.packet_trace.REPORT_TIMEOUT_S", 0.05)
     steps = Steps()

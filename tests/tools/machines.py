@@ -28,7 +28,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-NEW_MOUNT, NEW_USER = 0x2_0000, 0x1000_0000
+CLONE_NEWNS, CLONE_NEWUSER = 0x2_0000, 0x1000_0000
 NOBODY = 54_321
 """An ordinary user without an account."""
 DOCKER_CAPABILITIES = (
@@ -58,7 +58,7 @@ def _unshare(flags: int) -> None:
 
 def _enter_new_user(inside: int) -> None:
     user, group = os.geteuid(), os.getegid()
-    _unshare(NEW_USER)
+    _unshare(CLONE_NEWUSER)
     Path("/proc/self/setgroups").write_text("deny")
     Path("/proc/self/uid_map").write_text(f"{inside} {user} 1")
     Path("/proc/self/gid_map").write_text(f"{inside} {group} 1")
@@ -69,7 +69,7 @@ def _mount(*arguments: str) -> None:
 
 
 def _own_mounts() -> None:
-    _unshare(NEW_MOUNT)
+    _unshare(CLONE_NEWNS)
     _mount("--make-rprivate", "/")
     if not os.path.exists("/sys/fs/cgroup/cgroup.controllers"):  # crun stops at those of older systems
         _mount("-t", "tmpfs", "none", "/sys/fs/cgroup")
@@ -125,7 +125,7 @@ def _listen() -> int:
         (0x15, 3, 0, unshare),
         (0x15, 0, 3, clone),
         (0x20, 0, 0, 16),  # its flags
-        (0x45, 0, 1, NEW_USER),
+        (0x45, 0, 1, CLONE_NEWUSER),
         (6, 0, 0, 0x7FC0_0000),  # ask
         (6, 0, 0, 0x7FFF_0000),  # allow
     ]
@@ -143,10 +143,10 @@ def _answer(listener: int) -> None:
     limits = Path(f"/proc/{process}/limits").read_text()
     label = limits.partition("Max file locks")[2].split()[0]
     is_allowed = label != str(RESTRICTED)
-    if is_allowed and label != str(PERMITTED) and flags & NEW_USER:
+    if is_allowed and label != str(PERMITTED) and flags & CLONE_NEWUSER:
         is_crun = Path(f"/proc/{process}/cmdline").read_bytes().startswith(b"/usr/bin/crun\0")
         resource.prlimit(process, RLIMIT_LOCKS, (PERMITTED if is_crun else RESTRICTED,) * 2)
-        is_allowed = is_crun or flags == NEW_USER  # any other namespace needs a capability
+        is_allowed = is_crun or flags == CLONE_NEWUSER  # any other namespace needs a capability
     error, go_on = (0, 1) if is_allowed else (-errno.EPERM, 0)
     fcntl.ioctl(listener, NOTIF_SEND, bytearray(struct.pack("QqiI", number, 0, error, go_on)))
 

@@ -58,7 +58,7 @@ class ServiceRoutes:
         """Why programs of the real machine will not reach new ports, or tasks not get their image."""
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
         private = [NO_CREDENTIALS] if credentials_of(request) != ANONYMOUS else []
-        return [*filter(None, map(self._outside.obstacle, wanted)), *private] or None
+        return [*filter(None, map(self._outside.unavailable_reason, wanted)), *private] or None
 
     @route("POST", "/services/{id}/update")
     async def update(self, request: Request, term: str) -> Answer:

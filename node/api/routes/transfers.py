@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator
 from functools import partial
 
 from ... import errors
-from ...images.content import Tell
+from ...images.content import ReportProgress
 from ...model.reference import parse_reference
 from .. import parse_image
 from ..backend import Backend
@@ -34,15 +34,15 @@ class TransferRoutes:
         if source := request.text("fromSrc"):
             archive = request.content() if source == "-" else source
             identity = await self._builder.import_archive(archive, parse_image.commit_options(request))
-            return await progress(lambda tell: tell({"status": identity}))
+            return await progress(lambda report_progress: report_progress({"status": identity}))
         name, credentials = (
             parse_reference(request.text("fromImage"), request.text("tag")),
             credentials_of(request),
         )
 
-        async def work(tell: Tell) -> None:
+        async def work(report_progress: ReportProgress) -> None:
             for version in await self._transfers.versions(name, credentials):
-                await self._transfers.pull(version, request.text("platform"), credentials, tell)
+                await self._transfers.pull(version, request.text("platform"), credentials, report_progress)
 
         return await progress(work)
 
@@ -50,7 +50,9 @@ class TransferRoutes:
     async def push(self, request: Request, name: str) -> Answer:
         """Send an image to its registry."""
         reference = parse_reference(name, request.text("tag"))
-        return await progress(lambda tell: self._transfers.push(reference, credentials_of(request), tell))
+        return await progress(
+            lambda report_progress: self._transfers.push(reference, credentials_of(request), report_progress)
+        )
 
     @route("GET", "/distribution/{name}/json")
     async def distribution(self, request: Request, name: str) -> Answer:
@@ -74,15 +76,15 @@ class TransferRoutes:
     async def load(self, request: Request) -> Answer:
         """Take the images of an archive."""
 
-        async def work(tell: Tell) -> None:
+        async def work(report_progress: ReportProgress) -> None:
             try:
                 for image in await self._transfers.load(request.content()):
                     if base := image.files.base:
-                        await tell({"stream": ON_BUILT_IN.format(base)})
+                        await report_progress({"stream": ON_BUILT_IN.format(base)})
                     for line in [f": {tag}" for tag in image.tags] or [f" ID: {image.id}"]:
-                        await tell({"stream": f"Loaded image{line}\n"})
+                        await report_progress({"stream": f"Loaded image{line}\n"})
             except errors.InvalidParameter as error:
-                await tell(error_line(error))  # the engine has answered 200 by then
+                await report_progress(error_line(error))  # the engine has answered 200 by then
 
         return await progress(work)
 

@@ -247,7 +247,7 @@ class DirectTraffic:
             sent_bytes, sent, received_bytes, received = row[0], row[1], row[8], row[9]
             out = _raise(end.interface.sent, sent, sent_bytes)
             got = _raise(end.interface.received, received, received_bytes)
-            self._counters.pass_by(*out, got[0])
+            self._counters.count_bypassed(*out, got[0])
 
     @property
     def is_closed(self) -> bool:

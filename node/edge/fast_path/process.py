@@ -154,7 +154,7 @@ def _enter_namespaces(maps: namespaces.IdMaps) -> None:
 
     def by_itself() -> None:
         namespaces.enter_new_user(maps)
-        namespaces.unshare(syscalls.NEW_NETWORK)
+        namespaces.unshare(syscalls.CLONE_NEWNET)
 
     if refusal := namespaces.attempt(by_itself):
         try:
@@ -163,7 +163,7 @@ def _enter_namespaces(maps: namespaces.IdMaps) -> None:
             raise OSError(namespaces.why_forbidden(os.strerror(refusal), str(error.strerror))) from None
         namespaces.join_user(made)
         os.close(made)
-        namespaces.unshare(syscalls.NEW_NETWORK)
+        namespaces.unshare(syscalls.CLONE_NEWNET)
     else:
         by_itself()
     namespaces.become_root()

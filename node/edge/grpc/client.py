@@ -14,7 +14,7 @@ from ...chaos.changes import FaultChange
 from ...chaos.faults import Injection
 from ...chaos.table import ActiveFault, FaultCount
 from ...interfaces import Unreachable
-from ...model.capture import CaptureFilter, Caught
+from ...model.capture import CapturedFrames, CaptureFilter
 from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount, NodeStatus, SegmentTables
 from ...rpc.v1 import (
@@ -151,7 +151,7 @@ class NodeClient:
     @asynccontextmanager
     async def capture(
         self, wanted: CaptureFilter
-    ) -> AsyncIterator[AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]]:
+    ) -> AsyncIterator[AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]]:
         """Provide matching frames and fault changes; the context opens once the node captures."""
         call = self._inspection.Capture(message_of(inspection_pb2.CaptureRequest, wanted))
         try:
@@ -170,7 +170,7 @@ class NodeClient:
             raise Unreachable(f"no node answers at {self.address} in time") from None
 
 
-async def _caught(call: Any, address: str) -> AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]:
+async def _caught(call: Any, address: str) -> AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]:
     with errors_raised(address):
         async for response in call:
-            yield record_of(Caught, response), fault_changes(response)
+            yield record_of(CapturedFrames, response), fault_changes(response)

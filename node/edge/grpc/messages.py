@@ -19,7 +19,7 @@ from ...chaos.faults import Direction, Fault, Injection, IpProtocol, Scope
 from ...chaos.kinds import Flows, Kind, Mode, Plane, default_planes
 from ...chaos.table import ActiveFault, FaultCount
 from ...errors import InvalidParameter
-from ...model.capture import Caught
+from ...model.capture import CapturedFrames
 from ...model.network import EndpointRecord
 from ...model.status import CheckerState
 from ...rpc.v1 import chaos_pb2
@@ -67,7 +67,7 @@ def _fields(message: Any) -> dict[str, Any]:
     return found
 
 
-def caught_message(caught: Caught, changes: tuple[FaultChange, ...], told_until: float) -> Any:
+def caught_message(caught: CapturedFrames, changes: tuple[FaultChange, ...], told_until: float) -> Any:
     """Convert captured frames and fault changes to a CaptureResponse."""
     faults = [
         rpc.FaultChange(fault=active_fault_message(one.seen), at=one.at, is_over=one.is_over)

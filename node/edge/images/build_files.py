@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...builder.dockerfile import Mistake
+from ...builder.dockerfile import InstructionError
 from ...errors import InvalidParameter, NotFound
 from ...images.content import BuiltStep, Folder, Permissions, Selection
 from ...model.image import ImageFiles, Layer, digest_of
@@ -144,7 +144,7 @@ class DiskBuildFiles:
 
 def _explained(error: KeeperError) -> Exception:
     if error.number == errno.EROFS:
-        return Mistake(
+        return InstructionError(
             f"{error}. This built-in image shows that folder of your machine: write to /app instead"
         )
-    return error if error.number in DISK_FULL else Mistake(str(error))
+    return error if error.number in DISK_FULL else InstructionError(str(error))

@@ -12,7 +12,7 @@ from pathlib import Path
 from ...config import NodeConfig
 from ...containers.defaults import BUILD_LABEL
 from ...errors import Failed, NodeError, Unavailable
-from ...images.content import ANONYMOUS, Credentials, Tell, Unused
+from ...images.content import ANONYMOUS, Credentials, ReportProgress, Unused
 from ...model.container import ContainerRecord
 from ...model.ids import short
 from ...model.image import ImageRecord, Layer
@@ -142,11 +142,13 @@ class DiskLease:
         if not all(self._work.find(layer.id) for layer in image.layers):
             raise Failed(f"the files of {(*image.names, image.id)[0]} are gone: pull, load or build it again")
 
-    async def pull(self, name: Reference, platform: str, credentials: Credentials, tell: Tell) -> ImageRecord:
+    async def pull(
+        self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
+    ) -> ImageRecord:
         """See Lease."""
         async with self._content.registry(name, credentials) as registry:
             wanted = "" if platform == "linux" else platform
-            image = await pull(registry, self._work, wanted, self._native, tell)
+            image = await pull(registry, self._work, wanted, self._native, report_progress)
         tags = [f"{name.repository}:{name.tag}"] if name.tag else []  # a service names tag and digest
         for each in {str(name), *tags, *image.digests}:
             self._work.store.remember_pull(each, wanted or self._native, image)
@@ -161,11 +163,13 @@ class DiskLease:
             return None
         return image if all(self._work.find(layer.id) for layer in image.layers) else None
 
-    async def push(self, image: ImageRecord, name: Reference, credentials: Credentials, tell: Tell) -> str:
+    async def push(
+        self, image: ImageRecord, name: Reference, credentials: Credentials, report_progress: ReportProgress
+    ) -> str:
         """See Lease."""
         self.hold(image)
         async with self._content.registry(name, credentials, pushes=True) as registry:
-            return await push(registry, self._work.store, image, tell)
+            return await push(registry, self._work.store, image, report_progress)
 
     async def load(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
         """See Lease."""

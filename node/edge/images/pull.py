@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ...errors import Failed, InvalidParameter, NotFound
-from ...images.content import Tell
+from ...images.content import ReportProgress
 from ...model.image import ImageRecord, Layer, digest_of, read_description, short_digest
 from ...model.visible import visible
 from . import web
@@ -31,7 +31,7 @@ _PASSING = (500, 502, 503, 504)
 
 
 async def pull(
-    registry: RegistryClient, work: Workspace, platform: str, native: str, tell: Tell
+    registry: RegistryClient, work: Workspace, platform: str, native: str, report_progress: ReportProgress
 ) -> ImageRecord:
     """Fetch an image for a platform; without one, for the ``native`` one if the registry has several."""
     name = registry.name
@@ -47,10 +47,10 @@ async def pull(
         raise InvalidParameter(f"{name} is refused: it asks for the programs of this machine")
     if len(blobs) != len(ids := description.rootfs.diff_ids):
         raise Failed("layers from manifest don't match image configuration")
-    await tell({"status": f"Pulling from {name.path}", "id": name.version})
+    await report_progress({"status": f"Pulling from {name.path}", "id": name.version})
     turns = asyncio.Semaphore(LAYERS_AT_ONCE)
     fetching = {
-        identity: asyncio.create_task(_Download(registry, work, blob, identity, tell).layer(turns))
+        identity: asyncio.create_task(_Download(registry, work, blob, identity, report_progress).layer(turns))
         for identity, blob in dict(zip(ids, blobs, strict=True)).items()
     }
     try:
@@ -82,11 +82,13 @@ class _Download:
     work: Workspace
     blob: Descriptor
     identity: str
-    tell: Tell
+    report_progress: ReportProgress
 
     async def _report(self, status: str, done_bytes: int = 0) -> None:
         detail = {"current": done_bytes, "total": self.blob.size} if done_bytes else {}
-        await self.tell({"status": status, "progressDetail": detail, "id": short_digest(self.blob.digest)})
+        await self.report_progress(
+            {"status": status, "progressDetail": detail, "id": short_digest(self.blob.digest)}
+        )
 
     async def layer(self, turns: asyncio.Semaphore) -> Layer:
         if found := self.work.find(self.identity):

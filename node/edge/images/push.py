@@ -7,7 +7,7 @@ from functools import partial
 
 import msgspec
 
-from ...images.content import Tell
+from ...images.content import ReportProgress
 from ...model.image import ImageRecord, digest_of, short_digest
 from .compression import pieces_of
 from .manifests import manifest_of
@@ -16,21 +16,23 @@ from .store import LayerStore
 from .web import exact_url
 
 
-async def push(registry: RegistryClient, store: LayerStore, image: ImageRecord, tell: Tell) -> str:
+async def push(
+    registry: RegistryClient, store: LayerStore, image: ImageRecord, report_progress: ReportProgress
+) -> str:
     """Send an image. Return the digest of its manifest."""
     registry.actions = "pull,push"
     manifest, blobs = await manifest_of(image, store)
     for digest, path in blobs.items():
         line = {"progressDetail": {}, "id": short_digest(digest)}
-        await tell({"status": "Pushing", **line})
+        await report_progress({"status": "Pushing", **line})
         is_new = await _upload(registry, digest, path.stat().st_size, partial(pieces_of, path))
-        await tell({"status": "Pushed" if is_new else "Layer already exists", **line})
+        await report_progress({"status": "Pushed" if is_new else "Layer already exists", **line})
     await _upload(registry, image.id, len(image.document), lambda: image.document)
     data, tag = msgspec.json.encode(manifest), registry.name.tag
     async with registry.request(
         "PUT", f"manifests/{tag}", {"Content-Type": manifest.media_type}, lambda: data
     ):
-        await tell({"status": f"{tag}: digest: {digest_of(data)} size: {len(data)}"})
+        await report_progress({"status": f"{tag}: digest: {digest_of(data)} size: {len(data)}"})
     return digest_of(data)
 
 

@@ -37,7 +37,7 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
     """
     root = f"/proc/{process}/root"
     if not process:
-        syscalls.unshare(syscalls.NEW_MOUNT)
+        syscalls.unshare(syscalls.CLONE_NEWNS)
         files.mount_root(directory, layers)
         root = f"{directory}/root"
         opened = os.open(root, syscalls.O_PATH | os.O_DIRECTORY)
@@ -45,9 +45,7 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
             if not os.path.exists(source):
                 os.makedirs(source)  # as the first start would
             target = _open_place(opened, destination, is_folder=os.path.isdir(source))
-            syscalls.mount(
-                source, f"/proc/self/fd/{target}", flags=syscalls.MOUNT_BIND | syscalls.MOUNT_RECURSIVE
-            )
+            syscalls.mount(source, f"/proc/self/fd/{target}", flags=syscalls.MS_BIND | syscalls.MS_REC)
             if is_read_only:
                 syscalls.make_read_only(syscalls.open_in_root(opened, destination, syscalls.O_PATH))
     confine(root)

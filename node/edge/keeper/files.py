@@ -197,7 +197,7 @@ def _mount_indirectly(mount: dict[str, Any], place: str) -> None:
             os.mkdir(place)
         else:
             Path(place).touch()
-        flags = syscalls.MOUNT_BIND | (0 if is_part else syscalls.MOUNT_RECURSIVE)
+        flags = syscalls.MS_BIND | (0 if is_part else syscalls.MS_REC)
         syscalls.mount(f"/proc/self/fd/{source}", place, "", flags)
         if "rro" in mount["options"]:
             mount["options"] = ["ro" if option == "rro" else option for option in mount["options"]]

@@ -107,7 +107,7 @@ def main(directory: str, place: str) -> None:
         else:
             namespaces.make(found)
         namespaces.mount_own()
-        syscalls.leave_keys()
+        syscalls.join_session_keyring()
         files.try_out(f"{directory}/keeper")
         keeper = Keeper(connection, node)
     except OSError as error:

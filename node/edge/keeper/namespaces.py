@@ -18,7 +18,7 @@ def make(maps: namespaces.IdMaps) -> None:
     control_group = control_groups.own()
     namespaces.enter_new_user(maps)
     namespaces.become_root()
-    _separate(syscalls.NEW_NETWORK, control_group)
+    _separate(syscalls.CLONE_NEWNET, control_group)
 
 
 def join(user: int, network: int) -> None:
@@ -27,7 +27,7 @@ def join(user: int, network: int) -> None:
     namespaces.join_user(user)
     namespaces.become_root()
     with namespaces.step(namespaces.OTHERS_STEP):
-        syscalls.setns(network, syscalls.NEW_NETWORK)
+        syscalls.setns(network, syscalls.CLONE_NEWNET)
     _separate(0, control_group)
 
 
@@ -35,14 +35,14 @@ def complete() -> None:
     """Add the control group namespace to those that crun has made."""
     if control_group := control_groups.own():
         with namespaces.step("control groups"):
-            syscalls.unshare(syscalls.NEW_CONTROL_GROUP)
+            syscalls.unshare(syscalls.CLONE_NEWCGROUP)
             control_groups.divide(control_group)
 
 
 def _separate(more: int, control_group: str) -> None:
     """Continue as PID 1 of all other namespaces."""
-    kinds = syscalls.NEW_MOUNT | syscalls.NEW_PID | syscalls.NEW_IPC | syscalls.NEW_UTS
-    namespaces.unshare(kinds | syscalls.NEW_CONTROL_GROUP | more)
+    kinds = syscalls.CLONE_NEWNS | syscalls.CLONE_NEWPID | syscalls.CLONE_NEWIPC | syscalls.CLONE_NEWUTS
+    namespaces.unshare(kinds | syscalls.CLONE_NEWCGROUP | more)
     if control_group:
         with namespaces.step("control groups"):
             control_groups.divide(control_group)
@@ -53,8 +53,8 @@ def _separate(more: int, control_group: str) -> None:
 
 def mount_own() -> None:
     """Hide the machine's processes and control groups, and make a place for what must not stay on a disk."""
-    syscalls.mount("", "/", flags=syscalls.MOUNT_RECURSIVE | syscalls.MOUNT_PRIVATE)
-    harmless = syscalls.MOUNT_NOSUID | syscalls.MOUNT_NODEV | syscalls.MOUNT_NOEXEC
+    syscalls.mount("", "/", flags=syscalls.MS_REC | syscalls.MS_PRIVATE)
+    harmless = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
     syscalls.mount("proc", "/proc", "proc", harmless)
     syscalls.mount("tmpfs", control_groups.PLACE, "tmpfs", harmless, "size=64k")  # crun stops at version 1
     if control_groups.is_divided():

@@ -94,11 +94,11 @@ class Networks:
 
     @contextlib.contextmanager
     def _inside(self, network: Network):  # type: ignore[no-untyped-def]
-        syscalls.setns(network.namespace, syscalls.NEW_NETWORK)
+        syscalls.setns(network.namespace, syscalls.CLONE_NEWNET)
         try:
             yield
         finally:
-            syscalls.setns(self._home, syscalls.NEW_NETWORK)
+            syscalls.setns(self._home, syscalls.CLONE_NEWNET)
 
     def exists(self, name: str) -> bool:
         """Whether a network has been made."""
@@ -106,14 +106,14 @@ class Networks:
 
     def create(self, name: str) -> list[int]:
         """Make a network with the interface lo; returns a UDP and a TCP socket for its name server."""
-        syscalls.unshare(syscalls.NEW_NETWORK)
+        syscalls.unshare(syscalls.CLONE_NEWNET)
         try:
             self._networks[name] = Network(os.open("/proc/self/ns/net", os.O_RDONLY))
             devices.set_up("lo")
             devices.apply_settings({**SETTINGS, "ipv4/ping_group_range": f"0 {self._last_group}"})
             return self._name_sockets()
         finally:
-            syscalls.setns(self._home, syscalls.NEW_NETWORK)
+            syscalls.setns(self._home, syscalls.CLONE_NEWNET)
 
     def _name_sockets(self) -> list[int]:
         number = 53 if self._filter is None else 0

@@ -48,7 +48,7 @@ async def run_one(directory: Path, cache: Path) -> str:
         arguments=("true",),
     )
     try:
-        if reason := await runtime.obstacle(image, ()):
+        if reason := await runtime.unavailable_reason(image, ()):
             raise Failed(reason)
         sandbox = runtime.new_sandbox(short(IDENTITY))
         await sandbox.apply({})

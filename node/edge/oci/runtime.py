@@ -129,7 +129,7 @@ class CrunRuntime:
         remedy = self._keeper.remedy if self._keeper is not None else ""
         return f"{ONLY_ROOT}. To fix this: {remedy}; then start the cluster again" if remedy else ""
 
-    async def obstacle(self, image: Image, mounts: Sequence[MountPoint]) -> str:
+    async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
         """See Runtime."""
         try:
             await self.keeper()

@@ -63,7 +63,7 @@ class RealOutside:
         if opened in self._open:
             self._on_partly_open(opened.port.number, self._explain(opened.port, opened.missing))
 
-    def obstacle(self, port: HostPort) -> str:
+    def unavailable_reason(self, port: HostPort) -> str:
         """See Outside."""
         missing = {}
         for place in self._places(port.address):

@@ -53,7 +53,7 @@ class Watchers:
         agent.tasks.start(metrics.watch(agent.metrics.read, agent.deps.clock, agent.telemetry), "watch")
         config = agent.config
         if self._mqtt is not None:
-            self._mqtt.reporter.introduce(config)
+            self._mqtt.reporter.set_identity(config)
             self._publishing = TaskScope(agent.tasks.report).start(self._mqtt.run(take), "mqtt")
         if config.metrics_port:
             password = password_in(config.metrics_password_file)

@@ -21,7 +21,7 @@ import aiomqtt
 from ...config import NodeConfig
 from ...interfaces import Clock, Telemetry
 from ...model.metrics import NodeMetrics
-from ...model.telemetry import Message
+from ...model.telemetry import MqttMessage
 from ...model.times import stamp
 from ...observe.telemetry import TelemetryReporter
 from .mqtt_client import check_there, client
@@ -59,13 +59,13 @@ class MqttTelemetry:
         self._name = f"{config.cluster}/{config.name}"
         self._clock = clock
         self.reporter = TelemetryReporter(config, stamp(clock.wall()))
-        self._queue: deque[Message] = deque()
+        self._queue: deque[MqttMessage] = deque()
         self._updated = asyncio.Event()
         self._end_at = math.inf
 
     def emit(self, event: str, **fields: object) -> None:
         """See node/interfaces.py."""
-        message = self.reporter.happened(event, fields, stamp(self._clock.wall()))
+        message = self.reporter.event_message(event, fields, stamp(self._clock.wall()))
         if len(self._queue) >= QUEUE_MAX:
             self.lost += 1
             return
@@ -133,7 +133,7 @@ class MqttTelemetry:
                 if not self._queue:
                     look_at = min(look_at, self._clock.now() + (SOON_S if caught_up else 0.0))
             elif self._end_at < math.inf:
-                await _send(client, self.reporter.farewell(stamp(self._clock.wall())))
+                await _send(client, self.reporter.final_state(stamp(self._clock.wall())))
                 return
             else:
                 await self._wait_for_update(look_at - self._clock.now())
@@ -153,7 +153,7 @@ class MqttTelemetry:
                     await self._updated.wait()
 
 
-async def _send(client: aiomqtt.Client, message: Message) -> None:
+async def _send(client: aiomqtt.Client, message: MqttMessage) -> None:
     """Publish a message, and return when the broker has it. Raises MqttError."""
     await client.publish(message.topic, message.payload, AT_LEAST_ONCE, message.retain)
 

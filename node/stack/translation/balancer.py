@@ -118,7 +118,7 @@ class Balancer:
         icmp_error = rewrite.error_about(packet, source=destination, destination=source)
         return replace(icmp_error, source=source[0], destination=destination[0], ttl=packet.ttl - 1)
 
-    def came_as(self, leaving: Flow) -> Flow:
+    def original_flow(self, leaving: Flow) -> Flow:
         """Return what a flow that leaves the balancer was before its translation."""
         row = self._rows.get(_key(leaving.reversed))
         return leaving if row is None else row.translated.reversed

@@ -133,7 +133,7 @@ class Translator:
         row = self._rows.get(flow.reversed) if (flow := flow_of(packet)) else None
         return row.destination[0] if row and row.destination else packet.source
 
-    def came_as(self, leaving: Flow) -> Flow:
+    def original_flow(self, leaving: Flow) -> Flow:
         """Return what a flow that leaves the host was before its translation."""
         row = self._rows.get(leaving.reversed)
         return leaving if row is None or row.other is None else row.other.flow

@@ -37,12 +37,12 @@ from shoal.web.address import serve_later
 @click.option("--lan-hairpin", is_flag=True, help="Let the LAN reflect frames to their sender (VEPA).")
 @click.option(
     "--plugin-timeout",
-    "plugin_patience_s",
+    "plugin_timeout_s",
     default=30.0,
     show_default=True,
     help="Seconds to wait for a plugin that does not answer.",
 )
-@click.option("--plugin-patience", "plugin_patience_s", default=30.0, hidden=True)
+@click.option("--plugin-patience", "plugin_timeout_s", default=30.0, hidden=True)
 @click.option("--block", type=int, help="Use the addresses 127.0.BLOCK.0/24.  [default: depends on the name]")
 @click.option(
     "--etcd-members",
@@ -142,7 +142,7 @@ def _simulate(options: ClusterOptions) -> Cluster:
         if is_given:
             raise click.UsageError(f"a simulated cluster has no ports, etcd or broker: leave out {option}")
     chosen = {
-        key: str(getattr(options, key)).lower() for key in ("lease_s", "lan_hairpin", "plugin_patience_s")
+        key: str(getattr(options, key)).lower() for key in ("lease_s", "lan_hairpin", "plugin_timeout_s")
     }
     beginning = recording.Beginning(
         seed=options.seed or 0,

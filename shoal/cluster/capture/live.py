@@ -27,7 +27,7 @@ from shoal.node.chaos.table import ActiveFault
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, Unavailable
 from shoal.node.interfaces import Unreachable
-from shoal.node.model.capture import CaptureFilter, Caught
+from shoal.node.model.capture import CapturedFrames, CaptureFilter
 
 ROUND_S = 0.15
 """Longer than nodes buffer packets, so that two rounds are enough to sort them."""
@@ -179,7 +179,7 @@ class Capture:
                     self._room.clear()
                     await self._room.wait()
 
-    def _declare(self, node: str, caught: Caught) -> None:
+    def _declare(self, node: str, caught: CapturedFrames) -> None:
         for one in caught.interfaces:
             self._waiting += self._recording.declare(f"{node} {one.name}", one.description)
 

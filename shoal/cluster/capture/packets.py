@@ -17,7 +17,7 @@ from operator import attrgetter
 from shoal.node.datapath.drops import EXPLANATIONS, Drop
 from shoal.node.datapath.vtep import flow_hash
 from shoal.node.model.address import address_mac, parse_ipv4
-from shoal.node.model.capture import CapturePoint, Caught, Outer
+from shoal.node.model.capture import CapturedFrames, CapturePoint, Outer
 from shoal.node.model.times import NANOSECONDS
 from shoal.node.wire import ethernet, ipv4, udp, vlan, vxlan
 
@@ -50,7 +50,7 @@ class Packets:
         self._wall_offset_ns: int | None = None
         """From the first answer: so the order stays correct when somebody sets the clock."""
 
-    def of(self, caught: Caught) -> list[Packet]:
+    def of(self, caught: CapturedFrames) -> list[Packet]:
         """Return the packets of one answer."""
         if self._wall_offset_ns is None:
             self._wall_offset_ns = round(caught.wall_offset_s * NANOSECONDS)

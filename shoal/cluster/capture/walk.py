@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from itertools import groupby
 
 from shoal.cluster.capture.packets import is_same
-from shoal.node.model.capture import CapturePoint, Caught
+from shoal.node.model.capture import CapturedFrames, CapturePoint
 from shoal.node.model.network import BALANCER_PREFIX, INGRESS_SANDBOX
 from shoal.node.model.times import NANOSECONDS
 from shoal.node.wire import ethernet, ipv4, tcp
@@ -39,7 +39,7 @@ class Step:
     """Name of the drop, if it was dropped."""
 
 
-def steps_of(node: str, caught: Caught) -> list[Step]:
+def steps_of(node: str, caught: CapturedFrames) -> list[Step]:
     """Return the steps of a node. A drop is not a step of its own, but the verdict of the step before."""
     steps: list[Step] = []
     for at, point, _, frame in caught.rows():

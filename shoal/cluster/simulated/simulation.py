@@ -42,7 +42,7 @@ class Unpublished(NoOutside):
     def __init__(self, lan_address: str) -> None:
         self._address = lan_address.partition("/")[0]
 
-    def obstacle(self, port: HostPort) -> str:
+    def unavailable_reason(self, port: HostPort) -> str:
         """See Outside."""
         address = self._address if port.address in ("0.0.0.0", "::") else port.address  # noqa: S104
         ask = f"wget -qO- {address}:" if port.protocol == "tcp" else f"nc -u {address} "

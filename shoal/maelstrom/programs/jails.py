@@ -18,7 +18,7 @@ from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.programs.launcher import NoStart, Start
 from shoal.maelstrom.settings import Limits
 from shoal.simulator.kernel.folders import make_root, remove
-from shoal.simulator.kernel.fork_server import Execution, fork_server
+from shoal.simulator.kernel.fork_server import ExecRequest, fork_server
 from shoal.simulator.kernel.processes import ChildProcess, JailedProcess
 
 APP = "/app"
@@ -85,7 +85,7 @@ class Jails:
         shown = [*needed, *sorted(Path("/etc").glob("java*"))]
         if self._choice.language == "javascript":
             shown += node_js.files(self._choice.interpreter)
-        execution = Execution(
+        execution = ExecRequest(
             command=self.inside(start.command),
             environment={**self.environment, **environment},
             directory="/",

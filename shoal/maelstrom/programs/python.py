@@ -17,7 +17,7 @@ from shoal.node.programs.files import Files
 from shoal.node.programs.process import Handlers, Process, Userland
 from shoal.node.programs.streams import Pipe, Writer
 from shoal.node.stack.sandbox import Sandbox
-from shoal.simulator.kernel.fork_server import Description, ProgramProcess
+from shoal.simulator.kernel.fork_server import ProgramProcess, PythonRequest
 from shoal.simulator.kernel.guest import Guest
 from shoal.simulator.kernel.inodes import Inodes
 
@@ -34,7 +34,7 @@ class PythonLauncher:
     async def start(self, start: Start, output: Output) -> Program:
         """See Launcher. The first word of the command is the program's file."""
         jails = self._jails
-        description = Description(
+        description = PythonRequest(
             arguments=jails.inside(start.command),
             environment={**jails.environment, "PYTHONHASHSEED": "0"},
             directory="/" if jails.are_real else str(start.directory),

@@ -42,7 +42,7 @@ PRELOADED = (
 WITHOUT_JAIL = "shoal: programs run without jails, and can reach your files, processes and network"
 
 
-class Description(msgspec.Struct, frozen=True, kw_only=True):
+class PythonRequest(msgspec.Struct, frozen=True, kw_only=True):
     """What the process of a program must know before it begins."""
 
     arguments: Sequence[str]
@@ -61,7 +61,7 @@ class Description(msgspec.Struct, frozen=True, kw_only=True):
     is_disk_full: bool = False
 
 
-class Execution(msgspec.Struct, frozen=True, kw_only=True):
+class ExecRequest(msgspec.Struct, frozen=True, kw_only=True):
     """A program of any language, which runs in a jail without the shim (../shim/executable.py)."""
 
     command: Sequence[str]
@@ -154,11 +154,11 @@ class ForkServer:
         """For the files of all programs. It has a limited size, and ends with the warm Python."""
 
     def start(
-        self, description: Description | Execution, timeout_s: float, files: Sequence[int] = ()
+        self, description: PythonRequest | ExecRequest, timeout_s: float, files: Sequence[int] = ()
     ) -> ProgramProcess:
         """Start a program. Its connection waits up to ``timeout_s`` seconds for each message. Raises Failed.
 
-        ``files`` are the open files for the numbers of an Execution.
+        ``files`` are the open files for the numbers of an ExecRequest.
         """
         if "files" in self.missing and not self._has_warned:
             self._has_warned = True
@@ -167,7 +167,7 @@ class ForkServer:
         errors, its_errors = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
         unsent = syscalls.memfd_create("unsent-output")
         try:
-            if isinstance(description, Description):
+            if isinstance(description, PythonRequest):
                 os.ftruncate(unsent, UNSENT_BYTES_MAX)
                 files = [unsent]
             for end in (ours, theirs):
@@ -220,7 +220,7 @@ def fork_server(python: str) -> ForkServer:
     return _fork_servers[python]
 
 
-def lend_terminal(python: str) -> None:
+def enable_debugger(python: str) -> None:
     """Let `breakpoint()` in programs of this interpreter open a debugger on this terminal. Raises Failed."""
     _fork_servers[python] = ForkServer(python, debugs=True)
 

@@ -29,9 +29,9 @@ from shoal.simulator.kernel.guest_output import GuestOutput
 from shoal.simulator.kernel.inodes import Inodes
 from shoal.simulator.kernel.socket_calls import CallHandler, SocketCalls
 
-STILL_MESSAGES_MAX = 100_000
+BUSY_MESSAGES_MAX = 100_000
 """Messages without virtual time passing. A program with more waits for nothing."""
-STILL_OUTPUT_BYTES_MAX = 64 << 20
+BUSY_OUTPUT_BYTES_MAX = 64 << 20
 """Output without virtual time passing."""
 KILLED_CODE = 137
 EAI_NONAME, EAI_AGAIN = -2, -3
@@ -166,9 +166,9 @@ class Guest:
         if now != self._busy_since:
             self._busy_since, self._busy_messages, self._busy_bytes = now, 0, 0
         self._busy_messages += 1
-        if self._busy_messages > STILL_MESSAGES_MAX:
-            return "the program calls and calls without waiting for anything"
-        if self._busy_bytes > STILL_OUTPUT_BYTES_MAX:
+        if self._busy_messages > BUSY_MESSAGES_MAX:
+            return "the program makes calls in a loop without waiting for anything"
+        if self._busy_bytes > BUSY_OUTPUT_BYTES_MAX:
             return f"the program has written {self._busy_bytes >> 20} MiB without waiting for anything"
         return ""
 

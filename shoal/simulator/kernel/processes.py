@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Protocol
 
 from shoal.linux import syscalls
-from shoal.simulator.kernel.fork_server import END_S_MAX, Execution, ForkServer
+from shoal.simulator.kernel.fork_server import END_S_MAX, ExecRequest, ForkServer
 
 
 class ChildProcess(Protocol):
@@ -74,7 +74,7 @@ class PlainProcess:
 class JailedProcess:
     """See ChildProcess, and shoal/linux/jail.py."""
 
-    def __init__(self, server: ForkServer, execution: Execution, files: Sequence[int]) -> None:
+    def __init__(self, server: ForkServer, execution: ExecRequest, files: Sequence[int]) -> None:
         """``files`` are the open files for ``execution.numbers``. Raises Failed."""
         self._first = server.start(execution, END_S_MAX, files)
         self._first.connection.setblocking(False)

@@ -24,7 +24,7 @@ from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.runtime.catalogue import Image
 from shoal.simulator.kernel.container_files import of_machine
 from shoal.simulator.kernel.disk import Disk
-from shoal.simulator.kernel.fork_server import Description, fork_server
+from shoal.simulator.kernel.fork_server import PythonRequest, fork_server
 from shoal.simulator.kernel.guest import Guest
 from shoal.simulator.kernel.private_files import is_program_folder
 
@@ -60,10 +60,10 @@ class VirtualTimeRuntime(SimulatedRuntime):
         self._starts: Counter[str] = Counter()
         self._containers: WeakKeyDictionary[Files, ContainerRecord] = WeakKeyDictionary()
 
-    async def obstacle(self, image: Image, mounts: Sequence[MountPoint]) -> str:
+    async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
         """See Runtime."""
         if image.name != IMAGE:
-            return await super().obstacle(image, mounts)
+            return await super().unavailable_reason(image, mounts)
         require_jails(self._interpreter)
         _check_sources(mounts)
         for mount in mounts:
@@ -106,7 +106,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
             return NOT_STARTED_CODE
         root, bind_mounts = self._disk.lay_out(self._containers[files], files, server, self._clock.wall)
         disk_fault = partial(self._disk.fault_of, self._containers[files].name)
-        description = Description(
+        description = PythonRequest(
             arguments=process.arguments[1:],
             environment=dict(process.environment),
             directory=process.working_directory,

@@ -61,7 +61,7 @@ class BaseSocket:
         if family not in (INET, UNIX):
             refuse("only IPv4 sockets reach other containers")
         if kind not in (STREAM, DATAGRAM):
-            refuse("raw sockets are not for programs here")
+            refuse("raw sockets are not supported")
         if family == UNIX:
             local = UnixStream() if kind == STREAM else UnixDatagrams()
             add(local)
@@ -186,7 +186,7 @@ class BaseSocket:
             real.IP_ADD_MEMBERSHIP,
             getattr(real, "IP_ADD_SOURCE_MEMBERSHIP", -1),
         ):
-            refuse("multicast is not carried")
+            refuse("multicast is not supported")
         if level == real.SOL_SOCKET and option == real.SO_LINGER and isinstance(self._file, NetworkSocket):
             self._file.aborts = bytes(value) == _ABORTS
         self._options[level, option] = value

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from shoal.node.config import NodeConfig
-from shoal.node.model.telemetry import Message, schema
+from shoal.node.model.telemetry import MqttMessage, schema
 from shoal.node.observe.telemetry import METRICS_S, RECENT_MAX, TelemetryReporter
 from tests.support.snapshots import AT, snapshot
 
@@ -20,12 +20,12 @@ def reporter() -> TelemetryReporter:
     return TelemetryReporter(config, AT)
 
 
-def topics(messages: list[Message]) -> list[str]:
+def topics(messages: list[MqttMessage]) -> list[str]:
     return [message.topic.removeprefix("shoal/lab/node-1/") for message in messages]
 
 
 def test_an_event_goes_to_the_topic_of_its_kind() -> None:
-    message = reporter().happened("container.start", {"name": "web", "after_s": 0.5}, AT)
+    message = reporter().event_message("container.start", {"name": "web", "after_s": 0.5}, AT)
     assert (message.topic, message.retain) == ("shoal/lab/node-1/events/container", False)
     assert json.loads(message.payload) == {
         "version": 1,
@@ -40,7 +40,7 @@ def test_an_event_goes_to_the_topic_of_its_kind() -> None:
 
 def test_no_event_can_have_a_topic_that_brokers_refuse() -> None:
     for event in ("a/b.c", "#.x", "+.x", ".x", "plain", "\0.x"):
-        kind = reporter().happened(event, {}, AT).topic.removeprefix("shoal/lab/node-1/events/")
+        kind = reporter().event_message(event, {}, AT).topic.removeprefix("shoal/lab/node-1/events/")
         assert kind
         assert not set(kind) & set("/+#\0")
 
@@ -50,7 +50,7 @@ def test_only_what_is_new_is_published() -> None:
     assert topics(one.look(snapshot(), 0.0)) == ["state", "recent", "metrics"]
     assert topics(one.look(snapshot(at="later"), 1.0)) == []
     assert topics(one.look(snapshot(revision=9), 2.0)) == ["state"]
-    one.happened("container.start", {}, AT)
+    one.event_message("container.start", {}, AT)
     assert topics(one.look(snapshot(revision=9), 3.0, caught_up=False)) == []
     assert topics(one.look(snapshot(revision=9), 4.0)) == ["recent"]
     assert topics(one.look(snapshot(revision=9), METRICS_S)) == ["metrics"]
@@ -61,7 +61,7 @@ def test_only_what_is_new_is_published() -> None:
 def test_the_recent_events_are_the_last_ones() -> None:
     one = reporter()
     for number in range(RECENT_MAX + 10):
-        one.happened("container.start", {"number": number}, AT)
+        one.event_message("container.start", {"number": number}, AT)
     recent = next(message for message in one.look(snapshot(), 0.0) if message.topic.endswith("/recent"))
     numbers = [event["fields"]["number"] for event in json.loads(recent.payload)["events"]]
     assert numbers == list(range(10, RECENT_MAX + 10))

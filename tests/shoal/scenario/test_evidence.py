@@ -251,7 +251,10 @@ def test_the_output_of_a_command_is_whole_or_has_no_exit_code(monkeypatch):
 @pytest.mark.parametrize(
     ("code", "reason"),
     [
-        ("import socket\nwhile True: socket.socket().close()", "the program calls and calls without waiting"),
+        (
+            "import socket\nwhile True: socket.socket().close()",
+            "the program makes calls in a loop without waiting",
+        ),
         ("import ctypes; ctypes.string_at(0)", "its process has died"),
     ],
     ids=["limit", "crash in C"],
@@ -260,7 +263,7 @@ def test_the_output_of_a_command_is_whole_or_has_no_exit_code(monkeypatch):
     "command", ["[python, -c, %s]", "[sh, -c, 'python -c \"$0\"; sleep 9', %s]"], ids=["", "sh"]
 )
 def test_a_program_that_the_simulation_has_lost_is_no_pass(code, reason, command, jails, monkeypatch):
-    monkeypatch.setattr(guest, "STILL_MESSAGES_MAX", 20)
+    monkeypatch.setattr(guest, "BUSY_MESSAGES_MAX", 20)
     source = json.dumps(f"import os, time; print('ready'); time.sleep(2)\n{code}\nprint('PANIC')")
     text = f"containers: {{app: {{on: node-1, image: python, command: {command % source}}}}}\nlasts: 3s\n"
     verdict = played(text + NO_PANIC).verdict

@@ -69,7 +69,7 @@ async def node(number: int, end: str, index: int, ipv4: socket.socket, arp: sock
     underlay.BUFFER_BYTES = BUFFER_BYTES // 2  # the kernel doubles what is asked for
     sockets = underlay.UdpUnderlay(f"127.0.93.{number}", PORTS)
     faults = FaultTable(random.Random(number))
-    faulty = FaultyUnderlay(sockets, faults, clock, Names(), counters.swallow, counters.lose)
+    faulty = FaultyUnderlay(sockets, faults, clock, Names(), counters.count_fault_drop, counters.lose)
     board = Switchboard(faulty.send, counters)
     faulty.listen(lambda channel, source, data: board.receive(channel, source, data, clock.now()))
     vtep = Vtep(4097)

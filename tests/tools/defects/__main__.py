@@ -1,6 +1,6 @@
 """`make explore`: every planted defect, by which invariant it is found, and after how many seeds.
 
-python -m tests.tools.defects [--only NAME] [--seeds N] [--healthy N] [--json] [--docs]
+python -m tests.tools.defects [--only NAME] [--seeds COUNT|RANGES] [--healthy N] [--json] [--docs]
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from dataclasses import asdict
 from pathlib import Path
 
+from shoal.cli.seed_ranges import is_count, parse_seeds
 from shoal.scenario.invariants.catalogue import KINDS
 from shoal.simulator.play import play
 from tests.tools.defects.defects import DEFECTS
@@ -67,13 +68,13 @@ def main(arguments: list[str]) -> int:
         reports = [{**asdict(find), "ordinary_seeds": shown[find.defect]} for find in finds]
         print(json.dumps({"finds": reports, "false_alarms": false_alarms}, indent=1))
     else:
-        print("\n".join(_lines(finds, shown, options.seeds)))
+        print("\n".join(_lines(finds, shown, len(options.seeds))))
         print(
             f"\n{options.healthy} seeds of each scenario without a defect: {len(false_alarms)} false alarms"
         )
         print("\n".join(false_alarms))
     if options.docs:
-        rows = [_row(find, shown[find.defect], options.seeds) for find in finds]
+        rows = [_row(find, shown[find.defect], len(options.seeds)) for find in finds]
         DOCUMENT.write_text(_document(rows, options.healthy))
     return 0 if all(find.by for find in finds) and not false_alarms else 1
 
@@ -81,11 +82,18 @@ def main(arguments: list[str]) -> int:
 def _options(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="make explore", description=str(__doc__).partition("\n")[0])
     parser.add_argument("--only", default="", metavar="NAME", choices=["", *DEFECTS])
-    parser.add_argument("--seeds", type=int, default=20, help="played at most of each scenario")
+    parser.add_argument("--seeds", default="20", help="a count (starting at 1), or ranges: 1-100, 3,7,20-25")
     parser.add_argument("--healthy", type=int, default=10, help="played of each scenario without a defect")
     parser.add_argument("--json", action="store_true", help="for programs")
     parser.add_argument("--docs", action="store_true", help=f"write docs/{DOCUMENT.name}")
-    return parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
+    if options.docs and not is_count(options.seeds):
+        parser.error("--docs reports how many seeds each bug took: give --seeds a count")
+    try:
+        options.seeds = parse_seeds(options.seeds, count_from=1)
+    except ValueError as error:
+        parser.error(f"--seeds: {error}")
+    return options
 
 
 def _lines(finds: list[Find], shown: dict[str, list[int]], seeds: int) -> list[str]:

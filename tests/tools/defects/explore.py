@@ -6,6 +6,7 @@ ordinary one, as users write them, in which some defects show only where times f
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
@@ -46,13 +47,13 @@ def scenario(name: str) -> Scenario:
     return load(SCENARIOS / f"{name}.yaml")
 
 
-def explore(defect: Defect, seeds_max: int) -> Find:
-    """Play seed 1, 2, ... until one shows the defect."""
-    for seed in range(1, seeds_max + 1):
+def explore(defect: Defect, seeds: Sequence[int]) -> Find:
+    """Play the seeds until one shows the defect."""
+    for seed in seeds:
         found = once(defect, seed)
         if found.by:
             return found
-    return Find(defect.name, defect.scenario, seeds_max)
+    return Find(defect.name, defect.scenario, seeds[-1])
 
 
 def ordinary(defect: Defect) -> Defect:
@@ -60,9 +61,9 @@ def ordinary(defect: Defect) -> Defect:
     return replace(defect, scenario=ORDINARY[defect.scenario])
 
 
-def showing(defect: Defect, seeds: int) -> list[int]:
-    """Which of so many seeds show the defect."""
-    return [seed for seed in range(1, seeds + 1) if once(defect, seed).by]
+def showing(defect: Defect, seeds: Sequence[int]) -> list[int]:
+    """Which of these seeds show the defect."""
+    return [seed for seed in seeds if once(defect, seed).by]
 
 
 def alone(defect: Defect, seed: int, invariant: str) -> bool:

@@ -15,13 +15,13 @@ from shoal.node.datapath.segment import Port, Segment
 from shoal.node.edge.grpc.inspection import OBSERVERS_MAX
 from shoal.node.errors import InvalidParameter, NotFound, Unavailable
 from shoal.node.interfaces import Channel
-from shoal.node.model.capture import CaptureFilter, Caught
+from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.node.observe.captures import FRAMES_WAITING_MAX, TAKEN_MIN
 from shoal.node.wire import ethernet, icmp, ipv4
 from tests.support.rpc_nodes import Bench
 from tests.support.waiting import TIMEOUT_S, until
 
-Answers = AsyncIterator[tuple[Caught, tuple[FaultChange, ...]]]
+Answers = AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]
 ONE, TWO, NOBODY = b"\x02\x42\x0a\0\1\2", b"\x02\x42\x0a\0\1\3", b"\x02\x42\x0a\0\1\4"
 
 HAIRPIN = [("one eth0", "drop", "hairpin")]
@@ -45,13 +45,13 @@ def port(bench: Bench) -> Port:
     return ports[0]
 
 
-def seen(caught: Caught) -> list[tuple[str, str, str]]:
+def seen(caught: CapturedFrames) -> list[tuple[str, str, str]]:
     """Interface, stage and verdict of each frame."""
     points = [caught.points[number] for number in caught.where]
     return [(point.interface, point.stage, point.verdict) for point in points]
 
 
-async def frames(answers: Answers) -> Caught:
+async def frames(answers: Answers) -> CapturedFrames:
     """The next answer that has any."""
     async for caught, _ in answers:
         if caught.where:

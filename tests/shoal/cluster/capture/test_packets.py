@@ -7,7 +7,7 @@ from scapy.layers.l2 import Dot1Q, Ether
 from scapy.layers.vxlan import VXLAN
 
 from shoal.cluster.capture.packets import ANSWERED, Packet, Packets, PacketSorter
-from shoal.node.model.capture import CapturePoint, Caught, Outer
+from shoal.node.model.capture import CapturedFrames, CapturePoint, Outer
 from shoal.node.model.times import NANOSECONDS
 
 PING = bytes(Ether(src="02:42:0a:00:01:03", dst="02:42:0a:00:01:02") / IP(src="10.0.1.3") / ICMP() / b"hello")
@@ -16,10 +16,10 @@ OUTER = Outer(source="127.0.0.2", destination="127.0.0.3", vni=4097, udp_port=47
 TUNNEL = CapturePoint(interface="tunnel app", stage="encapsulate", is_outgoing=True, outer=OUTER)
 
 
-def caught(*seen: tuple[float, CapturePoint], frame: bytes = PING, cut: int = 0) -> Caught:
+def caught(*seen: tuple[float, CapturePoint], frame: bytes = PING, cut: int = 0) -> CapturedFrames:
     """The same frame at these places and moments."""
     points = tuple(dict.fromkeys(point for _, point in seen))
-    return Caught(
+    return CapturedFrames(
         points=points,
         where=[points.index(point) for _, point in seen],
         at=[at for at, _ in seen],
@@ -75,7 +75,7 @@ def test_a_drop_is_a_comment_on_the_packet_that_was_dropped() -> None:
     drop = CapturePoint(interface="web eth0", stage="drop", verdict="no_forwarding_entry")
     first, second = Packets("node-1").of(caught((1.0, WEB), (1.0, drop), (2.0, WEB)))
     (comment,) = first.comments
-    assert comment.startswith("dropped: no_forwarding_entry: nobody knows where this hardware address is")
+    assert comment.startswith("dropped: no_forwarding_entry: the destination MAC address is unknown")
     assert first.is_outgoing
     assert second.comments == ()
 

@@ -39,12 +39,12 @@ def test_every_invariant_finds_a_defect_without_the_others(invariant: str) -> No
 @pytest.mark.exhaustive
 def test_every_other_planted_defect_is_found(name: str) -> None:
     defect = DEFECTS[name]
-    found = explore(defect, defect.seeds)
+    found = explore(defect, range(1, defect.seeds + 1))
     assert found.by, f"{name} was not found in {defect.seeds} seeds of {defect.scenario}"
 
 
 def test_in_ordinary_use_a_race_shows_only_in_some_seeds() -> None:
-    assert 0 < len(showing(ordinary(DEFECTS["network-without-compare"]), 12)) < 12
+    assert 0 < len(showing(ordinary(DEFECTS["network-without-compare"]), range(1, 13))) < 12
 
 
 @pytest.mark.parametrize("seed", [0, 1])
