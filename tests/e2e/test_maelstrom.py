@@ -10,6 +10,7 @@ from click.testing import CliRunner
 
 from shoal.cli.main import shoal
 from shoal.cluster.record import Cluster
+from shoal.judge.verdict import Finding, Verdict
 from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end, read
 
@@ -44,3 +45,15 @@ def test_a_program_that_ends_is_told_with_its_last_words(cluster: Cluster, real:
     assert done.return_value == 1, done.output
     assert "n0 has ended by itself, with exit code 1" in done.output
     assert "RuntimeError: no more echoes today" in done.output
+
+
+def test_a_crash_in_a_host_fails_the_run(
+    cluster: Cluster, real: Docker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    crashed = Verdict((Finding("crash", "a bug of Shoal in node-1", 0.0),))
+    monkeypatch.setattr("shoal.cluster.testbed.crash_logs.CrashLogs.take", lambda self, start: crashed)
+    line = f"-w echo --bin {PROGRAMS}/echo.py --node-count 1 --time-limit 1 --rate 20 --in-containers"
+    words = ["maelstrom", "test", *line.split(), "--name", cluster.name]
+    done = CliRunner().invoke(shoal, words, standalone_mode=False)
+    assert done.return_value == 1, done.output
+    assert "crash: a bug of Shoal in node-1" in done.output
