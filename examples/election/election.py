@@ -25,12 +25,12 @@ def send(to, kind):
         messages.sendto(json.dumps([kind, term, me]).encode(), (to, PORT))
 
 
-def patience():
+def next_deadline():
     """Return until when it waits for a leader. It is random, so that few members ask for votes together."""
     return time.monotonic() + random.uniform(3, 6) * HEARTBEAT_S
 
 
-deadline = patience()
+deadline = next_deadline()
 while True:
     if leads:
         for member in others:
@@ -40,7 +40,7 @@ while True:
         term, voted_for, votes = term + 1, me, {me}
         for member in others:
             send(member, "vote for me")
-        deadline = patience()
+        deadline = next_deadline()
 
     while select.select([messages], [], [], max(0, deadline - time.monotonic()))[0]:
         kind, its_term, sender = json.loads(messages.recv(1000))
@@ -49,11 +49,11 @@ while True:
         if its_term < term:
             continue
         if kind == "heartbeat":
-            deadline = patience()
+            deadline = next_deadline()
         elif kind == "vote for me" and voted_for in (None, sender):
             voted_for = sender
             send(sender, "yes")
-            deadline = patience()
+            deadline = next_deadline()
         elif kind == "yes" and not leads:
             votes.add(sender)
             if len(votes) > len(others) / 2:

@@ -16,7 +16,7 @@ import click
 if TYPE_CHECKING:
     from shoal.judge.verdict import Verdict
     from shoal.scenario.model import Scenario
-    from shoal.scenario.testbed import Testbed
+    from shoal.simulator.testbed import SimulatedTestbed
 
 LOG_LINES = 50
 HELP = """\
@@ -44,7 +44,7 @@ def debug(scenario: Scenario, seed: int) -> Verdict:
     enable_debugger(scenario.settings.get("python", sys.executable))
     homes = {name: container.on for name, container in scenario.containers.items()}
 
-    async def prompt(testbed: Testbed) -> None:
+    async def prompt(testbed: SimulatedTestbed) -> None:
         if failures:
             click.echo(f"\nseed {seed} fails here: {failures[0].text}")
         await DebugPrompt(testbed, homes).run()
@@ -62,7 +62,7 @@ def debug(scenario: Scenario, seed: int) -> Verdict:
 class DebugPrompt:
     """Answers commands like those of docker. ``homes`` has the node of each container."""
 
-    def __init__(self, testbed: Testbed, homes: Mapping[str, str]) -> None:
+    def __init__(self, testbed: SimulatedTestbed, homes: Mapping[str, str]) -> None:
         self._testbed = testbed
         self._homes = homes
 

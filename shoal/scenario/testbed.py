@@ -129,12 +129,6 @@ class Testbed(Hosts, Protocol):
     ) -> Outcome:
         """Run a command as `docker exec` does, and return its exit code and output."""
 
-    async def logs(self, node: str, container: str, lines: int) -> Outcome:
-        """Return the last lines that a container printed, with their times. The code is 0.
-
-        This is `docker logs --timestamps --tail LINES`.
-        """
-
     async def output(self, *, others: bool = False) -> Printed:
         """Return all that the containers and tasks of this run have printed so far, and what is missing.
 

@@ -46,7 +46,7 @@ class EngineClients:
         return await self._as_client(node, engine_api.execute(send, container, command), timeout_s)
 
     async def logs(self, node: str, container: str, lines: int) -> Outcome:
-        """See Testbed.logs."""
+        """Return what `docker logs --timestamps --tail LINES` prints. The code is 0."""
         send = partial(self._send, node)
         return await self._as_client(node, engine_api.logs(send, container, timestamps=1, tail=lines))
 

@@ -135,7 +135,7 @@ class _Tracer(WorldListener):
             "bytes": len(datagram),
             "crc32": f"{zlib.crc32(datagram):08x}",
         }
-        self._log.emit("fabric", "sent", fields, is_detail=True)
+        self._log.emit("transport", "sent", fields, is_detail=True)
 
 
 async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:

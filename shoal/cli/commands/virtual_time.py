@@ -9,9 +9,10 @@ import click
 from shoal.cli.output import json_option, name_option, next_step, print_json
 from shoal.cli.parameter_types import TIME
 from shoal.cli.terminal import live_line
+from shoal.cluster.command import WAIT_S_MAX
 from shoal.cluster.lifecycle import send_command
 from shoal.cluster.record import ClusterError, existing
-from shoal.cluster.simulated.lifecycle import START, WAIT_S_MAX, saved_names, simulated
+from shoal.cluster.simulated.lifecycle import START, saved_names, simulated
 from shoal.suggestions import suggested
 
 STEP_S = 60.0

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 from shoal.cluster import lifecycle
-from shoal.cluster.command import WAIT_S_MAX as WAIT_S_MAX
 from shoal.cluster.layout import ClusterOptions, node_entries
 from shoal.cluster.record import NAME, RECORDING, Cluster, ClusterError, directory_of, existing
 from shoal.cluster.simulated import recording

@@ -174,10 +174,6 @@ class LiveTestbed(_FollowedNodes):
         """See Testbed."""
         return await self._answer(lambda: self._engines[node].execute(container, command, timeout_s))
 
-    async def logs(self, node: str, container: str, lines: int) -> Outcome:
-        """See Testbed."""
-        return await self._answer(lambda: (0, self._engines[node].logs(container, tail=lines, timestamps=1)))
-
     async def output(self, *, others: bool = False) -> Printed:
         """See Testbed."""
         assert self._follows, "this testbed does not follow containers"

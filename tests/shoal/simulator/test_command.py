@@ -50,7 +50,7 @@ def test_a_run_that_passes(here: Path) -> None:
     assert "expect: probe does not reach web: ok" in result.output
     assert "ping probe -> web every 1s: " in result.output
     assert "PASSED: a short story (simulated, seed 0" in result.output
-    assert "fabric sent" in (here / "trace.txt").read_text()
+    assert "transport sent" in (here / "trace.txt").read_text()
 
 
 def test_a_mistyped_file_name_gets_a_suggestion(here: Path) -> None:

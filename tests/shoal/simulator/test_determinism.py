@@ -45,7 +45,7 @@ def played() -> Played:
 def test_two_processes_tell_the_same_story(played: Played) -> None:
     assert played.result.passed, [failure.text for failure in played.result.failures]
     assert trace(3, "20") == trace(3, "21") == played.trace
-    assert played.trace.count("fabric sent") > 500, "every datagram is in it"
+    assert played.trace.count("transport sent") > 500, "every datagram is in it"
     assert " at 0x" not in played.trace, "nothing is told by its place in memory"
 
 
