@@ -70,10 +70,9 @@ def _cases(result: Result) -> list[Case]:
 
 def suite(name: str, classname: str, cases: Sequence[Case], took_s: float | None) -> ElementTree.Element:
     """Return a test suite with its counts."""
-    counts: Counter[str] = Counter(case.element for case in cases)
-    root = _element("testsuite", took_s, name=name, tests=str(len(cases)))
-    for attribute, element in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
-        root.set(attribute, str(counts[element]))
+    counts = Counter(case.element for case in cases)
+    totals = {"failures": counts["failure"], "errors": counts["error"], "skipped": counts["skipped"]}
+    root = _element("testsuite", took_s, name=name, tests=len(cases), **totals)
     for case in cases:
         root.append(written := _element("testcase", case.took_s, classname=classname, name=case.name))
         if case.element:
@@ -89,9 +88,9 @@ def as_xml(root: ElementTree.Element) -> str:
     return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
 
 
-def _element(tag: str, took_s: float | None, **attributes: str) -> ElementTree.Element:
+def _element(tag: str, took_s: float | None, **attributes: str | int) -> ElementTree.Element:
     time = {} if took_s is None else {"time": f"{took_s:.3f}"}
-    return ElementTree.Element(tag, {key: _clean(value) for key, value in attributes.items()} | time)
+    return ElementTree.Element(tag, {key: _clean(str(value)) for key, value in attributes.items()} | time)
 
 
 def _clean(text: str) -> str:
