@@ -16,8 +16,8 @@ export function kindOf(container) {
 
 export function problemOf(host, named = listed) {
   if (host.state !== "alive") return "as last seen";
-  if (host.unreached.length) return `✂ cannot reach ${named(host.unreached)}`;
-  if (!host.has_store) return "✂ cannot reach the store";
+  if (host.unreached.length) return `✂ no path to ${named(host.unreached)}`;
+  if (!host.has_store) return "✂ no path to the store";
   if (host.faults.length) return `⚠ ${host.faults[0].text}`;
   if (host.silent_peers.length) return `? no answer from ${named(host.silent_peers)}`;
   return host.is_behind ? "⚠ its view is behind" : "";

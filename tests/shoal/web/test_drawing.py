@@ -74,7 +74,7 @@ def test_a_lane_is_dashed_only_where_nothing_passes_and_no_host_moves(small_scre
     expect(small_screen.locator("[data-network=app]").get_by_text("✂ partly")).to_have_count(2)
     go_to(small_screen, 7.5)
     assert dashed(small_screen) == [2, 3]
-    problem = host(small_screen, "node-1").get_by_text("cannot reach")
+    problem = host(small_screen, "node-1").get_by_text("no path to")
     assert problem.evaluate("one => one.scrollHeight <= one.clientHeight + 1"), "all of it can be read"
     assert [one.bounding_box() for one in small_screen.get_by_role("group", name="node-").all()] == places
 

@@ -58,7 +58,7 @@ def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> 
         page.get_by_label("Moment").fill(str(round(1000 * 1.5 / lasted_s)))
         expect(headline(page)).to_contain_text("All is well")
         button(page, "Play").click()
-        expect(host(page, "node-2")).to_contain_text("cannot reach node-1")
+        expect(host(page, "node-2")).to_contain_text("no path to node-1")
 
 
 @pytest.mark.exhaustive
