@@ -75,13 +75,7 @@ def is_watched(project: Project) -> str:
 
 def has_a_page(project: Project) -> str:
     """The service web shows all hosts to a browser on the machine around it, and can cut one off."""
-    look = (
-        "import sys; from tests.shoal.web.browser import *\n"
-        "with opened(address_in(sys.argv[1])) as page:\n"
-        " host(page, 'node-3').get_by_role('button').first.click(); button(page, 'Cut').click()\n"
-        " expect(headline(page)).to_contain_text('node-3 is cut off'); button(page, 'Heal').click()\n"
-        " expect(host(page, 'node-3')).to_contain_text('alive')"
-    )
+    look = "import sys; from tests.shoal.web.browser import cut_and_heal; cut_and_heal(sys.argv[1])"
     project.python(look, project.compose("logs", "--tail", "2", "web"))
     return "the live page cuts node-3 off, and heals it"
 

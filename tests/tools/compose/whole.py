@@ -115,13 +115,7 @@ def lacks_nothing(project: Project) -> str:
 
 def has_a_page(project: Project) -> str:
     """The address that `shoal up` prints works on the user's machine, and only with its token."""
-    look = (
-        "import sys; from tests.shoal.web.browser import *\n"
-        "with opened(address_in(sys.argv[1])) as page:\n"
-        " host(page, 'node-3').get_by_role('button').first.click(); button(page, 'Cut').click()\n"
-        " expect(headline(page)).to_contain_text('node-3 is cut off'); button(page, 'Heal').click()\n"
-        " expect(host(page, 'node-3')).to_contain_text('alive')"
-    )
+    look = "import sys; from tests.shoal.web.browser import cut_and_heal; cut_and_heal(sys.argv[1])"
     project.python(look, project.compose("logs"))
     for path in ("", "?token=wrong", "journal", "terminal?node=node-1"):
         shows(project, project.shell(f"curl -si 'http://127.0.0.1:8801/{path}'"), "403 Forbidden")
