@@ -1,7 +1,7 @@
 """Keeps what nodes asked of stores and of each other, with the answers, for the report of a failure.
 
 swarm store: commit put networks/3k2x if networks_guard at 9, networks/3k2x absent -> revision 12
-swarm store: news of revision 12: put networks/3k2x
+swarm store: watch event of revision 12: put networks/3k2x
 node-3: probe -> nobody answered: a fault cuts it off
 """
 
@@ -45,7 +45,7 @@ class Exchange:
     @property
     def is_routine(self) -> bool:
         """It happens all the time, and it succeeded. So it does not explain a failure."""
-        is_known = self.verb == "news" and self.to == OWN  # the transaction itself comes just before
+        is_known = self.verb == "watch event" and self.to == OWN  # the transaction itself comes just before
         return not self.problem and (is_known or self.verb in ("get", "list", "renew", "probe", "announce"))
 
     def repeats(self, other: Exchange) -> bool:

@@ -90,7 +90,7 @@ class ReportingWatch:
         except StoreError as error:
             self._reporter.report(Exchange(self._reporter.node, self._store, "watch", problem=str(error)))
             raise
-        self._reporter.report(Exchange(self._reporter.node, self._store, "news", batch))
+        self._reporter.report(Exchange(self._reporter.node, self._store, "watch event", batch))
         return batch
 
 

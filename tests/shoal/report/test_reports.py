@@ -127,7 +127,9 @@ def test_a_broken_invariant_comes_with_what_was_done_to_the_store_before_it() ->
     address, _ = re.findall(r"has (\S+) in network (\S+), but in the store this address is free", first.text)[
         0
     ]
-    culprit = re.compile(rf"swarm store: news of revision \d+: delete addresses/\w+/{re.escape(address)}")
+    culprit = re.compile(
+        rf"swarm store: watch event of revision \d+: delete addresses/\w+/{re.escape(address)}"
+    )
     assert culprit.search("\n".join(failure(result, "again")))
     assert culprit.search(shown(planted(defect.scenario), result))
 
@@ -138,7 +140,7 @@ def test_what_a_first_look_finds_comes_with_what_was_done_while_the_scenario_was
         result = play(planted(defect.scenario), seed=1).result
     told = "\n".join(failure(result, "again"))
     assert re.search(
-        r" -0\.\d+s  node-\d +swarm store: news of revision \d+: put addresses/\w+/10\.0\.1\.2, ", told
+        r" -0\.\d+s  node-\d +swarm store: watch event of revision \d+: put addresses/\w+/10\.0\.1\.2, ", told
     )
 
 

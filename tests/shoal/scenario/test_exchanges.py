@@ -54,8 +54,10 @@ def item(key: str, revision: int) -> KeyValue:
             f"{ASKED} {RELIED} -> after 4.00 s no answer",
         ),
         (
-            Exchange("a", SWARM, "news", Batch(8, [Event(keys.NODES + "b", None), Event("x", item("x", 8))])),
-            "swarm store: news of revision 8: put x; delete nodes/b",
+            Exchange(
+                "a", SWARM, "watch event", Batch(8, [Event(keys.NODES + "b", None), Event("x", item("x", 8))])
+            ),
+            "swarm store: watch event of revision 8: put x; delete nodes/b",
         ),
         (Exchange("a", OWN, "get", keys.IDENTITY, item(keys.IDENTITY, 2)), "own store: get identity -> at 2"),
         (Exchange("a", "b", "probe", problem="silence"), "b: probe -> nobody answered: silence"),
@@ -82,7 +84,7 @@ def test_what_is_kept_explains_something_and_is_bounded() -> None:
         (1.5, "a", "swarm store: renew lease 1 -> cut off"),
     ]
     for revision in range(9, 99):
-        last.add(Exchange("a", SWARM, "news", Batch(revision, ())))
+        last.add(Exchange("a", SWARM, "watch event", Batch(revision, ())))
     assert len(last.lines()) == KEPT
 
 
