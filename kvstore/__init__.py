@@ -1,1 +1,1 @@
-"""Stores shared state: text keys with byte values, under revisions, with leases and watches."""
+"""A key-value store for shared state: text keys, byte values, revisions, leases and watches."""

@@ -1,11 +1,11 @@
-"""Defines the errors of a store.
+"""The errors of a store.
 
     StoreError
     ├── StoreUnavailable   not reached: nothing was changed
-    ├── OutcomeUnknown     sent, not answered: it may have happened or not
-    ├── Compacted          the history asked for is gone: list again
-    │   └── Rewound        the store stands before the revision asked for: list again
-    └── LeaseExpired       the lease named is gone, and its keys with it
+    ├── OutcomeUnknown     sent, but no response: it may or may not have been applied
+    ├── Compacted          the requested history is gone: list again
+    │   └── Rewound        the store is behind the requested revision: list again
+    └── LeaseExpired       the lease is gone, and so are its keys
 
 An invalid argument (an empty key, a negative time) is a bug in the caller and raises ValueError.
 """
@@ -22,11 +22,11 @@ class StoreUnavailable(StoreError):
 
 
 class OutcomeUnknown(StoreError):
-    """The request was sent, and no answer came or the store was full: it may have been applied or not."""
+    """The request was sent but got no response, or the store was full: it may have been applied or not."""
 
 
 class Compacted(StoreError):
-    """A watch asked for history that the store has forgotten."""
+    """A watch asked for history that has been compacted."""
 
     def __init__(self, revision: int) -> None:
         super().__init__(f"history up to revision {revision} has been compacted")

@@ -1,4 +1,4 @@
-"""Connects to etcd v3, the Store that many nodes share, with aetcd's generated messages and stubs.
+"""The Store on etcd v3, shared by many nodes. It uses aetcd's generated messages and stubs.
 
 aetcd's own client and watcher are not used: the client does not report unknown outcomes, and the
 watcher loses events when a connection breaks.
@@ -34,7 +34,7 @@ CALL_TIMEOUT_S = 2.0
 class EtcdStore:
     """Implements Store (kvstore/store.py) on etcd. gRPC starts with the first call, so fork before it.
 
-    A read takes at most ``call_timeout_s``. A change takes at most twice that: half of it to connect.
+    A read takes at most ``call_timeout_s``. A write takes at most twice that: half of it to connect.
     """
 
     def __init__(
@@ -58,22 +58,19 @@ class EtcdStore:
         self._watches: dict[EtcdWatch, None] = {}
 
     async def get(self, key: str) -> KeyValue | None:
-        """See Store.get."""
         etcd = self._connected()
         answer = await etcd.ask(etcd.kv.Range, rpc.RangeRequest(key=key_bytes(key)))
         return key_value(answer.kvs[0]) if answer.kvs else None
 
     async def list(self, prefix: str) -> Listing:
-        """See Store.list."""
         etcd = self._connected()
         first, end = prefix_range(prefix)
         answer = await etcd.ask(etcd.kv.Range, rpc.RangeRequest(key=first, range_end=end))
         return Listing(answer.header.revision, tuple(key_value(item) for item in answer.kvs))
 
     async def commit(self, transaction: Transaction) -> CommitResult:
-        """See Store.commit."""
         etcd = self._connected()
-        # Without operations nothing changes, so the outcome is never unknown.
+        # A transaction without operations changes nothing, so its outcome is never unknown.
         call = etcd.change if transaction.operations else etcd.ask
         try:
             answer = await call(etcd.kv.Txn, txn_request(transaction))
@@ -87,7 +84,6 @@ class EtcdStore:
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
-        """See Store.watch."""
         watch = EtcdWatch(self._connected().watch, prefix, revision)
         self._watches[watch] = None
         try:
@@ -98,7 +94,7 @@ class EtcdStore:
             await watch.close()
 
     async def grant(self, ttl_s: float) -> int:
-        """See Store.grant. etcd rounds up to whole seconds, and to one and a half elections."""
+        """Create a lease. etcd rounds the TTL up to whole seconds, and to at least 1.5 election timeouts."""
         if not ttl_s > 0:
             raise ValueError(f"a lease must live longer than {ttl_s} s")
         etcd = self._connected()
@@ -106,14 +102,12 @@ class EtcdStore:
         return int(answer.ID)
 
     async def renew(self, lease: int) -> None:
-        """See Store.renew."""
         etcd = self._connected()
         answer = await etcd.exchange(etcd.lease.LeaseKeepAlive, rpc.LeaseKeepAliveRequest(ID=lease))
         if answer.TTL <= 0:
             raise LeaseExpired(lease)
 
     async def revoke(self, lease: int) -> None:
-        """See Store.revoke."""
         etcd = self._connected()
         try:
             await etcd.change(etcd.lease.LeaseRevoke, rpc.LeaseRevokeRequest(ID=lease))
@@ -122,7 +116,6 @@ class EtcdStore:
                 raise
 
     async def compact(self, revision: int) -> None:
-        """See Store.compact."""
         etcd = self._connected()
         try:
             await etcd.ask(etcd.kv.Compact, rpc.CompactionRequest(revision=revision))
@@ -136,7 +129,6 @@ class EtcdStore:
                 ) from refused
 
     async def close(self) -> None:
-        """See Store.close."""
         self._closed = True
         for watch in self._watches:
             watch.end(StoreUnavailable(f"the connection to {self._name} is closed"))

@@ -4,7 +4,7 @@
     change   is the connection there? --no--> StoreUnavailable: nothing was sent
                  `--yes--> sent once; no answer, or no space: OutcomeUnknown
 
-Every call has a deadline. No call is repeated here.
+Every call has a deadline. No call is retried here.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from .errors import OutcomeUnknown, StoreError, StoreUnavailable
 from .etcd_messages import MATCHES_ALL
 
 LISTING_BYTES_MAX = 64 * 1024 * 1024
-"""The longest answer that is accepted (gRPC's own default is 4 MiB)."""
+"""The largest response that is accepted (gRPC's default is 4 MiB)."""
 
 CHANNEL_OPTIONS = (
-    # gRPC must not repeat a call by itself: the caller decides that.
+    # gRPC must not retry a call by itself: the caller decides that.
     ("grpc.enable_retries", 0),
-    # Reconnect quickly: pause before the second attempt, time for one attempt, longest pause.
+    # Reconnect quickly: first backoff, timeout of one attempt, longest backoff.
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.min_reconnect_backoff_ms", 1000),
     ("grpc.max_reconnect_backoff_ms", 500),
@@ -50,13 +50,13 @@ REFUSALS = (
     grpc.StatusCode.UNAUTHENTICATED,
     grpc.StatusCode.UNIMPLEMENTED,
 )
-"""The status codes with which etcd refuses a request (etcd: api/v3rpc/rpctypes/error.go)."""
+"""The status codes with which etcd rejects a request (etcd: api/v3rpc/rpctypes/error.go)."""
 
 NO_SPACE = "database space exceeded"
 MAKE_SPACE = "compact and defragment it, and disarm its alarm NOSPACE (docs/machines.md)"
 
 SERVER_NAME = "etcd"
-"""The DNS name in the certificate of every member. Several addresses have no common name of their own."""
+"""The DNS name in every member's certificate. A target with several addresses has no name to verify."""
 
 BROKEN = (grpc.aio.AioRpcError, asyncio.InvalidStateError)
 """The errors of a broken stream. The second comes from a write to a stream that is already closed."""
@@ -71,9 +71,9 @@ class Refused(StoreError):
 
 
 class EtcdConnection:
-    """Holds an open channel and etcd's services on it. Error messages call etcd by ``name``.
+    """A gRPC channel to etcd, with its service stubs. Error messages refer to etcd as ``name``.
 
-    With ``credentials`` (of a gRPC channel) both sides check certificates.
+    With gRPC channel ``credentials``, the connection uses mutual TLS.
     """
 
     def __init__(self, target: str, name: str, timeout_s: float, credentials: Any = None) -> None:
@@ -87,11 +87,11 @@ class EtcdConnection:
         self.watch = rpc.WatchStub(self._channel)
 
     async def ask(self, method: Callable[..., Any], request: object) -> Any:
-        """Make a call that changes nothing, or that may be repeated without harm, and return the answer."""
+        """Make a read-only or idempotent call, and return the response."""
         return await self._call(method, request, StoreUnavailable, wait_for_ready=True)
 
     async def change(self, method: Callable[..., Any], request: object) -> Any:
-        """Make a call that changes something, and return the answer. Raises OutcomeUnknown if in doubt."""
+        """Make a call that writes, and return the response. Raises OutcomeUnknown if in doubt."""
         if self._channel.get_state() is not grpc.ChannelConnectivity.READY:
             # A small read waits for the connection, so that the change does not have to. If the change
             # waited in gRPC's queue until its deadline, nobody would know whether it was sent.
@@ -99,7 +99,7 @@ class EtcdConnection:
         return await self._call(method, request, OutcomeUnknown, wait_for_ready=False)
 
     async def exchange(self, method: Callable[..., Any], request: object) -> Any:
-        """Send one message on a new stream, and return the first answer. The message may be sent twice."""
+        """Send one idempotent message on a new stream, and return the first response."""
         stream = method(timeout=self._timeout_s, wait_for_ready=True)
         try:
             await stream.write(request)
@@ -113,7 +113,7 @@ class EtcdConnection:
         return answer
 
     async def close(self) -> None:
-        """Close the connection. Calls that still run fail."""
+        """Close the connection. Calls in flight fail."""
         self._closed = True
         await self._channel.close()
 
@@ -136,8 +136,8 @@ class EtcdConnection:
         if code in REFUSALS:
             return Refused(code, f"{self._name} refused: {error_text(error)}")
         if code is grpc.StatusCode.RESOURCE_EXHAUSTED:
-            # etcd can apply a write and then answer that it has no space (op-guide/maintenance). gRPC has
-            # the same code for an answer that is too long. So this is no refusal.
+            # etcd can apply a write and then report that it has no space (op-guide/maintenance). gRPC uses
+            # the same code for an oversized response. So the request may have been applied.
             remedy = f"; {MAKE_SPACE}" if NO_SPACE in error_text(error) else ""
             return lost(f"{self._name} is full: {error_text(error)}{remedy}")
         if code is grpc.StatusCode.DEADLINE_EXCEEDED:

@@ -7,11 +7,11 @@ from aetcd import rpc
 from .store import Compare, Delete, Event, KeyValue, Put, Transaction
 
 MATCHES_ALL = b"\0"
-"""Used as first key and as end, it selects all keys."""
+"""Used as both ``key`` and ``range_end``, it selects all keys."""
 
 
 def key_bytes(key: str) -> bytes:
-    """Return a key as etcd stores it. Foreign keys that are not UTF-8 survive the way there and back."""
+    """Encode a key for etcd. Other programs' keys that are not UTF-8 survive the round trip."""
     return key.encode(errors="surrogateescape")
 
 
@@ -21,7 +21,7 @@ def key_text(key: bytes) -> str:
 
 
 def prefix_range(prefix: str) -> tuple[bytes, bytes]:
-    """Return the first key with a prefix, and the first key after all of them."""
+    """Return the half-open key range that covers a prefix."""
     if not prefix:
         return MATCHES_ALL, MATCHES_ALL
     first = key_bytes(prefix)
@@ -30,20 +30,20 @@ def prefix_range(prefix: str) -> tuple[bytes, bytes]:
 
 
 def key_value(message: rpc.KeyValue) -> KeyValue:
-    """Convert a key with its value."""
+    """Convert etcd's KeyValue message to a KeyValue."""
     return KeyValue(
         key_text(message.key), message.value, message.create_revision, message.mod_revision, message.lease
     )
 
 
 def event(message: rpc.Event) -> Event:
-    """Convert one change of one key."""
+    """Convert etcd's watch event to an Event."""
     deleted = message.type == rpc.Event.DELETE
     return Event(key_text(message.kv.key), None if deleted else key_value(message.kv))
 
 
 def txn_request(transaction: Transaction) -> rpc.TxnRequest:
-    """Convert a transaction. If its compares fail, etcd returns the compared keys as of the same moment."""
+    """Build a TxnRequest. If its compares fail, etcd returns the compared keys at the same revision."""
     compared = dict.fromkeys(compare.key for compare in transaction.compares)
     return rpc.TxnRequest(
         compare=[comparison(compare) for compare in transaction.compares],
@@ -53,7 +53,7 @@ def txn_request(transaction: Transaction) -> rpc.TxnRequest:
 
 
 def comparison(compare: Compare) -> rpc.Compare:
-    """Convert a compare. The modification of an absent key is 0 in etcd too (server/etcdserver/apply.go)."""
+    """Convert a Compare. In etcd, too, an absent key has mod_revision 0 (server/etcdserver/apply.go)."""
     return rpc.Compare(
         result=rpc.Compare.EQUAL,
         target=rpc.Compare.MOD,

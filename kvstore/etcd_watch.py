@@ -1,9 +1,9 @@
-"""Watches a prefix on etcd, on a stream of its own, and makes one Batch for every revision.
+"""Watches a prefix on etcd over a dedicated gRPC stream, and groups the events into one Batch per revision.
 
 create ---> created ---> events, events, ... ---> batches
-              |            |
-              |            `- silent for QUIET_S: ask for a sign of life; none: broken
-              `- does its history reach back far enough?
+               |            |
+               |            `- silent for QUIET_S: send a progress request; no response: broken
+               `- does its history reach back far enough?
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ CREATE_S = 2.0
 """How long etcd may take to open a watch."""
 
 QUIET_S = 1.0
-"""After this time without a message, ask etcd for one."""
+"""After this time without a message, send etcd a progress request."""
 
 SIGN_OF_LIFE_S = 2.0
-"""If no message comes within this time after that, the watch is broken, even if TCP does not notice."""
+"""Timeout of the progress request. After it the watch counts as broken, even if TCP has not noticed."""
 
 ONLY_WITH_LEADER = (("hasleader", "true"),)
-"""A member without a leader then ends the watch, and is not just silent (etcd: v3rpc/interceptor.go)."""
+"""Makes a member without a leader cancel the watch instead of going silent (etcd: v3rpc/interceptor.go)."""
 
 
 class EtcdWatch(AsyncIterator[Batch]):
-    """Returns batches from ``revision`` on to one reader. Call open() first and close() at the end."""
+    """An iterator over the batches from ``revision`` on. Call open() first and close() at the end."""
 
     def __init__(self, stub: rpc.WatchStub, prefix: str, revision: int) -> None:
         """Prepare the watch. Raises ValueError if there is no such revision."""
@@ -51,7 +51,7 @@ class EtcdWatch(AsyncIterator[Batch]):
         self._ended: StoreError | None = None
 
     async def open(self, newest: Callable[[], Awaitable[int]]) -> None:
-        """Open the watch, and return when it is ready. ``newest()`` asks for the store's revision.
+        """Open the watch, and return when it is ready. ``newest()`` fetches the cluster's revision.
 
         Raises StoreUnavailable.
         """
@@ -126,20 +126,20 @@ class EtcdWatch(AsyncIterator[Batch]):
         return response
 
     async def _ask_for_sign_of_life(self, reading: asyncio.Task[rpc.WatchResponse]) -> None:
-        """Ask etcd for a message, which it sends at once. TCP alone would trust a frozen peer for minutes."""
+        """Send a progress request and wait for a message. TCP alone would trust a frozen peer for minutes."""
         async with asyncio.timeout(SIGN_OF_LIFE_S):
-            with contextlib.suppress(*BROKEN):  # it has just ended: the last read says why
+            with contextlib.suppress(*BROKEN):  # it has just ended: the pending read has the error
                 await self._call.write(rpc.WatchRequest(progress_request=rpc.WatchProgressRequest()))
             await asyncio.wait([reading])
 
     def _take(self, response: rpc.WatchResponse) -> None:
-        """Make batches of events. A response may hold many revisions, or only a part of one."""
+        """Group a response's events into batches. It may hold many revisions, or only a part of one."""
         if response is grpc.aio.EOF or response.canceled:
             self._ended = ended(response)
             raise self._ended
         self._unfinished.extend(response.events)
         revisions = [list(events) for _, events in groupby(self._unfinished, key=revision_of)]
-        # etcd may cut between any two events: the last revision may continue in the next response.
+        # etcd may fragment between any two events: the last revision may continue in the next response.
         self._unfinished = revisions.pop() if response.fragment and revisions else []
         for events in revisions:
             if revision_of(events[0]) >= self._revision:
@@ -148,12 +148,12 @@ class EtcdWatch(AsyncIterator[Batch]):
 
 
 def revision_of(message: rpc.Event) -> int:
-    """Return the revision of a change, also of a deletion."""
+    """Return the revision of a put or delete event."""
     return int(message.kv.mod_revision)
 
 
 def ended(response: rpc.WatchResponse) -> StoreError:
-    """Return the reason for which etcd ended the watch, as an error."""
+    """Return the error for a watch that etcd has ended."""
     if response is grpc.aio.EOF:
         return StoreUnavailable("etcd has ended the watch")
     if response.compact_revision:

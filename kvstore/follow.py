@@ -1,4 +1,4 @@
-"""Follows a prefix without end: lists it, watches it from there, and resumes when the watch breaks.
+"""Follows a prefix forever: lists it, watches from that revision, and resumes when the watch breaks.
 
 list ---> Snapshot ---> watch from its revision + 1 ---> Batch, Batch, Batch ...
   ^                         ^                                |
@@ -39,12 +39,12 @@ async def follow(
     random: Random,
     on_state: Callable[[bool, str], None] = ignore_state,
 ) -> AsyncGenerator[Snapshot | Batch, None]:
-    """Yield a Snapshot, then every later Batch, once and in order, without a gap, until closed.
+    """Yield a Snapshot, then every later Batch exactly once and in order, until the generator is closed.
 
-    A later Snapshot means that history was lost: it replaces what the reader knows.
-    ``on_state(connected, reason)`` is called when the store goes away, with a sentence that says why,
-    and when it is back. Between attempts ``sleep`` is awaited, for 50 ms at first and up to 1 s. Each
-    pause is shortened at random by up to a half, so that many followers do not return together.
+    A later Snapshot means that history was lost: it replaces the reader's state. ``on_state(connected,
+    reason)`` is called when the store becomes unreachable, with the error message, and when it is back.
+    Retries back off with ``sleep``, from 50 ms up to 1 s. Jitter shortens each delay by up to a half, so that
+    many followers do not reconnect together.
     """
     state = Connectivity(on_state)
     revision: int | None = None

@@ -1,4 +1,4 @@
-"""Makes a Store of an Mvcc: ends its leases when they are due, and sends every batch to its watches."""
+"""Turns an Mvcc into a Store: expires its leases on time, and sends every batch to its watches."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from .mvcc import HISTORY_BATCHES_MAX, Mvcc, below
 from .store import Batch, CommitResult, KeyValue, Listing, Transaction
 
 WATCH_BATCHES_MAX = HISTORY_BATCHES_MAX
-"""Batches that wait for a slow reader. A reader that is further behind must resume from history."""
+"""Batches queued for a slow reader. A reader that is further behind must resume from history."""
 JOURNAL_RETRY_S = 1.0
-"""If the journal refuses to write the end of a lease, it is tried again after this time."""
+"""Delay before a retry if the journal cannot write the expiry of a lease."""
 
 
 class Watch(AsyncIterator[Batch]):
-    """Returns batches in order to one reader, then raises the error that ended the watch."""
+    """An iterator that yields batches in order to one reader, then raises the error that ended the watch."""
 
     def __init__(self, prefix: str, backlog: Iterable[Batch] = ()) -> None:
         self.prefix = prefix
@@ -27,7 +27,7 @@ class Watch(AsyncIterator[Batch]):
         self._updated = asyncio.Event()
 
     def emit(self, batch: Batch) -> None:
-        """Queue a batch. All its changes must be below the prefix."""
+        """Queue a batch. All its keys must start with the prefix."""
         if self._ended is not None:
             return
         if len(self._waiting) == WATCH_BATCHES_MAX:
@@ -73,7 +73,7 @@ class Watches:
             del self._open[watch]
 
     def emit(self, batch: Batch) -> None:
-        """Send every watch the part of the batch that is below its prefix, if there is any."""
+        """Send every watch the events of the batch that match its prefix, if there are any."""
         parts: dict[str, Batch | None] = {}
         for watch in self._open:
             if watch.prefix not in parts:
@@ -88,10 +88,10 @@ class Watches:
 
 
 class LiveMvcc:
-    """Adds a clock and watches to an Mvcc. It implements Store (store.py), and no operation waits.
+    """Adds a clock and watches to an Mvcc. It implements Store (store.py), and no operation blocks.
 
-    ``now()`` is in seconds of the clock that the running event loop's timers use, real or virtual.
-    Every call ends the leases that are due; a timer of the loop does it too, so that watches see it.
+    ``now()`` is in seconds of the clock that the running event loop's timers use, real or virtual. Every call
+    first expires overdue leases; a timer does so too, so that watches see the deletions.
     """
 
     def __init__(self, mvcc: Mvcc, now: Callable[[], float], name: str = "the store") -> None:
@@ -105,7 +105,7 @@ class LiveMvcc:
 
     @property
     def revision(self) -> int:
-        """Return the newest revision, after all leases that are due have ended."""
+        """Return the newest revision, after expiring overdue leases."""
         self._expire()
         return self._mvcc.revision
 
@@ -116,50 +116,43 @@ class LiveMvcc:
         return self._mvcc.leases
 
     async def get(self, key: str) -> KeyValue | None:
-        """See Store.get."""
         self._expire()
         return self._mvcc.get(key)
 
     def listing(self, prefix: str) -> Listing:
-        """The same as ``list``, for code that cannot wait."""
+        """Return the same as ``list``, for synchronous callers."""
         self._expire()
         return self._mvcc.listing(prefix)
 
     async def list(self, prefix: str) -> Listing:
-        """See Store.list."""
         return self.listing(prefix)
 
     async def commit(self, transaction: Transaction) -> CommitResult:
-        """See Store.commit."""
         result, batch = self._mvcc.apply(transaction, self._expire())
         self._emit(batch)
         return result
 
     async def grant(self, ttl_s: float) -> int:
-        """See Store.grant."""
         lease = self._mvcc.grant(ttl_s, self._expire())
         self._set_timer()
         return lease
 
     async def renew(self, lease: int) -> None:
-        """See Store.renew."""
         self._mvcc.renew(lease, self._expire())
         self._set_timer()
 
     async def revoke(self, lease: int) -> None:
-        """See Store.revoke."""
         self._expire()
         self._emit(self._mvcc.revoke(lease))
         self._set_timer()
 
     async def compact(self, revision: int) -> None:
-        """See Store.compact."""
         self._expire()
         self._mvcc.compact(revision)
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[Watch]:
-        """Open a watch that gets every batch until the context ends. See Store.watch."""
+        """Open a watch that gets every batch from ``revision`` on, until the context ends."""
         self._expire()
         try:
             watch = Watch(prefix, self._mvcc.since(prefix, revision))
@@ -170,7 +163,6 @@ class LiveMvcc:
             yield watch
 
     async def close(self) -> None:
-        """See Store.close."""
         self._is_closed = True
         self._watches.end(StoreUnavailable(f"{self._name} is closed"))
         if self._timer is not None:
@@ -181,7 +173,7 @@ class LiveMvcc:
             self._watches.emit(batch)
 
     def _expire(self, at_least: float = 0.0) -> float:
-        """End the leases that are due, and return the present time. Raises StoreUnavailable after close()."""
+        """Expire overdue leases, and return the current time. Raises StoreUnavailable after close()."""
         if self._is_closed:
             raise StoreUnavailable(f"{self._name} is closed")
         now = max(self._now(), at_least)
@@ -203,11 +195,11 @@ class LiveMvcc:
             self._timer = loop.call_later(max(0.0, deadline - self._now()), self._ring, deadline)
 
     def _ring(self, deadline: float) -> None:
-        """End the leases that are due at this deadline, even if the loop's timer fires slightly early."""
+        """Expire the leases that are due at this deadline, even if the loop's timer fires slightly early."""
         self._timer_deadline = None
         try:
             self._expire(at_least=deadline)
         except StoreUnavailable:
-            # The journal could not be written. Whoever uses the store gets the same error and can report
-            # it. Nobody waits for an answer here, so this only tries again.
+            # The journal could not be written. Callers of the store get the same error and can report it. A
+            # timer has no caller, so it only retries.
             self._timer = asyncio.get_running_loop().call_later(JOURNAL_RETRY_S, self._ring, deadline)

@@ -20,7 +20,7 @@ from .wrapper import Answer, Argument, StoreWrapper
 
 
 async def at_once() -> None:
-    """Return at once: the latency of a store that takes no time."""
+    """Return at once: the default, for a store without latency."""
 
 
 class MemoryCluster(LiveMvcc):
@@ -35,7 +35,7 @@ class MemoryCluster(LiveMvcc):
 
 
 class MemoryStore(StoreWrapper):
-    """Connects one client to a MemoryCluster."""
+    """One client's connection to a MemoryCluster. It implements Store."""
 
     _inner: MemoryCluster
 
@@ -55,7 +55,7 @@ class MemoryStore(StoreWrapper):
         self._watches.end(StoreUnavailable(self._away))
 
     def mend(self) -> None:
-        """End the cut."""
+        """Undo ``cut``, unless the client is closed."""
         if not self._closed:
             self._away = ""
 
@@ -65,14 +65,13 @@ class MemoryStore(StoreWrapper):
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[Watch]:
-        """See Store.watch."""
         await self._reach()
         async with self._inner.watch(prefix, revision) as watch:
             with self._watches.open(watch):
                 yield watch
 
     async def close(self) -> None:
-        """See Store.close. The cluster keeps its data."""
+        """Disconnect this client for good. The cluster keeps its data."""
         self._closed = True
         self.cut("has closed its connection to the store")
 

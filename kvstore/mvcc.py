@@ -4,8 +4,9 @@
                                  |
                                  `------> whoever watches
 
-It does no I/O, and time is an argument. What changes keys is first computed as one Batch, so that a
-journal can write it down first, and can later give the same keys back.
+It does no I/O, and time is an argument. Every change is first computed as one Batch, so that a journal can
+persist it before it takes effect, and restore the same keys later.
+
 It behaves as etcd v3 does (etcd.io/docs/v3.5/learning/api); a differential test compares the two.
 """
 
@@ -22,7 +23,7 @@ from .errors import Compacted, LeaseExpired, Rewound, StoreError
 from .store import Batch, CommitResult, Delete, Event, KeyValue, Listing, Put, Transaction
 
 FIRST_REVISION = 1
-"""The revision of a store in which nothing has happened yet (etcd's too)."""
+"""The revision of a new, empty store, as in etcd."""
 
 HISTORY_BATCHES_MAX = 4096
 """Batches kept for watches that start in the past. Beyond this number, the oldest are compacted."""
@@ -53,19 +54,19 @@ class Mvcc:
         revision: int = FIRST_REVISION,
         items: Iterable[KeyValue] = (),
     ) -> None:
-        """``items`` are the keys at ``revision``; what came before counts as compacted."""
+        """Start with ``items``, the keys at ``revision``; earlier history counts as compacted."""
         self._journal = journal
         self.revision = self.compacted = revision
         self._items = {item.key: item for item in items}
         self._order = sorted(self._items)
         self._history: deque[Batch] = deque()
-        """Every revision after ``compacted``."""
+        """One Batch for every revision after ``compacted``."""
         self._leases: dict[int, Lease] = {}
         self._newest_lease = 0
         self._deadlines: list[tuple[float, int]] = []
-        """A heap. Deadlines of renewed or ended leases stay in it until they reach the top."""
+        """A heap. Stale entries of renewed or revoked leases stay in it until they reach the top."""
 
-    # -- what stands now --------------------------------------------------------------------------
+    # -- reading ----------------------------------------------------------------------------------
 
     @property
     def leases(self) -> int:
@@ -109,7 +110,7 @@ class Mvcc:
             heappop(self._deadlines)
         return None
 
-    # -- changing it ------------------------------------------------------------------------------
+    # -- writing ----------------------------------------------------------------------------------
 
     def apply(self, transaction: Transaction, now: float) -> tuple[CommitResult, Batch | None]:
         """Apply the transaction if its compares hold; the Batch is None when nothing has changed.
@@ -153,7 +154,7 @@ class Mvcc:
         return batch
 
     def expire(self, now: float) -> Iterator[Batch]:
-        """End the leases that are due, the earliest first, and yield the batch of each that had keys."""
+        """Revoke overdue leases, the earliest first, and yield the batch of each that had keys."""
         while (deadline := self.next_deadline()) is not None and deadline <= now:
             if (batch := self.revoke(self._deadlines[0][1])) is not None:
                 yield batch
@@ -194,7 +195,7 @@ class Mvcc:
         return Batch(revision, tuple(events)) if events else None
 
     def _accept(self, batch: Batch) -> None:
-        """Change the keys after the journal has written it. They change nowhere else."""
+        """Write the batch to the journal, then apply it. Keys change nowhere else."""
         self._journal(batch)
         self.revision = batch.revision
         self._history.append(batch)

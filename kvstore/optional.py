@@ -1,4 +1,4 @@
-"""Stands for a store that may be missing: what is built on it stays, while stores come and go."""
+"""A Store whose backend may be absent or replaced, so that its users can keep one reference."""
 
 from __future__ import annotations
 

@@ -4,8 +4,8 @@ SqliteStore ---> Mvcc ---> Journal ---> file
     |
     `---> watches, after the file is written
 
-The file has two tables: state, with one row, the revision; and item, the current keys. History and leases
-end with the process, as do the watches and the holders that they are for.
+The file has two tables: ``state`` (one row, the revision) and ``item`` (the current keys). History and leases
+are not persisted: the watches and lease holders that need them end with the process, too.
 
 One Batch is one SQLite transaction, in WAL mode with synchronous=NORMAL. The kernel has the data
 when the call returns, so it survives a crash of this process, and nobody waits for the disk. If the
@@ -47,17 +47,17 @@ COMMIT;
 """
 
 LOCK_WAIT_S = 1.0
-"""How long opening waits for another process to release the file, for example one that is ending."""
+"""How long to wait on open for another process to release the file, for example one that is exiting."""
 
 RESERVE_BYTES = 4 * 1024 * 1024
-"""Kept free beside the file. On a full disk it is given up, so that users can still remove what fills it."""
+"""Size of a reserve file. It is deleted on a full disk, so that users can still free up space."""
 
 CHECKPOINT_PAGES = 200
-"""After this many WAL pages SQLite moves them into the file: few, so that no commit waits long."""
+"""WAL pages between two checkpoints: few, so that no commit waits long."""
 
 
 class Journal:
-    """Reads and writes the open file. Only one process can have it open."""
+    """Persists batches in the SQLite file. Only one process can have the file open."""
 
     def __init__(self, path: Path) -> None:
         """Open the file, or create it, readable by its owner alone.
@@ -110,13 +110,13 @@ class Journal:
             self._database.execute("UPDATE state SET revision = ?", (batch.revision,))
 
     def _keep_reserve(self) -> None:
-        """Take the reserve again when the disk has room."""
+        """Create the reserve file if it is missing and the disk has room."""
         if self._reserve.exists():
             return
         disk = os.statvfs(self._path)
         if disk.f_bavail * disk.f_frsize > 2 * RESERVE_BYTES:
             make_private(self._reserve)
-            with suppress(OSError), self._reserve.open("r+b") as file:  # others may have been quicker
+            with suppress(OSError), self._reserve.open("r+b") as file:  # the space may be gone by now
                 os.posix_fallocate(file.fileno(), 0, RESERVE_BYTES)
 
     def close(self) -> None:
@@ -157,7 +157,7 @@ def make_private(path: Path) -> None:
 
 @contextmanager
 def explained(path: Path) -> Iterator[None]:
-    """Turn errors while the file is opened into a StoreError that says what to do."""
+    """Turn errors from opening the file into a StoreError that says what to do."""
     try:
         yield
     except UnknownFormat as error:
@@ -173,7 +173,7 @@ def explained(path: Path) -> Iterator[None]:
 
 
 class SqliteStore(LiveMvcc):
-    """Implements Store (kvstore/store.py) on a SQLite file. No operation waits.
+    """Implements Store (kvstore/store.py) on a SQLite file. All operations complete without yielding.
 
     ``now()`` is in seconds of the clock of the event loop's timers. Leases end when the store is closed.
     """
@@ -185,6 +185,5 @@ class SqliteStore(LiveMvcc):
         super().__init__(mvcc, now, f"the store in {path}")
 
     async def close(self) -> None:
-        """See Store.close."""
         await super().close()
         self._journal.close()

@@ -100,7 +100,7 @@ class CommitResult:
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """Holds all keys below a prefix, in key order, as of one revision."""
+    """Holds all keys with a prefix, in key order, as of one revision."""
 
     revision: int
     items: tuple[KeyValue, ...]
@@ -116,7 +116,7 @@ class Event:
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Holds all changes of one revision below the watched prefix, in key order."""
+    """Holds all changes of one revision under the watched prefix, in key order."""
 
     revision: int
     events: Sequence[Event]

@@ -19,41 +19,32 @@ class StoreWrapper:
         self._inner = inner
 
     async def _call(self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument) -> Answer:
-        """Do any operation but ``watch`` and ``close``. ``operation.__name__`` tells which."""
+        """Run any operation except ``watch`` and ``close``. ``operation.__name__`` identifies it."""
         return await operation(argument)
 
     async def get(self, key: str) -> KeyValue | None:
-        """See Store.get."""
         return await self._call(self._inner.get, key)
 
     async def list(self, prefix: str) -> Listing:
-        """See Store.list."""
         return await self._call(self._inner.list, prefix)
 
     async def commit(self, transaction: Transaction) -> CommitResult:
-        """See Store.commit."""
         return await self._call(self._inner.commit, transaction)
 
     def watch(self, prefix: str, revision: int) -> AbstractAsyncContextManager[AsyncIterator[Batch]]:
-        """See Store.watch."""
         return self._inner.watch(prefix, revision)
 
     async def grant(self, ttl_s: float) -> int:
-        """See Store.grant."""
         return await self._call(self._inner.grant, ttl_s)
 
     async def renew(self, lease: int) -> None:
-        """See Store.renew."""
         await self._call(self._inner.renew, lease)
 
     async def revoke(self, lease: int) -> None:
-        """See Store.revoke."""
         await self._call(self._inner.revoke, lease)
 
     async def compact(self, revision: int) -> None:
-        """See Store.compact."""
         await self._call(self._inner.compact, revision)
 
     async def close(self) -> None:
-        """See Store.close."""
         await self._inner.close()

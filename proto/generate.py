@@ -25,11 +25,11 @@ GENERATED = Path("node/rpc")
 
 
 class Refused(Exception):
-    """The compiler did not accept the .proto files; it has said why on stderr."""
+    """protoc rejected the .proto files; its errors are on stderr."""
 
 
 def generate(source: Path, target: Path) -> None:
-    """Write what the .proto files under ``source`` stand for below ``target``, which is made."""
+    """Compile the .proto files under ``source`` into ``target``, which is created if necessary."""
     protos = sorted((source / GENERATED).rglob("*.proto"))
     for folder in sorted({GENERATED} | {proto.parent.relative_to(source) for proto in protos}):
         (target / folder).mkdir(parents=True, exist_ok=True)
@@ -48,7 +48,7 @@ def generate(source: Path, target: Path) -> None:
 
 
 def differences(source: Path, committed: Path) -> list[str]:
-    """Paths below ``committed`` that are missing, left over or not what ``source`` generates; sorted."""
+    """Return the paths below ``committed`` that are missing, left over or out of date; sorted."""
     with tempfile.TemporaryDirectory() as fresh:
         generate(source, Path(fresh))
         wanted, present = _files(Path(fresh)), _files(committed)
@@ -69,7 +69,7 @@ def _files(root: Path) -> set[Path]:
 
 
 def main() -> int:
-    """Generate, or with --check only compare; the exit code."""
+    """Generate, or with --check only compare; return the exit code."""
     parser = argparse.ArgumentParser(description="Generate node/rpc from proto/.")
     parser.add_argument("--check", action="store_true", help="change nothing, fail if something would change")
     try:

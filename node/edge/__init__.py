@@ -2,6 +2,6 @@
 
 import os
 
-# gRPC reads this when it is imported. A failed call raises an exception here, so gRPC's own lines on
-# stderr would only disturb readers.
+# gRPC reads this on import. Failed calls raise exceptions here, so gRPC's own log lines on stderr would only
+# be noise.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")

@@ -67,7 +67,7 @@ GARBAGE_THRESHOLDS = (20_000, 20, 20)
 STOP_S = 4.0
 """How long a node may take to stop; the operating system cleans up the rest."""
 CALLS_GRACE_S = 0.5
-"""How long running calls of other nodes may take when the node stops."""
+"""The grace period for gRPC calls in flight when the node stops."""
 
 OPEN_TO_ALL = (
     "engine_address lets everybody who reaches it control this node. With the setting certificates it "
@@ -90,8 +90,7 @@ def run(config: NodeConfig, *, ready: Callable[[], None] = lambda: None) -> int:
 async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
     """Start the node, call ``ready`` once its Engine API answers, and stop at SIGTERM or SIGINT: exit code 0.
 
-    It also stops when its machine has another address, with exit code 1. After a restart it finds the new
-    address.
+    It also stops, with exit code 1, when the machine's address has changed; a restart finds the new one.
 
     Raises NodeError, StoreError or OSError if it cannot start.
     """
@@ -158,7 +157,7 @@ async def _start(
     deps = Dependencies(
         clock, underlay, control, store, own, telemetry, outside, plugins, runtime.bind, swarm_stores=stores
     )
-    if not _is_open_to_all(config):  # else strangers could reach all that this machine reaches
+    if not _is_open_to_all(config):  # otherwise any caller could reach all that this machine reaches
         deps = replace(deps, content=DiskContent(config, runtime), internet=RealInternet())
     agent = Agent(config, deps, _rng(config))
     underlay.refused_late = lambda: agent.counters.count(Drop.UNDERLAY_FULL)

@@ -24,36 +24,31 @@ ANSWER_S = 20.0
 
 
 class EtcdStores(NoSwarmStores):
-    """Asks the program behind ``config.store_starter``. ``credentials`` as for EtcdStore."""
+    """Implements SwarmStores by requests to ``config.store_starter``. ``credentials`` as for EtcdStore."""
 
     def __init__(self, config: NodeConfig, credentials: Callable[[], Any]) -> None:
         self._config = config
         self._credentials = credentials
 
     async def start(self) -> tuple[str, ...]:
-        """See SwarmStores."""
         if self._config.store_starter is None:
             return await super().start()
         return (str((await self._ask(command="start-swarm-store"))["store"]),)
 
     def open(self, addresses: tuple[str, ...]) -> Store:
-        """See SwarmStores."""
         return EtcdStore(addresses, credentials=self._credentials)
 
     async def remove(self, addresses: tuple[str, ...]) -> None:
-        """See SwarmStores."""
         if self._config.store_starter is not None:
             for address in addresses:
                 await self._ask(command="remove-swarm-store", store=address)
 
     def authority(self, name: str) -> str:
-        """See SwarmStores."""
         from .tls import x509  # slow to import, and needed only for this
 
         return x509.new_authority(name, time.time()).certificate.decode()
 
     def given_authority(self) -> str:
-        """See SwarmStores."""
         if self._config.certificates is None or not self._config.store:
             return ""
         return (self._config.certificates / AUTHORITIES).read_text()

@@ -19,7 +19,7 @@ def output_of(
     variables: Mapping[str, str] | None = None,
     timeout_s: float = 20,
 ) -> str:
-    """Run a command and return its standard output. Raises Unavailable with the command's own reason."""
+    """Run a command and return its stdout. Raises Unavailable with the last line of its stderr."""
     environment = {**os.environ, "PATH": SYSTEM_PATH, "LC_ALL": "C", **(variables or {})}
     try:
         done = subprocess.run(  # noqa: S603 - no shell, and programs of the system or of the user

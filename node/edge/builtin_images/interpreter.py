@@ -1,6 +1,6 @@
 """Finds what a Python interpreter needs in a container: its environment, its base, and editable packages.
 
-All are shown at their own paths:
+All are mounted at the same paths as on the machine:
 
     .venv/bin/python --> pyvenv.cfg --> ~/.pyenv/versions/3.12.1
 """
@@ -41,22 +41,22 @@ print(json.dumps([executable, folders, paths, user_base]))
 
 @dataclass(frozen=True, slots=True)
 class Interpreter:
-    """Describes a Python interpreter."""
+    """A Python interpreter, and the directories that it needs in a container."""
 
     executable: Path
     folders: tuple[Path, ...]
-    """What it reads outside /usr and /opt. None of them is within another."""
+    """The directories that it reads outside /usr and /opt. None contains another."""
     user_base: str
     """Where `pip install --user` puts packages; "" if there are none."""
 
 
 _known: dict[Path, tuple[Sequence[tuple[Path, int]], Interpreter]] = {}
-"""Interpreters that were asked already, and the times of their packages' folders then."""
+"""Cache of probed interpreters, with the mtimes of their sys.path directories at the time."""
 
 
 def interpreter(path: Path) -> Interpreter:
-    """Ask an interpreter about itself, again if packages came or went. Raises Unavailable."""
-    path = Path(os.path.abspath(path))  # not resolve: an environment is known by the place of its link
+    """Probe an interpreter; the result is cached until its packages change. Raises Unavailable."""
+    path = Path(os.path.abspath(path))  # not resolve(): Python finds its venv by the symlink's path
     times, known = _known.get(path, ((), None))
     if known is not None and times == _times(folder for folder, _ in times):
         return known
@@ -76,7 +76,7 @@ def _times(folders: Iterable[Path]) -> Sequence[tuple[Path, int]]:
 
 
 def _outside(folders: Sequence[Path]) -> tuple[Path, ...]:
-    """The outermost of these folders that containers do not see anyway. Raises Unavailable."""
+    """Return the outermost of these directories that containers do not see anyway. Raises Unavailable."""
     system = [Path("/", name) for name in READ_ONLY]
     kept: list[Path] = []
     for folder in sorted({*folders, *(folder.resolve() for folder in folders)}):

@@ -1,10 +1,10 @@
-"""Makes the folders of which a container's root file system consists: each once, for all nodes of the user.
+"""Builds and caches the layer directories of the built-in images: each once, for all nodes of the user.
 
-A folder has three names:
+Each layer uses three paths:
 
-    NAME.lock    held while a node builds it; its time says when the folder was last used
-    NAME.new     half built; what a crash leaves here is deleted by the next who builds it
-    NAME         complete, and never changed again
+    NAME.lock    locked while a node builds the layer; its mtime is the time of last use
+    NAME.new     being built; the next builder deletes what a crash leaves here
+    NAME         complete and immutable
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ FOLDERS = (
     "var/cache", "var/lib", "var/local", "var/log", "var/opt", "var/spool", "var/tmp",
 )  # fmt: skip
 FOR_ALL = ("tmp", "var/tmp")
-"""Every user of the container may write here."""
+"""World-writable directories."""
 ETC = {
     "passwd": USERS,
     "group": GROUPS,
@@ -43,9 +43,9 @@ UNUSED_DAYS_MAX = 90
 
 
 def made_once(folder: Path, build: Callable[[Path], None]) -> Path:
-    """Build a folder if it does not exist yet. If several nodes ask at once, one builds and the others wait.
+    """Build a directory unless it exists. If several nodes call at once, one builds and the others wait.
 
-    Raises Failed, and what ``build`` raises.
+    Raises Failed, and whatever ``build`` raises.
     """
     lock = folder.with_name(f"{folder.name}.lock")
     try:
@@ -64,7 +64,7 @@ def made_once(folder: Path, build: Callable[[Path], None]) -> Path:
 
 
 def _forget_unused(cache: Path) -> None:
-    """Delete what nobody has used for long: each update of the machine leaves a folder behind."""
+    """Delete layers unused for UNUSED_DAYS_MAX: each update of the machine leaves one behind."""
     for lock in cache.glob("*.lock"):
         if lock.stat().st_mtime < time.time() - UNUSED_DAYS_MAX * 24 * 3600:
             shutil.rmtree(lock.with_suffix(""), ignore_errors=True)
@@ -94,13 +94,13 @@ def _open_to_all(folder: Path) -> None:
 
 
 def digest(*parts: object) -> str:
-    """Name what a folder was made from: another digest, another folder."""
+    """Return a layer's cache key: a hash of its inputs and of this package's code."""
     return hashlib.sha256(f"{_code()} {parts!r}".encode()).hexdigest()[:12]
 
 
 @functools.cache
 def _code() -> str:
-    """A digest of the code that makes the folders: a newer release makes new ones."""
+    """Hash the code that builds the layers, so that a new release rebuilds them."""
     files = sorted(Path(__file__).parent.glob("*.py"))
     return hashlib.sha256(b"".join(file.read_bytes() for file in files) + repr(ETC).encode()).hexdigest()
 

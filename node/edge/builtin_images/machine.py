@@ -1,6 +1,6 @@
-"""The programs of this machine, for containers: /usr and /opt read-only, and a small /etc of their own.
+"""Gives containers the programs of this machine: /usr and /opt read-only, and a small /etc of their own.
 
-Never the machine's /etc, /home or /var: no container sees users, passwords or files of people.
+The machine's /etc, /home and /var are never mounted: no container sees accounts, passwords or personal files.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 READ_ONLY = ("usr", "opt", "bin", "sbin", "lib", "lib32", "libx32", "lib64")
-"""Where programs lie. Most systems have links to /usr for the last ones."""
+"""The directories with programs. On most systems the last ones are symlinks into /usr."""
 
 ETC = (
     "alternatives", "ca-certificates", "crypto-policies", "ethertypes", "fonts", "inputrc", "iproute2",
@@ -28,7 +28,7 @@ APT::Update::Pre-Invoke {
     "echo 'This container uses the programs of your machine. For apt, pull the original image' >&2; exit 1";
 };
 """
-"""Tells who tries `apt update` why it cannot work."""
+"""Makes `apt update` fail with an explanation."""
 
 PAM = """\
 auth     sufficient pam_rootok.so
@@ -43,13 +43,13 @@ CHANGING = ("alternatives", "ld.so.cache", "localtime", "ssl/certs")
 
 
 def state() -> Sequence[tuple[str, int]]:
-    """Tells whether an image's folder is still as the machine is."""
+    """Return the mtimes of CHANGING, to detect that a cached image is out of date."""
     paths = [path for name in CHANGING if (path := Path("/etc", name)).exists()]
     return [(path.name, path.lstat().st_mtime_ns) for path in paths]
 
 
 def mounted() -> Sequence[Path]:
-    """The folders that containers see as they are."""
+    """Return the machine's directories that are bind-mounted into containers."""
     return [path for name in READ_ONLY if (path := Path("/", name)).is_dir() and not path.is_symlink()]
 
 
@@ -78,7 +78,7 @@ def _private(folder: str, names: list[str]) -> list[str]:
 
 
 def _is_private(path: Path) -> bool:
-    """Whether it is a file that not everybody may read, or a device."""
+    """Whether a path is a special file or not world-readable. Symlinks are never private."""
     mode = path.lstat().st_mode
     is_plain = stat.S_ISREG(mode) or stat.S_ISDIR(mode)
     return not stat.S_ISLNK(mode) and not (is_plain and mode & stat.S_IROTH)

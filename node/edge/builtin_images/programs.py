@@ -3,7 +3,7 @@
     nginx installed?  yes ------------------------------------> copy /usr/sbin/nginx and what ldd names
                       no --> apt-get download, dpkg-deb -x ---> the same from the unpacked packages
 
-Nothing of it needs root, and nothing changes on the machine.
+None of this needs root, and nothing is installed on the machine.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ LIBRARY = re.compile(r"^\s+(?:(\S+) => )?(/\S+|not found)", re.MULTILINE)
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """A program of this machine, or of unpacked packages: then ``root`` is their folder."""
+    """A program on this machine, or in unpacked packages, in which case ``root`` is their directory."""
 
     path: Path
     root: Path = Path("/")
@@ -44,13 +44,13 @@ class Program:
 
 @dataclass(frozen=True, slots=True)
 class Packages:
-    """The system's packages, unpacked in ``cache``. Without ``downloads``, only those that are there."""
+    """Debian packages, unpacked in ``cache``. Without ``downloads``, only cached ones are available."""
 
     cache: Path
     downloads: bool = True
 
     def unpacked(self, names: Sequence[str]) -> Path:
-        """Unpack packages, and those that they need and the machine lacks. Raises Unavailable."""
+        """Unpack packages and their missing dependencies; return the directory. Raises Unavailable."""
         folder = self.cache / f"package-{'+'.join(names)}"
         if not (self.downloads or folder.is_dir()):
             raise Unavailable("this cluster has no internet")
@@ -84,9 +84,9 @@ def find(name: str, package: str, packages: Packages) -> Program:
 
 
 def find_init(cache: Path, *, downloads: bool = True) -> Path:
-    """Find a program that starts another one, passes signals on to it and waits for orphans (`--init`).
+    """Find the init program for `--init`, which forwards signals and reaps orphans.
 
-    It needs no libraries, so it runs in every image. Raises Unavailable.
+    It is statically linked, so it runs in every image. Raises Unavailable.
     """
     found = installed("docker-init") or installed("tini-static")
     return (found or find("catatonit", "catatonit", Packages(cache, downloads))).path
@@ -103,7 +103,7 @@ def _unpack(packages: Sequence[str], folder: Path) -> None:
 
 
 def copy_program(program: Program, folder: Path, name: str = "") -> None:
-    """Copy a program into /usr/bin of an image, and its libraries to where it looks for them."""
+    """Copy a program into an image's /usr/bin, and its shared libraries to their usual paths."""
     target = folder / "usr/bin" / (name or program.path.name)
     shutil.copy(program.path, target)
     for library in _libraries(program):
@@ -129,6 +129,6 @@ def _libraries(program: Program) -> Sequence[Path]:
 
 
 def applets(busybox: Program) -> Sequence[str]:
-    """The names of all tools that BusyBox can stand for."""
+    """Return the names of BusyBox's applets."""
     listed = output_of(busybox.path, "--list")
     return [name for name in listed.split() if name != "busybox"]

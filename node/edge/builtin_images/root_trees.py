@@ -41,7 +41,7 @@ IMAGES_CACHE = Path.home() / ".cache" / "shoal" / "images"
 
 @dataclass(frozen=True, slots=True)
 class Bind:
-    """A folder of this machine, shown read-only, without devices and setuid programs."""
+    """A directory of this machine, bind-mounted read-only, nodev and nosuid."""
 
     source: Path
     destination: str
@@ -49,39 +49,39 @@ class Bind:
 
 @dataclass(frozen=True, slots=True)
 class RootTree:
-    """The files of an image."""
+    """The root file system of an image: layers, bind mounts, and the variables that they need."""
 
     layers: tuple[Path, ...]
-    """Folders for overlayfs, the top one first. They have a place for each bind."""
+    """The lower directories for overlayfs, top first. They contain a mount point for each bind."""
     binds: tuple[Bind, ...]
     environment: tuple[str, ...] = ()
     """NAME=value. The image's own variables win."""
 
 
 class RootTrees:
-    """Finds the files of all images, also of those with layers. See root_tree for the arguments."""
+    """Finds the root file system of any image, built-in or layered. root_tree describes the arguments."""
 
     def __init__(self, cache: Path, python: Path | None) -> None:
         self._cache, self._python = cache, python
         self.find_layer: Callable[[str], Path] = cache.joinpath
-        """Returns the folder of a layer. The store of layers sets it."""
+        """Returns the directory of a layer. DiskContent (../images/content.py) sets it."""
         self.downloads = True
         """Whether apt may download a missing program. A node without the internet turns it off."""
 
     async def of_files(self, files: ImageFiles) -> RootTree:
-        """The layers of an image, on its built-in base if it has one."""
+        """Return the layers of an image, on top of its built-in base if it has one."""
         base = catalogue.find(files.base)
         below = RootTree((), ())
         if base:
             below = await root_tree(base, self._cache, self._python, downloads=self.downloads)
-        # The kernel takes no folder twice. Of two equal layers, the upper one hides the other.
+        # overlayfs rejects a directory given twice. Of two equal layers, the upper one hides the other.
         own = [self.find_layer(layer) for layer in dict.fromkeys(reversed(files.layers))]
         if not all(folder.is_dir() for folder in own):
             raise Failed("the files of the image are gone: pull, load or build it again")
         return replace(below, layers=(*own, *below.layers))
 
     async def of_container(self, image: Image) -> RootTree:
-        """The same, with places for what each container mounts (moby: daemon/initlayer)."""
+        """Return an image's layers with the mount points that containers need (moby: daemon/initlayer)."""
         tree = await self.of_files(image.files)
         if image.files.base:
             return tree
@@ -98,19 +98,19 @@ def _write_places(folder: Path) -> None:
 
 
 async def root_tree(image: Image, cache: Path, python: Path | None, *, downloads: bool = True) -> RootTree:
-    """Make the files of an image, unless they are there.
+    """Return the root file system of a built-in image; build it if it is not cached.
 
-    ``cache`` is a folder for all nodes of the user. ``python`` is the interpreter of the image python; None
+    ``cache`` is shared by all nodes of the user. ``python`` is the interpreter for the image "python"; None
     means the one that runs Shoal. Without ``downloads``, it uses only what the machine or the cache has.
-    Raises Failed and Unavailable with a sentence that says what to do.
+    Raises Failed and Unavailable with a message that says what to do.
     """
     return await asyncio.to_thread(_root_tree, image, Packages(cache, downloads), python)
 
 
 def prepare_all(cache: Path, *, downloads: bool = True) -> list[str]:
-    """Make all built-in images, and find the program of `--init`. After that, none needs the internet.
+    """Build all built-in images, and find the program for `--init`. After that, none needs the internet.
 
-    Returns a sentence for each that cannot be had.
+    Returns an error message for each that is unavailable.
     """
     packages = Packages(cache, downloads)
     parts: dict[str, Callable[[], object]] = {
@@ -158,7 +158,7 @@ def _machine_tree(
     folders: Sequence[Path] = (),
     made_of: object = None,
 ) -> RootTree:
-    """This machine's programs, further ``folders``, and what ``add`` writes: that depends on ``made_of``."""
+    """Build an image from this machine's programs, ``folders`` and ``add``; ``made_of`` keys the cache."""
     shown = (*machine.mounted(), *folders)
 
     def write(new: Path) -> None:

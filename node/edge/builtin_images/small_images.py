@@ -58,7 +58,7 @@ http {
     include /etc/nginx/conf.d/*.conf;
 }
 """
-"""As in the original image. Only the user differs: a container may have no other than root."""
+"""As in the original image, except for the user: root may be a container's only one."""
 
 NGINX_SITE = """\
 server {
@@ -82,7 +82,7 @@ User-Agent: $http_user_agent
     }
 }
 """
-"""Without an index.html, the first page tells who asked which server for what."""
+"""Without an index.html, the front page shows the server, the client and the request."""
 
 REDIS_ENTRYPOINT = """\
 #!/bin/sh
@@ -93,7 +93,7 @@ case "$*" in
 esac
 exec "$@"
 """
-"""As in the original image: options alone start the server, and other containers may use it."""
+"""As in the original image: bare options start the server, and protected mode is off."""
 
 
 def write_busybox(image: Image, packages: Packages, folder: Path) -> None:

@@ -1,4 +1,4 @@
-"""Adds programs to images whose /usr is this machine's: they lie in folders of their own."""
+"""Adds programs to images whose /usr is this machine's, and so read-only. They go outside /usr."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def network_packages(packages: Packages) -> Path | None:
 
 
 def network_packages_in_reach(packages: Packages) -> Path | None:
-    """The same, but None without the internet. A process fails only once, because that takes seconds."""
+    """Like network_packages, but return None on failure. A failure takes seconds, so it is cached."""
     if packages not in _out_of_reach:
         with contextlib.suppress(Unavailable):
             return network_packages(packages)
@@ -48,7 +48,7 @@ def network_packages_in_reach(packages: Packages) -> Path | None:
 
 
 def write_network_tools(new: Path, packages: Packages, unpacked: Path | None) -> None:
-    """Write into /tools/bin the programs of the folder ``unpacked``, and BusyBox for all others."""
+    """Fill /tools/bin with the programs in ``unpacked``, and with BusyBox applets for all other names."""
     tools = new / "tools"
     for name in ("bin", "usr/bin"):
         (tools / name).mkdir(parents=True)
@@ -76,7 +76,7 @@ def write_whoami(new: Path, found: Interpreter) -> None:
 def write_python_names(new: Path, found: Interpreter) -> None:
     """Write links in /tools/bin, so that "python" and "python3" mean this interpreter.
 
-    An environment has both names. It must have no links from outside: Python would not find its packages.
+    A venv has both names already. A symlink from outside it would keep Python from finding its packages.
     """
     names = new / "tools/bin"
     names.mkdir(parents=True)

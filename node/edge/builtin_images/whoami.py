@@ -17,11 +17,11 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 GET_ADDRESS = 0x8915
 """SIOCGIFADDR of netdevice(7)."""
 ENDED_BY_SIGNAL = 2
-"""The exit code of the original, a Go program, when it is process 1 and receives a signal."""
+"""The exit code of the original, a Go program, when it is PID 1 and receives a signal."""
 
 
 def addresses() -> list[str]:
-    """The IPv4 address of each network interface that has one."""
+    """Return the IPv4 address of each network interface that has one."""
     found = []
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asked:
         for _, name in socket.if_nameindex():
@@ -40,7 +40,7 @@ class Page(BaseHTTPRequestHandler):
     name = ""
 
     def answer(self) -> None:
-        """Write the page: of the request's headers first Host and User-Agent, then the others."""
+        """Send the page. It lists the headers Host and User-Agent first, then the others."""
         self.rfile.read(int(self.headers.get("Content-Length") or 0))
         lines = [f"Name: {self.name}"] if self.name else []
         lines += [f"Hostname: {socket.gethostname()}", *(f"IP: {address}" for address in addresses())]

@@ -1,5 +1,5 @@
 """The fast path: containers without faults or observers exchange frames through the kernel.
 
-Begin with process.py, which has a picture. pairs.py decides who may talk to whom. The nodes' side is
-in node/edge/fast_path/client.py.
+Begin with process.py, which has a diagram. pairs.py decides which ports exchange frames directly. client.py
+is the nodes' side.
 """

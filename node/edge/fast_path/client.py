@@ -1,11 +1,11 @@
-"""Lets the frames of a node's containers go through the kernel while nothing disturbs them.
+"""The node's side of the fast path: the kernel forwards its frames while no fault or capture applies.
 
     FastPathPolicy --- what is permitted -------------+
     Wires --- who has just sent to whom --------------+--> a statement --> the fast path (process.py)
 
-Nothing is direct before a frame has gone through the switchboard. When less is permitted than before, this
-waits until the kernel has changed its map: whoever looks on afterwards misses no frame. It waits only
-briefly, because the whole node stands still meanwhile. If the fast path is later, faults count as bypassed.
+The first frame to a destination always passes the switchboard. When the permission shrinks, the node waits
+until the kernel's map is updated, so that a later capture misses no frame. The wait blocks the event loop, so
+it is short. If the fast path takes longer, faults are marked as bypassed.
 """
 
 from __future__ import annotations
@@ -36,15 +36,15 @@ the node stops using it for good."""
 BLOCK_S = 0.1
 """The longest wait that blocks the event loop: well below the shortest lease, 0.5 s."""
 GATHER_S = 0.01
-"""New pairs wait so long for others."""
+"""How long to collect new pairs before they are sent in one statement."""
 COUNT_S = 1.0
-"""Direct frames are counted so often."""
+"""Time between two reads of the kernel's traffic counters."""
 DESTINATIONS_MAX = 4096
-"""Of one node. When the table is full, all are forgotten, and found again."""
+"""Limit per node. A full table is cleared, and its entries are learned again."""
 
 
 class FastPathConnection:
-    """The connection to the fast path, with the namespaces in which the node's keeper lives."""
+    """A node's connection to the fast path, with descriptors of the namespaces that its keeper joins."""
 
     def __init__(self, connection: socket.socket, greeting: dict[str, Any], opened: list[int]) -> None:
         self.number: int = greeting["number"]
@@ -54,7 +54,7 @@ class FastPathConnection:
 
     @classmethod
     async def open(cls, cluster: Path, node: str) -> FastPathConnection:
-        """Connect a node, named by its underlay address. Raises OSError with what the system forbids."""
+        """Connect a node, named by its underlay address. Raises OSError, as when the system forbids it."""
         connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:
             connection.connect(str(cluster / SOCKET))
@@ -68,7 +68,7 @@ class FastPathConnection:
         return cls(connection, greeting, opened)
 
     def totals(self) -> Iterator[tuple[str, Sequence[int]]]:
-        """The names of all interfaces in the fast path, each with its row of /proc/net/dev (proc(5))."""
+        """Yield the name and /proc/net/dev row (proc(5)) of each interface in the fast path's namespace."""
         os.lseek(self._totals, 0, os.SEEK_SET)
         text = b"".join(iter(lambda: os.read(self._totals, 1 << 16), b""))
         for line in text.decode().splitlines()[2:]:
@@ -76,17 +76,17 @@ class FastPathConnection:
             yield name.strip(), [int(number) for number in row.split()]
 
     def close(self) -> None:
-        """The fast path forgets the node, and its pairs."""
+        """Disconnect. The fast path then drops this node's pairs."""
         self.socket.close()
         for file in (self.user, self.network, self._totals):
             os.close(file)
 
 
 def _raise(counter: TrafficCounter, packets: int, size: int) -> tuple[int, int]:
-    """Raise a counter to the kernel's totals; return by how many packets and bytes.
+    """Advance a counter to the kernel's totals; return the increase in packets and bytes.
 
-    Frames on their way from the kernel are in the totals already: so a few may be taken for direct ones, and
-    the next ones make up for it.
+    The totals include frames that the node has not read yet. So a few may be miscounted as direct, which
+    later calls make up for.
     """
     more, more_bytes = max(0, packets - counter.packets), max(0, size - counter.bytes)
     counter.packets += more
@@ -95,9 +95,9 @@ def _raise(counter: TrafficCounter, packets: int, size: int) -> tuple[int, int]:
 
 
 class DirectTraffic:
-    """Says to the fast path what the node permits and wants, and counts what goes past the switchboard.
+    """Sends the node's statements to the fast path, and counts the frames that bypass the switchboard.
 
-    ``set_offload`` lets an interface send large frames or not. ``lost`` learns why the fast path ended.
+    ``set_offload`` turns an interface's offloads on or off. ``lost`` gets the reason if the fast path ends.
     """
 
     def __init__(
@@ -120,7 +120,7 @@ class DirectTraffic:
         self._permitted = NONE
         self._asked = self._answered = self._awaited = 0
         self._giving_up: asyncio.TimerHandle | None = None
-        """Runs while the answer to statement ``_awaited`` is overdue."""
+        """The timeout, set while the response to statement ``_awaited`` is overdue."""
         self._loop = asyncio.get_running_loop()
         self._gathering: asyncio.TimerHandle | None = None
         self._counting = self._loop.call_later(COUNT_S, self._count_again)
@@ -136,7 +136,7 @@ class DirectTraffic:
             self._gathering = self._loop.call_later(GATHER_S, self._state)
 
     def _state(self) -> None:
-        """Tell the fast path all that is permitted and wanted now."""
+        """Send the fast path a statement of all current permissions and wanted pairs."""
         if self._gathering is not None:
             self._gathering.cancel()
             self._gathering = None
@@ -150,10 +150,10 @@ class DirectTraffic:
             if number not in self._wires.ends:
                 del self._wires.destinations[number, mac]
             elif number not in own or mac[0] & 1:
-                continue  # somebody looks on, or it is a group
+                continue  # the policy excludes this port, or the address is multicast
             elif node := self._fast_path_policy.destination(own[number].port, mac):
                 wanted.append(Wanted(number, mac.hex(":"), node))
-            else:  # nobody is there: a program that invents addresses must not fill the table
+            else:  # unknown destination: a program that invents addresses must not fill the table
                 del self._wires.destinations[number, mac]
         self._asked += 1
         statement = Statement(
@@ -168,7 +168,7 @@ class DirectTraffic:
             self._lose(f"it takes no messages: {error.strerror}")
 
     def state_now(self) -> None:
-        """The same, and if the permission has changed, wait up to BLOCK_S until the kernel follows it."""
+        """Send a statement. If the permission has changed, block up to BLOCK_S for the kernel to apply it."""
         before = self._permitted
         self._state()
         if self._permitted == before:
@@ -179,7 +179,7 @@ class DirectTraffic:
             self._giving_up = self._loop.call_later(ANSWER_S, self._give_up)
 
     def _wait(self, seconds: float) -> bool:
-        """Block until the awaited answer has come or the fast path has gone; False after the timeout."""
+        """Block until the awaited response arrives or the fast path is gone; return False on timeout."""
         deadline = time.monotonic() + seconds
         while not self.is_closed and self._answered < self._awaited:
             if not self._poll.poll(max(0.0, deadline - time.monotonic()) * 1000):
@@ -214,7 +214,7 @@ class DirectTraffic:
                 self._end_waiting()
 
     def _follow(self, direct: set[int]) -> None:
-        """Interfaces with direct traffic may send large frames: cutting them here would cost much time."""
+        """Turn on offloads for interfaces with direct traffic only: segmenting in the node is slow."""
         for number in direct ^ self._direct:
             if (end := self._wires.ends.get(number)) is not None:
                 self._set_offload(end, number in direct)
@@ -231,14 +231,14 @@ class DirectTraffic:
         self._counting = self._loop.call_later(COUNT_S, self._count_again)
         if self._wires.destinations:
             self.count()
-        # Nobody tells that a network has come to another node. Containers that only receive need this.
+        # There is no event when another node gets a network, so poll. Containers that only receive need it.
         if self._wires.ends and self._fast_path_policy.permission().exceeds(self._permitted):
             self._state_soon()
 
     def count(self) -> None:
-        """Add the frames that have gone past the switchboard to all counters.
+        """Add the frames that have bypassed the switchboard to all counters.
 
-        The kernel counts all that passes an interface. What the node has not carried itself went past it.
+        The kernel counts all frames of an interface. Those that the node has not counted itself were direct.
         """
         for name, row in self._fast_path.totals():
             end = self._wires.ends.get(self._wires.numbers.get(name, 0))

@@ -8,24 +8,24 @@ from typing import Annotated, TypeAlias
 import msgspec
 
 PAIRS_MAX = 65_536
-"""Of the whole cluster. Further ones take the way through the switchboards."""
+"""Limit for the whole cluster. The frames of further pairs pass the switchboards."""
 
 Mac: TypeAlias = Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{2}(:[0-9a-f]{2}){5}$")]
 Interface: TypeAlias = Annotated[int, msgspec.Meta(gt=0, lt=1 << 31)]
-"""The number of an interface in the fast path's network."""
+"""An interface index in the fast path's network namespace."""
 Pairs: TypeAlias = Mapping[tuple[int, str], int]
-"""From an interface and the destination of its frames to the interface that gets them."""
+"""Maps (source interface, destination MAC address) to the interface that receives the frames."""
 
 
 class Port(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A port of a node. ``segment`` is the same text on all nodes that share the segment."""
+    """A port of a node. ``segment`` is the same string on all nodes that share the segment."""
 
     segment: str
     mac: Mac
 
 
 class Wanted(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A port sends frames to a hardware address, which its node knows at another node (or at its own)."""
+    """A request for a direct pair: ``interface`` sends to ``mac``, which is on ``node`` (maybe the same)."""
 
     interface: Interface
     mac: Mac
@@ -33,10 +33,10 @@ class Wanted(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Statement(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """All that one node permits and wants now. Nodes are named by their underlay addresses."""
+    """A node's complete set of permissions and wanted pairs. Nodes are named by their underlay addresses."""
 
     number: int
-    """Its answer has the same number."""
+    """A sequence number, echoed in the response."""
     ports: dict[Interface, Port] = {}
     nodes: dict[str, tuple[str, ...]] = {}
     """By segment: with which nodes its ports may exchange frames directly."""
@@ -44,7 +44,7 @@ class Statement(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def agreed(statements: Mapping[str, Statement]) -> Pairs:
-    """Find the pairs that both nodes permit. ``statements`` are by node."""
+    """Return the wanted pairs that both nodes permit. ``statements`` is keyed by node."""
     places = {
         (port.segment, port.mac): (node, interface)
         for node, statement in statements.items()
@@ -72,5 +72,5 @@ def _permits(statement: Statement, segment: str, node: str) -> bool:
 
 
 def ends(pairs: Iterable[tuple[int, str]]) -> set[int]:
-    """The interfaces that send at least some of their frames directly."""
+    """Return the interfaces that send at least some of their frames directly."""
     return {interface for interface, _ in pairs}

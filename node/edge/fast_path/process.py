@@ -4,12 +4,11 @@
     eth0 === veth === n1p2 --+-- in the map: straight to ------------> n2p2 === veth === eth0
                              '-- else: packet sockets of node 1 --- its switchboard --- node 2 --^
 
-Each node says what it permits and wants (pairs.py). Each change of the map is one transaction of the kernel:
-no frame is lost, and connections live through it. Frames that the map does not name go to the nodes, as if it
-did not exist.
+Each node sends its permissions and wanted pairs (pairs.py). Each change of the nftables map is one kernel
+transaction: no frame is lost, and connections survive it. Frames without an entry in the map go to the nodes.
 
-The keepers of all nodes live in the same user namespace, so that they can put interfaces here. When a node
-ends, its pairs end too. Source: nft(8), "map" and "fwd statement".
+The keepers of all nodes share this process's user namespace, so that they can put interfaces here. When a
+node exits, its pairs are removed. Source: nft(8), "map" and "fwd statement".
 """
 
 from __future__ import annotations
@@ -31,17 +30,17 @@ from ..keeper.nftables import Nftables
 from .pairs import Pairs, Statement, agreed, ends
 
 SOCKET = "fabric.sock"
-"""Its name in the directory of a cluster. Clusters of earlier releases use it, too."""
+"""The socket's name in the cluster's directory. Clusters of earlier releases use it, too."""
 POLL_MS = 1000
-"""Between two looks whether the cluster still exists."""
+"""Time between two checks whether the cluster still exists."""
 NODES_MAX = 32_767
-"""Also counts nodes that have started again. The interfaces of each have numbers from NUMBER << 16 on."""
+"""A restarted node counts again. A node's interface indexes start at its number << 16."""
 _TABLE = "netdev shoal"
 _MAP = f"add table {_TABLE}; add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; }}"
 
 
 class FastPath:
-    """Keeps the kernel's map equal to what the nodes have agreed on."""
+    """Keeps the kernel's nftables map in sync with the pairs that the nodes agree on."""
 
     def __init__(self, remedy: str) -> None:
         """Needs a network namespace of its own. Raises OSError."""
@@ -67,7 +66,7 @@ class FastPath:
                 self._number += 1
                 self._nodes[connection] = node
                 self._frozen.discard(node)
-                totals = os.open("/proc/self/net/dev", os.O_RDONLY)  # a new one, because it has a position
+                totals = os.open("/proc/self/net/dev", os.O_RDONLY)  # one per node: it has a file offset
                 greeting = {"number": self._number, "lacking": self._remedy}
                 messages.send(connection, greeting, [*self._given, totals])
                 os.close(totals)
@@ -82,7 +81,7 @@ class FastPath:
                 messages.send(connection, {"number": statement.number}, ())
 
     def leave(self, connection: socket.socket) -> None:
-        """A node has ended, or somebody else."""
+        """Handle a closed connection: if it was a node's last one, remove that node's pairs."""
         if (node := self._nodes.pop(connection, None)) is not None and node not in self._nodes.values():
             self._statements.pop(node, None)
             self._reported.pop(node, None)
@@ -102,7 +101,7 @@ class FastPath:
         new = {pair: to for pair, to in wanted.items() if pair not in kept}
         self._pairs = kept
         if new:
-            with suppress(OSError):  # an interface has just gone, and its node is about to say so
+            with suppress(OSError):  # an interface has just gone; its node will send a new statement
                 for interface in ends(new) - self._chains:
                     self._filter.run(_chain(interface))
                     self._chains.add(interface)
@@ -135,7 +134,7 @@ def _listed(pairs: Iterable[tuple[int, str]]) -> str:
 
 
 def _chain(interface: int) -> str:
-    """The commands that ask the map about all frames from an interface. Raises OSError if it has gone."""
+    """Return nft commands that look up an interface's frames in the map. Raises OSError if it is gone."""
     name, chain = socket.if_indextoname(interface), f"{_TABLE} p{interface}"
     return (
         f'add chain {chain} {{ type filter hook ingress device "{name}" priority 0; }}\n'
@@ -144,13 +143,13 @@ def _chain(interface: int) -> str:
 
 
 def _try_out(packet_filter: Nftables) -> None:
-    """Find out whether the kernel has all that is needed. Raises OSError."""
+    """Check that the kernel supports these nftables rules. Raises OSError."""
     packet_filter.run(_chain(socket.if_nametoindex("lo")))
     packet_filter.run(f"delete chain {_TABLE} p{socket.if_nametoindex('lo')}")
 
 
 def _enter_namespaces(maps: namespaces.IdMaps) -> None:
-    """Move this process into a new user and a new network namespace. Raises OSError with the remedy."""
+    """Move this process into new user and network namespaces. Raises OSError with advice."""
 
     def by_itself() -> None:
         namespaces.enter_new_user(maps)
@@ -170,7 +169,7 @@ def _enter_namespaces(maps: namespaces.IdMaps) -> None:
 
 
 class Server:
-    """Takes nodes in, and hands their messages to the fast path. The first node lets it be made."""
+    """Accepts connections, and passes their messages to the FastPath, which is created for the first node."""
 
     def __init__(self, listener: socket.socket) -> None:
         self._listener = listener
@@ -181,7 +180,7 @@ class Server:
         self._connections: dict[int, socket.socket] = {}
 
     def serve_once(self) -> None:
-        """Process what has come, or return after POLL_MS."""
+        """Handle pending connections and messages, or return after POLL_MS."""
         for ready, _ in self._poll.poll(POLL_MS):
             if ready == self._listener.fileno():
                 connection, _ = self._listener.accept()
@@ -196,7 +195,7 @@ class Server:
                 connection.close()
 
     def _answer(self, connection: socket.socket) -> bool:
-        """Process one message; return False if the connection has ended, or must end."""
+        """Handle one message; return False at EOF or after an error."""
         try:
             message, _ = messages.receive(connection)
             if message is None:
@@ -212,7 +211,7 @@ class Server:
         return True
 
     def _made(self) -> FastPath:
-        """The fast path. Raises OSError if this system forbids it."""
+        """Return the FastPath, creating it on first use. Raises OSError if this system forbids it."""
         if self._fast_path is None and not self._error:
             try:
                 ids = user_ids.find()
@@ -226,7 +225,7 @@ class Server:
 
 
 def listen(directory: Path) -> socket.socket:
-    """Make the socket of a cluster's fast path. Only its user can open it. Raises OSError."""
+    """Create the listening socket of a cluster's fast path, with mode 0600. Raises OSError."""
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     before = os.umask(0o177)
     try:

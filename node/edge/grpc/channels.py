@@ -17,12 +17,12 @@ CHANNELS_MAX = 128
 IDLE_S = 60.0
 """The next call closes connections that were unused for so long."""
 ANSWER_BYTES_MAX = 16 * 1024 * 1024
-"""Enough for the tables of a node with thousands of endpoints."""
+"""The largest response: enough for the tables of a node with thousands of endpoints."""
 
 OPTIONS = (
     ("grpc.enable_http_proxy", 0),  # nodes talk to each other directly, whatever the environment says
     ("grpc.max_receive_message_length", ANSWER_BYTES_MAX),
-    # Calls reach a returned node within a second; gRPC's own pauses grow to two minutes.
+    # Reconnect to a restarted node within a second; gRPC's default backoff grows to two minutes.
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.min_reconnect_backoff_ms", 500),
     ("grpc.max_reconnect_backoff_ms", 1_000),
@@ -36,7 +36,7 @@ OPTIONS = (
 def connect(address: str, credentials: Any = None) -> Any:
     """Return a channel to "IPv4 address:port" or "unix:PATH"; it connects when it is first used.
 
-    With gRPC ``credentials`` both sides show certificates, and the other's must contain its address.
+    With gRPC ``credentials`` it uses mutual TLS, and the peer's certificate must contain its address.
     """
     if credentials is None:
         target = address if address.startswith("unix:") else f"ipv4:{address}"
@@ -58,7 +58,7 @@ class Channels:
         self._clock = clock
         self._credentials = credentials
         self._kept: dict[tuple[str, Any], _Kept] = {}
-        """Channels by address and credentials, the last used one last; old credentials leave idle ones."""
+        """Channels by address and credentials, least recently used first. Outdated ones expire when idle."""
 
     def __len__(self) -> int:
         return len(self._kept)
@@ -79,7 +79,7 @@ class Channels:
             kept.used_at = self._clock.now()
 
     async def _tidy(self) -> None:
-        """Close connections that are unused for too long, or too many."""
+        """Close unused channels that are older than IDLE_S or beyond CHANNELS_MAX."""
         long_ago = self._clock.now() - IDLE_S
         idle = [key for key, kept in self._kept.items() if not kept.users]
         surplus = len(self._kept) - CHANNELS_MAX

@@ -17,13 +17,13 @@ from .errors import errors_told
 from .messages import active_fault_message, fault_count_message, injection
 
 IN_FORCE_S = 2.0
-"""How long Inject waits for the kernel. Its callers wait 3 s (client.py)."""
+"""How long Inject waits for the fast path to stop bypassing a fault. Clients wait 3 s (client.py)."""
 POLL_S = 0.01
 BYPASSED = "the kernel still forwards packets past this fault, because the machine is overloaded: try again"
 
 
 class Faults(Protocol):
-    """The faults of a node. See FaultTable (node/chaos/table.py)."""
+    """The part of FaultTable (node/chaos/table.py) that ChaosService uses."""
 
     @property
     def is_bypassed(self) -> bool:
@@ -39,11 +39,11 @@ class Faults(Protocol):
         """Return the faults in force."""
 
     def counts(self, now: float) -> tuple[FaultCount, ...]:
-        """Return how much each fault has touched, also those that have ended."""
+        """Return the hit counts of active and ended faults."""
 
 
 class ChaosService:
-    """Injects, lists and heals the faults of a node. ``containers()`` lists what it has."""
+    """Injects, lists and heals a node's faults (chaos.proto). ``containers()`` lists its containers."""
 
     def __init__(
         self,
@@ -60,7 +60,6 @@ class ChaosService:
         """Timers by fault id: each emits an event when its fault ends by itself."""
 
     async def Inject(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See chaos.proto."""
         response = chaos_pb2.InjectResponse()
         async with errors_told(context):
             fault = self._table.inject(injection(request), self._clock.now())
@@ -82,7 +81,7 @@ class ChaosService:
         return response
 
     async def _bypassed(self, fault: Fault) -> str:
-        """Wait until all frames of a fault come to the node. Return a warning if they do not in time."""
+        """Wait until the fast path no longer bypasses a fault. Return a warning on timeout, else ""."""
         deadline = self._clock.now() + IN_FORCE_S
         while self._table.is_bypassed and {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes}:
             if self._clock.now() >= deadline:
@@ -91,7 +90,6 @@ class ChaosService:
         return ""
 
     async def List(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See chaos.proto."""
         counts = self._table.counts(self._clock.now()) if request.with_counts else ()
         return chaos_pb2.ListResponse(
             faults=[active_fault_message(seen) for seen in self._shown()],
@@ -99,7 +97,6 @@ class ChaosService:
         )
 
     async def Heal(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See chaos.proto."""
         now = self._clock.now()
         every = [seen.fault.id for seen in self._shown()]
         healed = self._table.heal(every if request.all else request.fault_ids, now)

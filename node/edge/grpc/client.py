@@ -42,7 +42,7 @@ TIMEOUT_S = 3.0
 
 
 class Injected(NamedTuple):
-    """Holds the id of a new fault, and a sentence about what it does not reach, or ""."""
+    """The id of a new fault, and a warning about traffic that it does not affect, or ""."""
 
     id: str
     warning: str
@@ -95,7 +95,7 @@ class NodeClient:
         return tuple(active_fault(fault) for fault in response.faults)
 
     async def fault_counts(self) -> tuple[FaultCount, ...]:
-        """Return how much each fault has touched, also those that have ended, oldest first."""
+        """Return the hit counts of active and ended faults, oldest first."""
         response = await self._call(self._chaos.List, chaos_pb2.ListRequest(with_counts=True))
         return tuple(fault_count(count) for count in response.counts)
 
@@ -117,7 +117,7 @@ class NodeClient:
         return str(response.before)
 
     async def sync_output(self) -> None:
-        """Let the node write all that its containers have printed so far to its output journals."""
+        """Make the node flush all container output so far to its output journals."""
         await self._call(self._log.SyncOutput, log_pb2.SyncOutputRequest())
 
     # -- inspection -------------------------------------------------------------------------------
@@ -144,7 +144,7 @@ class NodeClient:
         return tuple(record_of(DropCount, drop) for drop in response.drops)
 
     async def checker_state(self) -> CheckerState:
-        """Return the node's current state for the checker."""
+        """Return the node's current state, for checking invariants."""
         response = await self._call(self._inspection.CheckerState, inspection_pb2.CheckerStateRequest())
         return checker_state(response)
 
@@ -152,7 +152,7 @@ class NodeClient:
     async def capture(
         self, wanted: CaptureFilter
     ) -> AsyncIterator[AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]]:
-        """Provide matching frames and fault changes; the context opens once the node captures."""
+        """Stream matching frames and fault changes. Entering waits until the capture has started."""
         call = self._inspection.Capture(message_of(inspection_pb2.CaptureRequest, wanted))
         try:
             await self._standing(call)

@@ -20,13 +20,13 @@ NAME_LENGTH_MAX = 63
 UNANSWERED_S_MAX = 5.0
 """How long a fault can leave a call without an answer; callers give up sooner."""
 LOOKS_APART_S = 10.0
-"""Time between two checks why a call failed: each check makes a new handshake."""
+"""Minimum time between two diagnoses of a failed call: each makes a new TLS handshake."""
 
 
 class GrpcControl:
     """Calls other nodes over gRPC; NodeService answers their calls (see node/interfaces.py).
 
-    With ``credentials``, ``telemetry`` gets an event when a side refuses a certificate.
+    With ``credentials``, ``telemetry`` gets an event when either side rejects the other's certificate.
     """
 
     def __init__(
@@ -40,13 +40,12 @@ class GrpcControl:
         self._looked_at = -LOOKS_APART_S
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/interfaces.py. The first round trip to an address includes connecting."""
+        """Return the round-trip time in seconds. The first probe of an address includes connecting."""
         began = self.clock.now()
         await self._call(address, "Probe", node_pb2.ProbeRequest(sender=sender), timeout_s)
         return self.clock.now() - began
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/interfaces.py."""
         request = node_pb2.AnnounceRequest(sender=sender, revision=revision)
         response = await self._call(address, "Announce", request, timeout_s)
         return int(response.revision)
@@ -54,7 +53,6 @@ class GrpcControl:
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/interfaces.py."""
         request = node_pb2.ReadLogRequest(sender=sender, wanted=wanted)
         async with self._channels.use(address) as channel:
             call = node_pb2_grpc.NodeServiceStub(channel).ReadLog(request)
@@ -71,7 +69,6 @@ class GrpcControl:
                 call.cancel()
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/interfaces.py."""
         self.answers = answers
 
     async def close(self) -> None:
@@ -93,7 +90,7 @@ class GrpcControl:
         return Unreachable(f"no answer from {address}: {code}: {error.details()}")
 
     async def _look(self, address: str, error: Any) -> None:
-        """Emit why a call failed if certificates are the reason."""
+        """Emit "call.refused" if a call failed because of certificates."""
         now = self.clock.now()
         if self._credentials is None or self._telemetry is None or now - self._looked_at < LOOKS_APART_S:
             return
@@ -113,7 +110,6 @@ class NodeService:
         self._control = control
 
     async def Probe(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See node.proto."""
         answers = await self._admit(request.sender, context)
         try:
             answers.probed(request.sender)
@@ -122,7 +118,6 @@ class NodeService:
         return node_pb2.ProbeResponse()
 
     async def Announce(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See node.proto."""
         answers = await self._admit(request.sender, context)
         revision = 0
         try:
@@ -132,7 +127,6 @@ class NodeService:
         return node_pb2.AnnounceResponse(revision=revision)
 
     async def ReadLog(self, request: Any, context: Any) -> AsyncIterator[Any]:  # noqa: N802 - likewise
-        """See node.proto."""
         answers = await self._admit(request.sender, context)
         try:
             pieces = answers.log_asked(request.sender, request.wanted)
@@ -153,7 +147,7 @@ class NodeService:
         return self._control.answers
 
     async def _refuse(self, fault: Unreachable, context: Any) -> None:
-        """End the call as the fault demands: at once, or after the caller's time is over."""
+        """Abort the call as the fault demands: at once, or after the caller's deadline."""
         if isinstance(fault, Unanswered):
             remaining_s = context.time_remaining()
             await self._control.clock.sleep(

@@ -37,9 +37,9 @@ OBSERVERS_MAX = 16
 CAPTURE_PAUSE_S = 0.05
 """How long frames are collected before they are sent."""
 SILENT_PAUSES_MAX = 2
-"""A capture without news sends a response after so many pauses, so that observers know that nothing came."""
+"""An idle capture sends an empty response after this many pauses, to confirm that no frames came."""
 FAST_PATH_S = 1.0
-"""How long a capture waits for a late fast path. Its callers wait at least 2 s."""
+"""How long a capture waits for the fast path to stop bypassing it. Clients wait at least 2 s."""
 BYPASSED = "the kernel still forwards packets past this capture, because the machine is overloaded: try again"
 
 OVERRUN = "underlay_overrun"
@@ -61,20 +61,17 @@ class InspectionService:
     _observers: int = 0
 
     async def Overview(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See inspection.proto."""
         now = self._clock.now()
         faults = [active_fault_message(one) for one in self._faults.list(now) if not one.fault.is_hidden]
         return rpc.OverviewResponse(overview=msgspec.json.encode(self._overview()), faults=faults, now=now)
 
     async def Status(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See inspection.proto."""
         status = msgspec.structs.replace(
             self._status.read(), memory_bytes=resident_bytes(), now=self._clock.now()
         )
         return message_of(rpc.StatusResponse, status)
 
     async def Tables(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See inspection.proto."""
         response = rpc.TablesResponse()
         async with errors_told(context):
             segments = self._status.tables(request.segment)
@@ -82,21 +79,18 @@ class InspectionService:
         return response
 
     async def Drops(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See inspection.proto."""
         drops = [*self._status.drops()]
         if overrun := self._overrun():
             drops.append(DropCount(name=OVERRUN, count=overrun))
         return rpc.DropsResponse(drops=[message_of(rpc.DropCount, drop) for drop in drops])
 
     async def CheckerState(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See inspection.proto."""
         try:
             return checker_state_message(await self._checker_state())
         except StoreError as error:
             await context.abort(grpc.StatusCode.UNAVAILABLE, str(error))
 
     async def Capture(self, request: Any, context: Any) -> AsyncIterator[Any]:  # noqa: N802
-        """See inspection.proto."""
         async with errors_told(context):
             self._check_room()
             capture = await self._captures.begin(record_of(CaptureFilter, request))
@@ -157,7 +151,6 @@ class LogService:
         self._telemetry = telemetry
 
     async def SetLevel(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See log.proto."""
         response = log_pb2.SetLevelResponse()
         async with errors_told(context):
             response.before = self._log.set_level(request.level)
@@ -165,7 +158,6 @@ class LogService:
         return response
 
     async def SyncOutput(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        """See log.proto."""
         async with errors_told(context):
             if self._sync_output is None:
                 raise Unavailable("a simulated node has no output journals")

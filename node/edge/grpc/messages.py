@@ -1,7 +1,7 @@
 """Converts records and faults to protobuf messages and back (proto/node/rpc/v1).
 
-A record or kind of fault and its message have the same fields by the same names, also those of records inside
-it. For a fault, 0 in a message is the kind's default.
+A record or fault kind has the same field names as its message, also in nested records. In a fault's message,
+0 stands for the kind's default.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _ENUMS: dict[type[StrEnum], Any] = {
 
 
 def message_of(kind: Any, record: msgspec.Struct, **others: Any) -> Any:
-    """Convert a record to a message of this kind; ``others`` are the fields that only the message has so."""
+    """Convert a record to a message of type ``kind``; ``others`` adds or overrides fields."""
     return kind(**(msgspec.to_builtins(record, builtin_types=(bytes,)) | others))
 
 
@@ -53,7 +53,7 @@ def record_of(kind: type[Record], message: Any, **others: Any) -> Record:
 
 
 def _fields(message: Any) -> dict[str, Any]:
-    """The fields of a message, and of those inside it, without the absent ones."""
+    """Return a message's fields as nested dicts, without the absent ones."""
     found = {}
     for field in message.DESCRIPTOR.fields:
         if field.has_presence and not message.HasField(field.name):
@@ -82,7 +82,7 @@ def fault_changes(message: Any) -> tuple[FaultChange, ...]:
 
 
 def checker_state_message(state: CheckerState) -> Any:
-    """Convert checker state to a CheckerStateResponse."""
+    """Convert a CheckerState to a CheckerStateResponse."""
     return message_of(
         rpc.CheckerStateResponse,
         state,
@@ -95,7 +95,7 @@ def checker_state_message(state: CheckerState) -> Any:
 
 
 def checker_state(message: Any) -> CheckerState:
-    """Convert a CheckerStateResponse to checker state."""
+    """Convert a CheckerStateResponse to a CheckerState."""
     return record_of(
         CheckerState,
         message,
@@ -222,12 +222,12 @@ def _kind(message: Any) -> Kind:
 
 
 def _number(member: StrEnum) -> Any:
-    """The number of an enum member in messages, where Plane.DATA is called PLANE_DATA."""
+    """Return the protobuf number of an enum member; there, Plane.DATA is called PLANE_DATA."""
     return _ENUMS[type(member)].Value(f"{type(member).__name__.upper()}_{member.name}")
 
 
 def _member(kind: type[Member], number: int) -> Member:
-    """The member with this number. Raises InvalidParameter."""
+    """Return the enum member with this protobuf number. Raises InvalidParameter."""
     for member in kind:
         if _number(member) == number:
             return member

@@ -14,10 +14,10 @@ from ..tls.authorization import Admission
 
 REQUEST_BYTES_MAX = 64 * 1024
 CALLS_MAX = 256
-"""Calls under way at one time; more are refused with RESOURCE_EXHAUSTED."""
+"""Concurrent calls; more are refused with RESOURCE_EXHAUSTED."""
 STREAMS_PER_CONNECTION_MAX = 64
 CONNECTIONS_MAX = 512
-"""More are closed at once: anybody on the machine can connect, and each connection needs a file."""
+"""More are closed at once: anybody on the machine can connect, and each takes a file descriptor."""
 HANDSHAKE_S = 5.0
 """How long a caller may take for the TLS handshake."""
 
@@ -47,7 +47,7 @@ class RpcServer:
         services: Services,
         admission: Admission | None = None,
     ) -> None:
-        """Without ``admission`` it answers everybody, unencrypted."""
+        """Without ``admission`` the server accepts every caller, without TLS."""
         self._address = address
         self._port = port
         self._services = services

@@ -1,6 +1,6 @@
-"""Protects the HTTP servers of a node from unknown callers and from foreign web pages.
+"""Protects a node's HTTP servers from unauthenticated callers and from cross-origin requests.
 
-Connections are few and short, and malformed requests are not logged. A web page can make its reader's
+Connections are limited in number and duration, and malformed requests are not logged. A web page can make the
 browser send requests to any address of this machine. A node refuses such requests:
 
     Origin: http://evil.example     the page comes from another server
@@ -29,7 +29,7 @@ CONNECTIONS_MAX = 32
 CONNECTION_S = 15.0
 """How long a connection may last: longer ones would keep others out."""
 PRIVATE = (".localhost", ".internal")
-"""Names that the public DNS never has (RFC 6761 section 6.3; ICANN resolution 2024.07.29.06)."""
+"""Suffixes that never exist in the public DNS (RFC 6761 section 6.3; ICANN resolution 2024.07.29.06)."""
 
 SILENT = logging.getLogger(__name__)
 """A logger without output. aiohttp would log every malformed request; a 400 for the client is enough."""
@@ -38,7 +38,7 @@ SILENT.propagate = False
 
 
 def accept(http: web.Server) -> asyncio.Protocol:
-    """Return the protocol for a new connection of a small server."""
+    """Return the protocol for a new connection, enforcing CONNECTIONS_MAX and CONNECTION_S."""
     if len(http.connections) >= CONNECTIONS_MAX:
         return _Busy()
     handler = http()
@@ -50,14 +50,13 @@ class _Busy(asyncio.Protocol):
     """Closes a connection at once."""
 
     def connection_made(self, transport: Any) -> None:
-        """See asyncio."""
         transport.abort()
 
 
 def refusal(headers: Mapping[str, str], own_name: str = "") -> str:
-    """Return why a request may come from a foreign web page, or "".
+    """Return the reason to refuse a request that may come from a foreign web page, or "".
 
-    ``own_name`` is another name of this machine.
+    ``own_name`` is one more host name to accept.
     """
     host, origin = headers.get("Host", ""), headers.get("Origin")
     if origin is not None and origin.partition("://")[2] != host:
@@ -78,9 +77,9 @@ def _is_address(name: str) -> bool:
 
 
 def server_context(directory: Path, *, verifies_clients: bool = False) -> ssl.SSLContext:
-    """Serve with the certificate in a directory; new files are used without a restart. Raises OSError.
+    """Return a TLS server context that reloads the directory's certificate at each handshake.
 
-    With ``verifies_clients``, only callers with a certificate of the same authority can connect.
+    With ``verifies_clients``, clients need a certificate from the same CA. Raises OSError.
     """
 
     def load() -> ssl.SSLContext:

@@ -46,10 +46,10 @@ STOP_S = 1.5
 
 
 class Application(Protocol):
-    """Answers the requests of the Engine API. See App (node/api/app.py)."""
+    """The part of App (node/api/app.py) that the server uses to answer Engine API requests."""
 
     def streams(self, request: Request) -> bool:
-        """Whether the body of a request is to be given piece by piece."""
+        """Whether the request's body should be streamed instead of read whole."""
 
     async def handle(self, request: Request) -> Answer:
         """Answer a request."""
@@ -63,7 +63,7 @@ class HttpServer:
     ) -> None:
         """``address`` is the host:port for TCP; "" means no TCP.
 
-        With a directory of ``certificates``, only clients with a certificate can connect there.
+        With a directory of ``certificates``, TCP uses TLS and requires a client certificate.
         """
         self._certificates = certificates
         self._app = app
@@ -187,7 +187,7 @@ class HttpServer:
         self._working.pop(work, None)
 
     async def _stream(self, request: web.BaseRequest, answer: Stream) -> web.StreamResponse:
-        """Send the head at once, then the content piece by piece."""
+        """Send the headers at once, then stream the body."""
         response = web.StreamResponse(headers=answer.headers)
         await response.prepare(request)
         await self._until_stopped(_pump(response, answer))
@@ -221,7 +221,7 @@ async def _read_body(request: web.BaseRequest) -> bytes | None:
 
 
 async def _pieces(request: web.BaseRequest) -> AsyncIterator[bytes]:
-    """Give the body piece by piece. Raises InvalidParameter if the client sends nothing more."""
+    """Yield the body in chunks. Raises InvalidParameter if it stalls or is cut off."""
     while True:
         try:
             async with asyncio.timeout(BODY_S):
@@ -245,7 +245,7 @@ async def _talk(socket: web.WebSocketResponse, answer: Hijack) -> None:
 
 
 def _certificate_refusal(request: web.BaseRequest) -> str:
-    """Return why a caller over TLS is refused, or ""."""
+    """Return the reason to refuse a TLS client's certificate, or ""."""
     connection = request.get_extra_info("ssl_object")
     if connection is None:
         return ""
@@ -261,7 +261,7 @@ def _refused(status: int, text: str) -> web.Response:
 
 
 def _discard(work: asyncio.Task[Answer]) -> None:
-    """Close an answer whose client is gone; report an error."""
+    """Close a response whose client has disconnected, or report the handler's exception."""
     if work.cancelled():
         return
     if (error := work.exception()) is not None:
@@ -271,7 +271,7 @@ def _discard(work: asyncio.Task[Answer]) -> None:
 
 
 class _Refusal(asyncio.Protocol):
-    """Answers that there are too many connections, and closes."""
+    """Responds with 503 because there are too many connections, and closes."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Answer without waiting for a request. Input is still read, or the answer would be lost."""

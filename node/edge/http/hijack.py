@@ -21,13 +21,11 @@ from ...api.http import Hijack
 from . import send_queue
 
 UNREAD_MAX = 64 * 1024
-"""Unread bytes of the client; above this its socket is not read until the program catches up."""
+"""Bytes of client input to buffer; above this, reading pauses until the program catches up."""
 HEAD_PAUSE_S = 0.01
-"""Pause between the head and the first output: docker-py loses output that it receives together with the
-head."""
+"""Pause between the response headers and the first output: docker-py loses output that arrives with them."""
 HEAD_PAUSE_ELSEWHERE_S = 0.1
-"""The same for a client on another machine, which may read the head later. A real engine takes about as long
-to begin."""
+"""The same for a remote client, which may be slower. A real engine takes about as long to start."""
 LINGER_S = 2.0
 """How long a client may take to close after the last output. If this side closed at once while input is on
 its way, the client would lose output that it has not read yet."""
@@ -54,21 +52,21 @@ class Hijacked(asyncio.Protocol):
     # -- called by the event loop -----------------------------------------------------------------
 
     def data_received(self, data: bytes) -> None:
-        """Keep bytes from the client; pause reading when there are too many."""
+        """Buffer the client's bytes; pause reading above UNREAD_MAX."""
         self._unread += data
         if len(self._unread) > UNREAD_MAX:
             self._transport.pause_reading()
         self._readable.set()
 
     def eof_received(self) -> bool:
-        """Note that the client sends no more; it may still read."""
+        """Handle a half-close: the client sends no more, but may still read."""
         self._at_end = True
         self._readable.set()
         self._watch_hangup()
         return True
 
     def _watch_hangup(self) -> None:
-        """Notice when the client disconnects: after its last byte the event loop does not."""
+        """Watch for the client's disconnect, which the event loop does not report after EOF."""
         if self._hangup is None and not self._gone.is_set():
             self._hangup = select.epoll()
             self._hangup.register(self._transport.get_extra_info("socket").fileno(), 0)  # hang-ups only
@@ -98,7 +96,7 @@ class Hijacked(asyncio.Protocol):
     # -- called by the conversation ---------------------------------------------------------------
 
     async def read(self) -> bytes:
-        """Return the client's next bytes; b"" once it sends no more, or is gone."""
+        """Return the client's next bytes; b"" at EOF or after it has disconnected."""
         while not self._unread and not self._at_end:
             self._readable.clear()
             await self._readable.wait()
@@ -117,11 +115,11 @@ class Hijacked(asyncio.Protocol):
             raise ConnectionResetError("the client is gone")
 
     async def gone(self) -> None:
-        """Return when the client neither sends nor receives any more."""
+        """Wait until the client has disconnected completely."""
         await self._gone.wait()
 
     async def finish(self) -> None:
-        """End the output, and give the client time to read it and close."""
+        """Send EOF, and give the client time to read the output and close."""
         if self._gone.is_set():
             return
         self._transport.write_eof()
@@ -137,21 +135,21 @@ class Hijacked(asyncio.Protocol):
 
 
 class Finished(web.StreamResponse):
-    """Tells aiohttp that the answer was sent already."""
+    """A no-op response, which tells aiohttp that the real one was sent already."""
 
     def __init__(self) -> None:
         super().__init__()
         self.force_close()
 
     async def prepare(self, request: web.BaseRequest) -> None:
-        """Send no head."""
+        """Send no headers."""
 
     async def write_eof(self, data: bytes = b"") -> None:
-        """Send no end."""
+        """Send nothing."""
 
 
 async def _head_read(client: object) -> None:
-    """Wait until the client has read the head; where this is unknown, wait for a fixed time."""
+    """Wait until the client has read the headers; if that cannot be observed, wait for a fixed time."""
     await asyncio.sleep(HEAD_PAUSE_S)
     while left := send_queue.by_client(client):  # noqa: ASYNC110 - nothing tells when it has been read
         await asyncio.sleep(HEAD_PAUSE_S)
@@ -173,5 +171,5 @@ async def hijack(request: web.BaseRequest, answer: Hijack) -> None:
         await connection.finish()
     finally:
         connection.close()
-        # aiohttp counts the connection as open until its own protocol hears that it is lost.
+        # aiohttp counts the connection as open until its own protocol gets connection_lost.
         asyncio.get_running_loop().call_soon(handler.connection_lost, None)

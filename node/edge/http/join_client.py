@@ -4,7 +4,7 @@
           --> POST /certificate, to a manager with a certificate of that authority: secret, signing request
           --> directory/certificates/, directory/swarm.json
 
-Nobody else gets the secret, and the key never leaves the node.
+The secret goes only to a verified manager, and the private key never leaves the node.
 """
 
 from __future__ import annotations
@@ -88,7 +88,7 @@ async def _join(config: NodeConfig, certificates: Path) -> JoinResponse:
 
 
 async def _body(answer: aiohttp.ClientResponse) -> bytes:
-    """Return the body of an answer. Raises ValueError if it is too long."""
+    """Return the body of a response. Raises ValueError if it is too long."""
     body = b""
     async for piece in answer.content.iter_any():
         body += piece

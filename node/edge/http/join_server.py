@@ -1,10 +1,10 @@
-"""Gives certificates to new nodes over HTTPS; they need none to connect.
+"""Issues certificates to joining nodes over HTTPS. Clients need no certificate to connect.
 
     GET  /authority      the authority's certificate, which the token's fingerprint names
     POST /certificate    a JoinRequest --> JoinResponse: the certificate, the role, where the store is
 
-It runs on managers that hold the authority's key. Anybody can connect, so bodies, connections and wrong
-secrets are limited.
+It runs on managers that hold the CA's key. Anybody can connect, so body size, connections and failed attempts
+are limited.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from .access_control import server_context
 BODY_BYTES_MAX = 16 * 1024
 BODY_S = 5.0
 REFUSALS_MAX = 10
-"""Wrong requests from one address within REFUSALS_S seconds; further requests are refused."""
+"""Failed requests from one address within REFUSALS_S seconds; further requests get status 429."""
 REFUSALS_S = 60.0
 OFFER_AGAIN_S = 1.0
 CALLERS_MAX = 1024
@@ -41,7 +41,7 @@ class JoinServer:
     """Gives certificates to new nodes that have a join token."""
 
     def __init__(self, config: NodeConfig, swarm: Swarm, clock: Clock, telemetry: Telemetry) -> None:
-        """Load the authority's files. Raises Unavailable if they cannot be used."""
+        """Load the CA's certificate and key. Raises Unavailable if they cannot be used."""
         assert config.authority is not None
         self._config = config
         self._swarm = swarm
@@ -54,7 +54,7 @@ class JoinServer:
         self._http = web.Server(self._answer, access_log=None, logger=access_control.SILENT)
 
     async def start(self) -> None:
-        """Offer join tokens, and answer nodes that bring one. Raises OSError."""
+        """Create the swarm's join tokens in the background, and start to listen. Raises OSError."""
         self._offering = start_task(self._offer(), "join tokens")
         assert self._config.certificates is not None
         self._listening = await asyncio.get_running_loop().create_server(
@@ -66,7 +66,7 @@ class JoinServer:
         )
 
     async def _offer(self) -> None:
-        """Offer join tokens as soon as the store can be changed."""
+        """Create the join tokens if there are none, retrying until the store is writable."""
         while True:
             try:
                 return await self._swarm.offer_tokens(fingerprint(self._authority.certificate))
@@ -141,7 +141,7 @@ class JoinServer:
 
 
 class _Exhausted(Exception):
-    """Refuses a caller that sent too many wrong requests."""
+    """A caller has made too many failed requests."""
 
 
 async def _read_request(request: web.BaseRequest) -> JoinRequest:
@@ -161,7 +161,7 @@ def _response(status: int, message: str) -> web.Response:
 
 
 def _key_pair(authority: Path) -> x509.KeyPair:
-    """Load the authority's certificate and key. Raises Unavailable if they are missing or do not match."""
+    """Load the CA's certificate and key. Raises Unavailable if they are missing or do not match."""
     reason = f"{AUTHORITY_KEY} is not the key of {AUTHORITIES}"
     try:
         key_pair = x509.KeyPair(

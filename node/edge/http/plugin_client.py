@@ -29,7 +29,7 @@ class HttpPlugins:
         self._directories = directories
 
     def find(self, name: str) -> str:
-        """See Plugins. The sockets of all directories come first, then .spec and .json files."""
+        """Return a plugin's address, or "". Sockets in any directory win over .spec and .json files."""
         for suffix in (".sock", ".spec", ".json"):
             for directory in self._directories:
                 for path in (directory / f"{name}{suffix}", directory / name / f"{name}{suffix}"):
@@ -38,7 +38,6 @@ class HttpPlugins:
         return ""
 
     async def post(self, address: str, method: str, body: bytes, timeout_s: float) -> PluginResponse:
-        """See Plugins."""
         where = urlsplit(address)
         host = where.netloc if where.scheme == "tcp" else "plugin.moby.localhost"
         headers = {"Accept": MEDIA_TYPE, "Content-Type": MEDIA_TYPE}
@@ -75,7 +74,7 @@ def _session(address: str) -> aiohttp.ClientSession:
     where = urlsplit(address)
     is_tcp = where.scheme == "tcp"
     connector = aiohttp.TCPConnector() if is_tcp else aiohttp.UnixConnector(where.path)
-    # Answers are not decompressed: a small answer could become very large.
+    # Responses are not decompressed: a small one could expand enormously.
     return aiohttp.ClientSession(connector=connector, trust_env=False, auto_decompress=False)
 
 
@@ -85,7 +84,7 @@ def _address(path: Path) -> str:
         if path.suffix == ".sock":
             return f"unix://{path.resolve()}" if stat.S_ISSOCK(path.stat().st_mode) else ""
         if not path.is_file():
-            return ""  # opening a pipe could block for ever
+            return ""  # opening a FIFO could block forever
         with path.open(encoding="utf-8") as file:
             text = file.read(SPEC_BYTES_MAX)
         address = (str(json.loads(text)["Addr"]) if path.suffix == ".json" else text).strip()

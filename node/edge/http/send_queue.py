@@ -23,11 +23,10 @@ _ANSWER_BYTES_MAX = 8192
 _HEADER = struct.Struct("=IHHII")
 """linux/netlink.h, nlmsghdr: length, type, flags, sequence number, port."""
 _REQUEST = struct.Struct("=BBBxI2s2s16s16s4x8s")
-"""linux/inet_diag.h, inet_diag_req_v2: family, protocol, extensions, states, and whose socket: its port and
-address, those of its peer, the interface, a cookie."""
+"""linux/inet_diag.h, inet_diag_req_v2: family, protocol, extensions, states, and the socket's id."""
 _QUEUE = struct.Struct("=I")
 _QUEUE_OFFSET = _HEADER.size + 4 + 48 + 4
-"""linux/inet_diag.h, inet_diag_msg: idiag_rqueue stands behind four bytes, the socket's id and a timer."""
+"""linux/inet_diag.h, inet_diag_msg: idiag_rqueue follows four bytes, the socket's id and a timer."""
 
 
 def by_client(connection: Any) -> int | None:

@@ -71,7 +71,7 @@ def _read(folder: Path, name: str) -> bytes:
 
 
 async def save(store: LayerStore, images: Sequence[ImageRecord]) -> AsyncGenerator[bytes, None]:
-    """Write images, piece by piece. Raises OSError."""
+    """Yield a tar archive of the images, in chunks. Raises OSError."""
     files: dict[str, bytes | Path] = {"oci-layout": b'{"imageLayoutVersion":"1.0.0"}'}
     entries, described = [], []
     for image in images:

@@ -1,4 +1,4 @@
-"""The files of a build, on this machine's disk. See BuildFiles (node/images/content.py)."""
+"""The files of a `docker build`, on this machine's disk."""
 
 from __future__ import annotations
 
@@ -25,36 +25,31 @@ LOCK_POLL_S = 0.1
 
 @dataclass(frozen=True, slots=True)
 class DiskBuildFiles:
-    """See BuildFiles."""
+    """Implements BuildFiles (node/images/content.py): the context, COPY and ADD, mounts and the cache."""
 
     work: Workspace
     tree: Callable[[ImageFiles], Awaitable[RootTree]]
     fetch: Callable[[str], AsyncIterator[bytes]]
 
     async def receive(self, archive: AsyncIterator[bytes]) -> Folder:
-        """See BuildFiles."""
         return str(await self.work.receive(archive, "the build context"))
 
     def read(self, folder: Folder, path: str) -> bytes | None:
-        """See BuildFiles."""
         file = file_in(Path(folder), path)
         if file is not None and file.stat().st_size > SMALL_FILE_BYTES_MAX:
             raise InvalidParameter(f"{path} has more than {SMALL_FILE_BYTES_MAX} bytes")
         return None if file is None else file.read_bytes()
 
     def remove(self, folder: Folder, path: str) -> None:
-        """See BuildFiles."""
         if (file := Path(folder, path)).parent.resolve().is_relative_to(Path(folder).resolve()):
             file.unlink(missing_ok=True)
 
     def write(self, name: str, data: bytes, mode: int) -> Folder:
-        """See BuildFiles."""
         (file := self.work.new_folder() / name).write_bytes(data)
         file.chmod(mode)
         return str(file.parent)
 
     async def download(self, url: str, name: str) -> tuple[Folder, str]:
-        """See BuildFiles."""
         file = await self.work.spool(self.fetch(url))
         digest = await file_digest(file)
         file.rename(file.parent / name).chmod(0o600)
@@ -70,7 +65,6 @@ class DiskBuildFiles:
         }
 
     async def select(self, source: Folder | ImageFiles, pattern: str, *, extracts: bool) -> Selection:
-        """See BuildFiles."""
         place = await self._place(source)
         archive = f"{place['directory']}/selected"
         try:
@@ -91,7 +85,6 @@ class DiskBuildFiles:
         owner: str,
         mode: Permissions,
     ) -> Layer | None:
-        """See BuildFiles."""
         return await self.work.commit(await self._copy(onto, selections, destination, owner, mode))
 
     async def _copy(
@@ -117,11 +110,10 @@ class DiskBuildFiles:
         return Path(place["directory"])
 
     async def bind_source(self, selection: Selection) -> str:
-        """See BuildFiles."""
         return f"{await self._copy(ImageFiles(), [selection], '/files', '', None)}/upper/files"
 
     async def cache_source(self, name: str, owner: str, mode: int, *, is_shared: bool) -> str:
-        """See BuildFiles. It waits while another build has the folder for itself."""
+        """Return a cache mount's directory. Wait while another build holds a conflicting lock on it."""
         folder = self.work.store.folder("mount", digest_of(repr((name, owner, mode)).encode()))
         while not self.work.lock(folder, is_exclusive=not is_shared):
             if folder.exists():
@@ -133,12 +125,10 @@ class DiskBuildFiles:
         return f"{folder}/files"
 
     def recall(self, key: str) -> BuiltStep | None:
-        """See BuildFiles."""
         step = self.work.store.recall(key)
         return step if step and (step.layer is None or self.work.find(step.layer.id)) else None
 
     def remember(self, key: str, step: BuiltStep) -> None:
-        """See BuildFiles."""
         self.work.store.remember(key, step)
 
 

@@ -1,4 +1,4 @@
-"""Reads archives, however they are compressed."""
+"""Detects and decompresses the compression formats of archives."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def compression_of(path: Path) -> str:
 async def pieces_of(
     path: Path, compression: str = "", see: Callable[[bytes], None] = lambda piece: None
 ) -> AsyncGenerator[bytes, None]:
-    """Read a file in another thread, where ``see`` gets each piece, too. Raises InvalidParameter, OSError."""
+    """Yield a file's decompressed chunks, also to ``see``, in a thread. Raises InvalidParameter, OSError."""
     module = importlib.import_module(_ZSTD if compression == "zstd" else compression or "io")
     with module.open(path, "rb") as file:
 

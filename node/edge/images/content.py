@@ -1,4 +1,4 @@
-"""Puts store, keeper and registries together. See Content and Lease (node/images/content.py)."""
+"""Combines the layer store, the keeper and registries into the image storage of a real node."""
 
 from __future__ import annotations
 
@@ -35,14 +35,14 @@ NO_INTERNET = "this cluster was started with --no-internet"
 
 
 class DiskContent:
-    """See Content."""
+    """Implements Content (node/images/content.py) with the layer store on this machine's disk."""
 
     def __init__(self, config: NodeConfig, runtime: CrunRuntime) -> None:
         self.architecture = GO_ARCHITECTURES.get(os.uname().machine, os.uname().machine)
         self.asks_docker_hub = config.internet or bool(config.registry_mirror)
         self.runtime = runtime
         self._config = config
-        # Files belong to the ids that stand for the users of containers. With other ids, they are of no use.
+        # Files are owned by the subordinate ids of containers' users, so each id range needs its own store.
         root = (
             config.layer_store or IMAGES_CACHE.with_name("layers")
         ) / f"ids-{user_ids.find().users[-1][1]}"
@@ -62,7 +62,6 @@ class DiskContent:
 
     @contextlib.asynccontextmanager
     async def lease(self) -> AsyncIterator[DiskLease]:
-        """See Content."""
         work = Workspace(self._store, await self.runtime.keeper())
         with self._disk_errors():
             self._store.prepare()
@@ -75,7 +74,7 @@ class DiskContent:
     async def registry(
         self, name: Reference, credentials: Credentials, *, pushes: bool = False
     ) -> AsyncIterator[RegistryClient]:
-        """See Content. As with Docker, a registry on this machine may do without TLS."""
+        """Connect to an image's registry. As with Docker, a registry on this machine may use plain HTTP."""
         config, is_here = self._config, name.is_local
         addresses = [DOCKER_HUB_ADDRESS if name.registry == DOCKER_HUB else f"https://{name.registry}"]
         if name.registry == DOCKER_HUB and config.registry_mirror and name.path and not pushes:
@@ -99,12 +98,10 @@ class DiskContent:
         return web.download(url)
 
     def keep(self, layers: Collection[str]) -> None:
-        """See Content."""
         with self._disk_errors():
             self._store.keep(layers)
 
     async def unused(self) -> Sequence[Unused]:
-        """See Content."""
         return [one for one, _ in await self._unused()]
 
     async def _unused(self) -> list[tuple[Unused, Path]]:
@@ -121,16 +118,15 @@ class DiskContent:
         return found
 
     async def free(self, ids: Collection[str]) -> Sequence[Unused]:
-        """See Content."""
         chosen = [(one, folder) for one, folder in await self._unused() if one.id in ids] if ids else []
         if not chosen and not self._store.has_left_overs():
             return ()
-        async with self.lease():  # its end deletes them
+        async with self.lease():  # closing the lease deletes the files
             return [one for one, folder in chosen if self._store.discard(one.id, folder)]
 
 
 class DiskLease:
-    """See Lease."""
+    """Implements Lease (node/images/content.py): layers that it uses stay locked against deletion."""
 
     def __init__(self, content: DiskContent, work: Workspace) -> None:
         self._content, self._work = content, work
@@ -138,14 +134,12 @@ class DiskLease:
         self.build_files = DiskBuildFiles(work, content.runtime.trees.of_files, content.download)
 
     def hold(self, image: ImageRecord) -> None:
-        """See Lease."""
         if not all(self._work.find(layer.id) for layer in image.layers):
             raise Failed(f"the files of {(*image.names, image.id)[0]} are gone: pull, load or build it again")
 
     async def pull(
         self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
     ) -> ImageRecord:
-        """See Lease."""
         async with self._content.registry(name, credentials) as registry:
             wanted = "" if platform == "linux" else platform
             image = await pull(registry, self._work, wanted, self._native, report_progress)
@@ -155,7 +149,6 @@ class DiskLease:
         return image
 
     def last_pulled(self, name: Reference, platform: str) -> ImageRecord | None:
-        """See Lease."""
         image = self._work.store.recall_pull(
             str(name), self._native if platform in ("", "linux") else platform
         )
@@ -166,28 +159,24 @@ class DiskLease:
     async def push(
         self, image: ImageRecord, name: Reference, credentials: Credentials, report_progress: ReportProgress
     ) -> str:
-        """See Lease."""
         self.hold(image)
         async with self._content.registry(name, credentials, pushes=True) as registry:
             return await push(registry, self._work.store, image, report_progress)
 
     async def load(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
-        """See Lease."""
         return await archives.load(self._work, archive)
 
     def save(self, images: Sequence[ImageRecord]) -> AsyncIterator[bytes]:
-        """See Lease."""
         for image in images:
             self.hold(image)
         return archives.save(self._work.store, images)
 
     async def import_layer(self, archive: AsyncIterator[bytes] | str) -> Layer:
-        """See Lease."""
         pieces = self._content.download(archive) if isinstance(archive, str) else archive
         return await self._work.add_layer(await self._work.spool(pieces), "the archive")
 
     async def commit(self, container: ContainerRecord) -> Layer | None:
-        """See Lease. The empty places for its mounts are not the container's work."""
+        """Make a layer of a container's changes. Empty mount points do not count as changes."""
         directory = self._content.runtime.directory_of(short(container.id))
         places = [mount.destination for mount in container.mounts]
         if places and container.files and BUILD_LABEL in container.spec.labels:
@@ -197,7 +186,7 @@ class DiskLease:
 
 
 def _new_parents(path: str, layers: Sequence[Path]) -> Iterator[str]:
-    """Yield the folders above a path that surely no layer has. It follows no link."""
+    """Yield the parent directories of a path that certainly exist in no layer. Symlinks are not followed."""
     for parent in reversed(Path(os.path.normpath(path)).parents[:-1]):
         found = []
         for place in (layer / parent.name for layer in layers):

@@ -1,4 +1,4 @@
-"""Reads and writes the lists of an image's parts (opencontainers/image-spec: manifest.md, image-index.md)."""
+"""Parses and builds image manifests and indexes (opencontainers/image-spec: manifest.md, image-index.md)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ ACCEPTED = (
 
 
 class Descriptor(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
-    """Names a blob or another manifest."""
+    """An OCI descriptor: a reference to a blob or to another manifest."""
 
     digest: Digest
     size: Annotated[int, Meta(ge=0, le=BYTES_MAX)]
@@ -38,7 +38,7 @@ class Descriptor(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"
 
 
 class Manifest(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
-    """Lists the parts of one image, or as an index the images for several platforms."""
+    """A manifest (one image's config and layers) or an index (manifests for several platforms)."""
 
     schema_version: int
     media_type: str = ""
@@ -48,7 +48,7 @@ class Manifest(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
 
 
 def read_manifest(data: bytes, registry: str) -> Manifest:
-    """Raises Failed."""
+    """Parse a manifest or index of schema version 2. Raises Failed."""
     try:
         manifest = msgspec.json.decode(data, type=Manifest)
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
@@ -69,7 +69,7 @@ async def file_digest(path: Path) -> str:
 
 
 async def manifest_of(image: ImageRecord, store: LayerStore) -> tuple[Manifest, dict[str, Path]]:
-    """Describe an image of the store. Return the blobs of its layers, too, by digest. Raises OSError."""
+    """Return the manifest of a stored image, and its layers' blobs by digest. Raises OSError."""
     layers, blobs = [], {}
     for layer in image.layers:
         blob, compression = store.folder("layer", layer.id) / "blob", store.read(layer.id).compression

@@ -1,7 +1,7 @@
 """`docker pull`: manifest, configuration, and the layers that the store lacks.
 
-Nothing is believed: each part must have the digest by which the part before it names it. The messages are
-those of the engine (moby: distribution/pull_v2.go, distribution/xfer/download.go).
+Each part is verified against the digest in the part that refers to it. The messages are those of the engine
+(moby: distribution/pull_v2.go, distribution/xfer/download.go).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from .workspace import Workspace
 
 LAYERS_AT_ONCE = 3
 ATTEMPTS_MAX = 3
-"""In a row that bring nothing."""
+"""Consecutive download attempts without progress."""
 CUTS_MAX = 100
 RETRY_S = 1.0
 PROGRESS_S = 0.1
@@ -76,7 +76,7 @@ def _for_platform(index: Manifest, platform: str) -> Descriptor:
 
 @dataclass(frozen=True, slots=True)
 class _Download:
-    """Brings one layer into the store."""
+    """Downloads one layer into the store, resuming after broken connections."""
 
     registry: RegistryClient
     work: Workspace

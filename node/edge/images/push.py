@@ -19,7 +19,7 @@ from .web import exact_url
 async def push(
     registry: RegistryClient, store: LayerStore, image: ImageRecord, report_progress: ReportProgress
 ) -> str:
-    """Send an image. Return the digest of its manifest."""
+    """Upload an image, and return the digest of its manifest."""
     registry.actions = "pull,push"
     manifest, blobs = await manifest_of(image, store)
     for digest, path in blobs.items():

@@ -1,8 +1,8 @@
-"""Talks to one repository of a registry (opencontainers/distribution-spec).
+"""A client for one repository of a registry (opencontainers/distribution-spec).
 
-    request --> 401 and how to prove who asks --> a password, or a token from another server --> request again
+    request --> 401 with a challenge --> a password, or a bearer token from the auth server --> retry
 
-Source of the tokens: distribution/distribution, docs/content/spec/auth (token.md, oauth.md).
+Token authentication: distribution/distribution, docs/content/spec/auth (token.md, oauth.md).
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from .web import BROKEN, proxy_for, reason_of
 
 ANSWER_BYTES_MAX = 4 << 20
 ANSWER_S = 120.0
-"""Both for all answers but layers."""
+"""The size limit and the timeout apply to all responses except layers."""
 PAGES_MAX = 100
 MESSAGE_CHARACTERS_MAX = 500
 
@@ -39,7 +39,7 @@ class _Error(msgspec.Struct):
 
 
 class _Answer(msgspec.Struct):
-    """The fields of all small answers."""
+    """The fields of all small JSON responses: errors, tokens and tag lists."""
 
     errors: list[_Error] = []
     details: str = ""
@@ -49,12 +49,12 @@ class _Answer(msgspec.Struct):
 
 
 class RegistryClient:
-    """See Registry (node/images/content.py). Its methods raise NodeError, and what web.BROKEN names."""
+    """Implements Registry (node/images/content.py). Its methods raise NodeError and those in web.BROKEN."""
 
     def __init__(self, session: aiohttp.ClientSession, name: Reference, credentials: Credentials) -> None:
         self.name = name
         self.actions = "pull"
-        """What a token must permit."""
+        """The actions in the scope of requested tokens."""
         self._session = session
         self._credentials = credentials
         self._base = URL()
@@ -80,7 +80,7 @@ class RegistryClient:
         body: Callable[[], Any] = lambda: None,
         also: Sequence[int] = (),
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Ask for a path of the repository. ``also`` are statuses that the caller handles itself."""
+        """Send a request, authenticating after a 401. ``also`` are statuses that the caller handles."""
         url = self._base.join(path) if isinstance(path, URL) else self._base / self.name.path / path
         for is_last in (False, True):
             own = self._authorization if url.origin() == self._base.origin() else {}
@@ -90,7 +90,7 @@ class RegistryClient:
                 if response.ok or response.status in also:
                     yield response
                     return
-                # Only the registry itself may say where the password goes, no server that it points to.
+                # Only the registry itself may say where the password goes, not a redirect's target.
                 if response.status != 401 or is_last or response.url.origin() != self._base.origin():
                     raise await self._refusal(response)
                 await self._authorize(response.headers.get("WWW-Authenticate", ""))
@@ -140,7 +140,7 @@ class RegistryClient:
         return bytes(data)
 
     async def _refusal(self, response: aiohttp.ClientResponse) -> NodeError:
-        """Return the error for an answer, in the registry's own words."""
+        """Return the error for a failed response, with the registry's own message."""
         name, answer = self.name, _decoded(await self._body(response))
         detail = "; ".join(f"{one.code.lower().replace('_', ' ')}: {one.message}" for one in answer.errors)
         detail = detail or answer.details or f"{name.registry} answers {response.status} {response.reason}"
@@ -179,12 +179,10 @@ class RegistryClient:
         return data
 
     async def log_in(self) -> None:
-        """See Registry."""
         async with self.request("GET", self._base) as response:
             await self._body(response)
 
     async def tags(self) -> Sequence[str]:
-        """See Registry."""
         tags: list[str] = []
         page: str | URL = "tags/list"
         for _ in range(PAGES_MAX):
@@ -196,7 +194,6 @@ class RegistryClient:
         raise Failed(f"{self.name.repository} has too many tags: name one")
 
     async def describe(self) -> dict[str, Any]:
-        """See Registry."""
         descriptor, manifest = await self.manifest(self.name.version)
         platforms = [one.platform for one in manifest.manifests if one.platform]
         if not manifest.manifests:

@@ -1,15 +1,15 @@
-"""The folder in which all hosts of a user keep layers, each once.
+"""The layer store: one directory in which all hosts of a user share their layers.
 
-    layer-DIGEST/      files/ to mount, blob as it came, layer.json. Complete, and never changed
-    download-DIGEST/   a blob, as far as it has come
+    layer-DIGEST/      files/ to mount, the original blob, layer.json. Complete and immutable
+    download-DIGEST/   a partly downloaded blob
     mount-DIGEST/      the files of a RUN --mount=type=cache
     work-NAME/         temporary files of one pull or build
-    steps/KEY          the cache of builds: which layer a step has made
-    names/KEY          which image the last pull of a name has brought
-    hosts/NAME         a link to the list of the layers that a host keeps; it goes with the host's files
+    steps/KEY          the build cache: the layer that a step produced
+    names/KEY          the image that a name resolved to at its last pull
+    hosts/NAME         a symlink to a host's list of needed layers; the list goes with the host's files
 
-Who uses a folder has a shared lock on it (flock(2)), and who deletes it needs an exclusive one. Nobody waits
-for a lock here, because a host can be frozen. The locks of a killed host end with it.
+Using a directory takes a shared flock(2), and deleting it takes an exclusive one. Locking never blocks here,
+because the holder may be a frozen host. The kernel releases the locks of a killed host.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class StoredLayer(msgspec.Struct, frozen=True):
 
     layer: Layer
     compression: str
-    """Of the blob: "", "gzip" or "zstd"."""
+    """The blob's compression: "", "gzip" or "zstd"."""
 
 
 class NewerFile(Failed):
@@ -53,7 +53,7 @@ def encoded(value: msgspec.Struct) -> bytes:
 
 
 def lock(folder: Path, *, is_exclusive: bool = False) -> int | None:
-    """Lock a folder until the returned file is closed; None if it is gone, or another has it."""
+    """Lock a directory; return the descriptor that holds the lock, or None if it is gone or locked."""
     try:
         opened = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     except FileNotFoundError:
@@ -67,7 +67,7 @@ def lock(folder: Path, *, is_exclusive: bool = False) -> int | None:
 
 
 class LayerStore:
-    """Names the folders of the store, and knows who needs them. Its methods raise OSError and NewerFile."""
+    """The store's directory layout, and which layers hosts need. Its methods raise OSError and NewerFile."""
 
     def __init__(self, root: Path, host: Path) -> None:
         """``host`` is the directory of this node."""
@@ -75,9 +75,9 @@ class LayerStore:
         self._own_list = host.absolute() / "layers"
 
     def prepare(self) -> None:
-        """Make the store. Only its user may enter: layers have setuid programs."""
+        """Create the store with mode 0700, because layers contain setuid programs."""
         self.root.mkdir(mode=0o700, parents=True, exist_ok=True)
-        # Who can change the store, or put another in its place, can change the programs of all images.
+        # A user who can modify or replace the store can change the programs of all images.
         above = self.root.parent.stat()
         is_open = above.st_mode & stat.S_IWOTH and not above.st_mode & stat.S_ISVTX
         if self.root.lstat().st_uid != os.geteuid() or above.st_uid not in (0, os.geteuid()) or is_open:
@@ -86,24 +86,24 @@ class LayerStore:
             (self.root / name).mkdir(exist_ok=True)
 
     def folder(self, kind: str, digest: str) -> Path:
-        """The folder of one of KINDS."""
+        """Return the directory for a digest; ``kind`` is one of KINDS, or "work"."""
         return self.root / f"{kind}-{digest.removeprefix('sha256:')}"
 
     def new_name(self) -> Path:
-        """A name for temporary files. They are deleted when nobody has them locked."""
+        """Return a new path for a temporary directory. It is deleted once nobody has it locked."""
         return self.folder("work", secrets.token_hex(8))
 
     def read(self, identity: str) -> StoredLayer:
-        """Describe a layer."""
+        """Read a layer's metadata. A damaged layer is discarded, and raises FileNotFoundError."""
         path = self.folder("layer", identity) / "layer.json"
         try:
             return msgspec.json.decode(_content(path), type=StoredLayer)
-        except msgspec.DecodeError:  # the machine has lost its power before all was written
+        except msgspec.DecodeError:  # the machine lost power before the file was complete
             path.parent.rename(self.new_name())
             raise FileNotFoundError(f"the layer {identity} was damaged, and is removed") from None
 
     def keep(self, layers: Collection[str]) -> None:
-        """Write down which layers this host needs."""
+        """Record which layers this host needs."""
         if _listed(self._own_list) != set(layers):
             self._own_list.with_suffix(".new").write_text(LAYERS.line + "\n".join(sorted(layers)))
             self._own_list.with_suffix(".new").replace(self._own_list)
@@ -113,11 +113,11 @@ class LayerStore:
             link.symlink_to(self._own_list)
 
     def kept(self) -> set[str]:
-        """The layers that any host needs."""
+        """Return the layers that any host needs."""
         return {layer for link in self.root.glob("hosts/*") for layer in _listed(link)}
 
     def unkept(self) -> Iterator[tuple[str, Path]]:
-        """Yield id and folder of all that no host needs."""
+        """Yield the id and directory of each layer, download and cache mount that no host needs."""
         kept = self.kept()
         for kind in KINDS:
             for folder in sorted(self.root.glob(f"{kind}-*")):
@@ -133,11 +133,11 @@ class LayerStore:
         return False
 
     def discard(self, identity: str, folder: Path) -> bool:
-        """Turn a folder into temporary files; False if somebody needs it."""
+        """Rename a directory to a temporary one, to be deleted later; return False if it is in use."""
         if (opened := lock(folder, is_exclusive=True)) is None:
             return False
         try:
-            if identity in self.kept():  # a host writes its list before it gives up its lock
+            if identity in self.kept():  # a host writes its list before it releases its lock
                 return False
             folder.rename(self.new_name())
             return True
@@ -148,22 +148,22 @@ class LayerStore:
         """Find a step in the cache."""
         try:
             return msgspec.json.decode(_content(self.root / "steps" / key), type=BuiltStep)
-        except (FileNotFoundError, msgspec.DecodeError):  # another host writes it just now
+        except (FileNotFoundError, msgspec.DecodeError):  # another host may be writing it
             return None
 
     def remember(self, key: str, step: BuiltStep) -> None:
-        """Put a step into the cache. A full cache begins anew."""
+        """Put a step into the build cache. A full cache is cleared first."""
         _put(self.root / "steps" / key, step, STEPS_MAX)
 
     def recall_pull(self, name: str, platform: str) -> ImageRecord | None:
-        """Find what a name has meant at its last pull. The layers may be gone."""
+        """Return the image that a name resolved to at its last pull, or None. Its layers may be gone."""
         try:
             return msgspec.json.decode(_content(self._name_file(name, platform)), type=ImageRecord)
         except (FileNotFoundError, msgspec.DecodeError):
             return None
 
     def remember_pull(self, name: str, platform: str, image: ImageRecord) -> None:
-        """Write down what a name means."""
+        """Record the image that a name has resolved to."""
         _put(self._name_file(name, platform), image, NAMES_MAX)
 
     def _name_file(self, name: str, platform: str) -> Path:
@@ -188,7 +188,7 @@ def _is_newer(file: Path) -> bool:
 
 
 def _put(file: Path, value: msgspec.Struct, files_max: int) -> None:
-    """Write an entry of a cache, unless entries of a newer Shoal take its place."""
+    """Write a cache entry, clearing a full cache first. Entries of a newer Shoal are never touched."""
     if len(names := os.listdir(file.parent)) >= files_max:
         ours = [name for name in names if not _is_newer(file.with_name(name))]
         for name in ours:

@@ -20,19 +20,19 @@ from ..sockets.internet import OWN_ADDRESS, check_foreign
 
 CONNECT_S = 10.0
 STALL_S = 20.0
-"""A server that is silent for so long has failed."""
+"""Read timeout: a server that is silent for so long has failed."""
 BROKEN = (aiohttp.ClientError, TimeoutError)
 _may_be_here = ContextVar("may_be_here", default=False)
-"""Whether the request of this task may connect to this machine. Who opens a socket sees no request."""
+"""Whether this task's request may connect to this machine. The socket factory is not passed the request."""
 
 
 class Refused(aiohttp.ClientError):
-    """A server points to a place where the client does not go."""
+    """A request or redirect was blocked: it leads to this machine, or from HTTPS to HTTP."""
 
 
 @functools.cache
 def _authorities() -> ssl.SSLContext:
-    """Trust whom this machine trusts. `shoal up` has put their file aside, to start faster."""
+    """Return a TLS context with the system's CAs. `shoal up` hides their file, to start faster."""
     context = ssl.create_default_context()
     if file := os.environ.get("SHOAL_SSL_CERT_FILE"):
         context.load_verify_locations(file)
@@ -40,9 +40,9 @@ def _authorities() -> ssl.SSLContext:
 
 
 def new_session(named: Sequence[str] = ()) -> aiohttp.ClientSession:
-    """Make a client. It leaves data as they are: a digest is that of the compressed bytes.
+    """Create an HTTP session. It does not decompress, because digests cover the compressed bytes.
 
-    No server can send it to this machine. ``named`` are the URLs that the user has chosen, which may be here.
+    No server can redirect it to this machine. ``named`` are the URLs that the user chose, which may be local.
     """
     return aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(ssl=_authorities(), socket_factory=_open_socket),
@@ -58,7 +58,7 @@ def new_session(named: Sequence[str] = ()) -> aiohttp.ClientSession:
 async def _guard(
     named: Sequence[str], request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
 ) -> aiohttp.ClientResponse:
-    """Check one request. Each redirect makes a new one."""
+    """Check one request and its redirect. aiohttp calls this middleware again for each hop."""
     url = request.url
     is_chosen = any(
         is_loopback(one.host or "") or (one.scheme, one.host) == (url.scheme, url.host)
@@ -82,7 +82,7 @@ def _open_socket(found: aiohttp.AddrInfoType) -> socket.socket:
 
 
 def _spells_this_machine(host: str) -> bool:
-    """What other names mean, only the proxy knows."""
+    """Whether a host is a literal address of this machine, or localhost. The proxy resolves other names."""
     try:
         check_foreign(str(socket.getaddrinfo(host, 0, flags=socket.AI_NUMERICHOST)[0][4][0]))
     except OSError as error:
@@ -91,19 +91,19 @@ def _spells_this_machine(host: str) -> bool:
 
 
 def exact_url(text: str) -> URL:
-    """Read a URL and keep its spelling, which a signature may cover. Raises ValueError."""
+    """Parse a URL without normalizing it, since a signature may cover its spelling. Raises ValueError."""
     return URL(text, encoded=re.fullmatch("[!-~]*", text) is not None)
 
 
 def proxy_for(url: URL) -> str | None:
-    """The proxy that HTTPS_PROXY, HTTP_PROXY and NO_PROXY name."""
+    """Return the proxy for a URL according to HTTPS_PROXY, HTTP_PROXY and NO_PROXY, or None."""
     if is_loopback(url.host or "") or urllib.request.proxy_bypass(url.host or ""):
         return None
     return urllib.request.getproxies().get(url.scheme)
 
 
 def reason_of(error: BaseException) -> str:
-    """Say in a few words why a connection has failed."""
+    """Return a short message for a failed connection."""
     if isinstance(error, Refused):
         return str(error)
     if isinstance(error, aiohttp.ClientConnectorDNSError):

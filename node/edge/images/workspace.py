@@ -1,4 +1,4 @@
-"""The temporary files and the locks of one pull, load or build, and the one way of a layer into the store.
+"""The temporary files and locks of one pull, load or build. Every layer enters the store through here.
 
 blob --decompress, digest--> pipe --> the keeper unpacks --> rename: now all hosts see it
 """
@@ -31,7 +31,7 @@ DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
 
 
 class Workspace:
-    """Its methods raise NodeError and OSError."""
+    """Holds the temporary files and locks of one operation. Its methods raise NodeError and OSError."""
 
     def __init__(self, store: LayerStore, keeper: KeeperClient) -> None:
         self.store = store
@@ -42,14 +42,14 @@ class Workspace:
         self._requests: set[asyncio.Future[Any]] = set()
 
     def lock(self, folder: Path, *, is_exclusive: bool = False) -> bool:
-        """Lock a folder until the end of this work; False if it is gone, or another has it."""
+        """Lock a directory until ``close``; return False if it is gone, or locked by somebody else."""
         if folder not in self._locks and (opened := lock(folder, is_exclusive=is_exclusive)) is not None:
             self._locks[folder] = opened
         return folder in self._locks
 
     def new_folder(self) -> Path:
         """Make an empty folder for temporary files."""
-        while self._root is None or not self.lock(self._root):  # another host has taken it for a left-over
+        while self._root is None or not self.lock(self._root):  # another host took it for a leftover
             (root := self.store.new_name()).mkdir()
             self._root = root
         self._count += 1
@@ -57,11 +57,11 @@ class Workspace:
         return folder
 
     def find(self, identity: str) -> Layer | None:
-        """Return a layer of the store, and hold it; None if it is not there."""
+        """Return a stored layer and lock it against deletion; None if it is missing."""
         return self.store.read(identity).layer if self.lock(self.store.folder("layer", identity)) else None
 
     async def ask(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
-        """Ask the keeper, however long it takes. It goes on if this task is cancelled."""
+        """Send the keeper a request without a timeout. It keeps running if this task is cancelled."""
         return (await asyncio.shield(self._begin(request, (), *args, **kwargs)))[0]
 
     def _begin(
@@ -74,7 +74,7 @@ class Workspace:
         return task
 
     async def spool(self, pieces: AsyncIterator[bytes]) -> Path:
-        """Write a temporary file."""
+        """Write a stream to a temporary file, and return its path."""
         with (path := self.new_folder() / "file").open("wb") as file:
             async for piece in pieces:
                 if file.write(piece) and file.tell() > BYTES_MAX:
@@ -86,7 +86,7 @@ class Workspace:
         digest, compression = hashlib.sha256(), compression_of(archive)
         read, write = os.pipe()
         os.set_blocking(write, False)
-        with contextlib.suppress(PermissionError):  # the user has many large pipes
+        with contextlib.suppress(PermissionError):  # the user's limit for pipe buffers is reached
             fcntl.fcntl(write, syscalls.F_SETPIPE_SZ, PIECE_BYTES)
         unpacking = self._begin(LayerRequests.unpack_layer, [read], directory=str(folder), is_layer=is_layer)
         try:
@@ -95,7 +95,7 @@ class Workspace:
                     async for piece in pieces:
                         await write_input(write, piece)
             except BrokenPipeError:
-                pass  # the answer says why
+                pass  # the keeper's response has the error
             finally:
                 os.close(write)
             size, _ = await asyncio.shield(unpacking)
@@ -129,7 +129,7 @@ class Workspace:
         return layer
 
     def publish(self, new: Path, folder: Path) -> None:
-        """Move a complete folder into the store, unless another host was quicker."""
+        """Move a complete directory into the store, unless another host has won the race."""
         try:
             new.rename(folder)
         except OSError as error:
@@ -137,7 +137,7 @@ class Workspace:
                 raise
 
     async def commit(self, directory: Path, left_out: Sequence[str] = ()) -> Layer | None:
-        """Make a layer of what was written above an image; None if that is nothing."""
+        """Make a layer of a container's overlayfs upper directory; return None if nothing has changed."""
         if not (upper := directory / "upper").exists():
             return None
         blob = self.new_folder() / "blob"
@@ -147,9 +147,9 @@ class Workspace:
         return await self.add_layer(blob, "the new layer") if packed else None
 
     async def close(self) -> None:
-        """Delete the temporary files, also those of hosts that were killed, and give up all locks."""
+        """Delete the temporary files, also those of killed hosts, and release all locks."""
         try:
-            await asyncio.gather(*self._requests, return_exceptions=True)  # who asked has heard of errors
+            await asyncio.gather(*self._requests, return_exceptions=True)  # their callers got the errors
             for folder in list(self.store.root.glob("work-*")):
                 if self.lock(folder, is_exclusive=True) and not self._keeper.is_closed:
                     await self._keeper.exchange(FileRequests.delete, (), None, directory=str(folder))
@@ -159,9 +159,9 @@ class Workspace:
 
 
 def file_in(folder: Path, name: str) -> Path | None:
-    """Return an ordinary file of an unpacked archive; None if there is none, or if a link leads out."""
+    """Return a regular file of an unpacked archive; None if it is missing, or a symlink leads outside."""
     try:
         path = (folder / name).resolve()
         return path if path.is_relative_to(folder.resolve()) and path.is_file() else None
-    except (OSError, ValueError, RuntimeError):  # a name that is too long, or links in a circle
+    except (OSError, ValueError, RuntimeError):  # a name that is too long, or a symlink loop
         return None

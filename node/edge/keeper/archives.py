@@ -1,7 +1,7 @@
-"""Looks into the files of a container, for `docker cp`, `diff` and `export`.
+"""Reads and writes the files of a container, for `docker cp`, `diff` and `export`.
 
-Each request is a process of its own, with the container's root directory as its own. So no link or ".." leads
-out, whatever the container has written.
+Each request runs in a child process, chrooted into the container. So no symlink or ".." leads out, whatever
+the container has written.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ Change = Literal["changed", "added", "deleted"]
 
 
 class RootSpec(TypedDict):
-    """Says where the files of a container are: the arguments of ``enter``."""
+    """The location of a container's files: the arguments of ``enter``."""
 
     directory: str
     process: int
@@ -30,10 +30,11 @@ class RootSpec(TypedDict):
 
 
 def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str, str, bool]]) -> None:
-    """Make a container's files the root directory of this process.
+    """Chroot this process into a container's files.
 
-    ``process`` is the container's main one. If it is 0, none runs, and the files are mounted for this process
-    alone: the layers, and the binds as [path on this machine, path in the container, is it read-only].
+    ``process`` is the PID of the container's main process. If it is 0, none runs, and the files are mounted
+    in a private mount namespace: the layers, and the binds as (path on the machine, in the container,
+    read-only).
     """
     root = f"/proc/{process}/root"
     if not process:
@@ -52,13 +53,13 @@ def enter(directory: str, process: int, layers: list[str], binds: list[tuple[str
 
 
 def confine(root: str) -> None:
-    """Make a folder the root directory of this process. It can import nothing afterwards."""
+    """Chroot this process into a directory. It can import nothing afterwards."""
     import tarfile
 
     os.chroot(root)
     os.chdir("/")
-    # This process has more rights than the container, whose modules and libraries it would load from now on:
-    # Python's when it imports one, and those that look up the name of a user (CVE-2019-14271).
+    # This process is more privileged than the container, whose code it would load from now on: Python modules
+    # on import, and NSS libraries when it looks up a user name (CVE-2019-14271).
     sys.meta_path.clear()
     vars(tarfile).update(pwd=None, grp=None)
 
@@ -89,9 +90,9 @@ def describe(path: str) -> tuple[str, int, int, float, str] | None:
 
 
 def pack(path: str, archive: IO[bytes]) -> None:
-    """Write a path with all that is in it as a tar archive, under its own name.
+    """Write a file or directory tree as a tar archive, under its base name.
 
-    The whole container is packed without what it mounts.
+    For "/", the contents of mounts are left out.
     """
     import tarfile
 
@@ -114,13 +115,13 @@ def unpack(path: str, archive: IO[bytes]) -> None:
         tar.extraction_filter = lambda entry, _: entry  # else Python 3.14 changes owners and refuses links
         for entry in (one for one in tar if not one.isdev()):
             if not entry.isdir():
-                with contextlib.suppress(OSError):  # replace also a link or a pipe, but not what is mounted
+                with contextlib.suppress(OSError):  # also replaces a symlink or FIFO, but not a mount point
                     os.unlink(os.path.join(path, entry.name))
             tar.extract(entry, path, numeric_owner=True)
 
 
 def differences(upper: str, layers: list[str]) -> dict[str, Change]:
-    """What a container has changed, by path: "added", "changed" or "deleted".
+    """Return a container's changes by path: "added", "changed" or "deleted".
 
     ``upper`` is its own layer, ``layers`` are those of the image.
     """
@@ -133,7 +134,7 @@ def differences(upper: str, layers: list[str]) -> dict[str, Change]:
             kind = entry.stat(follow_symlinks=False)
             is_deleted = stat.S_ISCHR(kind.st_mode) and not kind.st_rdev
             if before and not is_deleted and _looks(kind) == _looks(os.lstat(before)):
-                copied.add(path)  # to open it for writing is enough, as crun 0.17 does with mount points
+                copied.add(path)  # copied up by an open for writing, as crun 0.17 does with mount points
             else:
                 found[path] = "deleted" if is_deleted else "changed" if before else "added"
     for path in list(found):
@@ -144,6 +145,6 @@ def differences(upper: str, layers: list[str]) -> dict[str, Change]:
 
 
 def _looks(file: os.stat_result) -> tuple[int, ...]:
-    """Return the attributes by which a change of a file is found."""
+    """Return the stat fields that are compared to detect a change."""
     size = 0 if stat.S_ISDIR(file.st_mode) else file.st_size
     return file.st_mode, file.st_uid, file.st_gid, file.st_rdev, file.st_mtime_ns, size

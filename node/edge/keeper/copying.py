@@ -1,4 +1,4 @@
-"""The two halves of COPY and ADD. Each runs with the files of one side as its root directory.
+"""The two halves of a Dockerfile's COPY and ADD. One runs chrooted in the source, the other in the image.
 
 the source --select--> a tar archive --copy--> the image
 """
@@ -21,13 +21,13 @@ from . import files, layers
 _WHOSE = {"u": 0o4700, "g": 0o2070, "o": 0o1007}
 _RIGHTS = {"r": 0o444, "w": 0o222, "x": 0o111, "s": 0o6000, "t": 0o1000}
 
-for _name in ("gzip", "bz2", "lzma"):  # tarfile would import them when that is no longer possible
+for _name in ("gzip", "bz2", "lzma"):  # tarfile imports them lazily, which fails after the chroot
     with contextlib.suppress(ImportError):
         importlib.import_module(_name)
 
 
 def select(pattern: str, archive: IO[bytes], *, extracts: bool) -> tuple[str, int, bool]:
-    """Pack the files and folders that a pattern names; return digest, matches and is_file of a Selection."""
+    """Pack the paths that match a glob pattern; return the digest, matches and is_file of a Selection."""
     pattern = os.path.normpath(f"/{pattern.lstrip('/')}")
     matches = sorted(glob.glob(pattern.replace("[^", "[!"), include_hidden=True))
     if not matches and (os.path.exists(pattern) or not glob.has_magic(pattern)):
@@ -79,7 +79,7 @@ def _digest(archive: IO[bytes]) -> str:
 def copy(
     archives: Sequence[IO[bytes]], destination: str, owner: str, mode: int | str | None, *, is_file: bool
 ) -> None:
-    """Extract archives into a folder. ``is_file``: they hold one file, and this can be its new name."""
+    """Extract archives into ``destination``. With ``is_file`` they hold one file, which it may rename."""
     ids = _ids(owner) if owner else None
     renames = is_file and not destination.endswith("/") and not os.path.isdir(destination)
     destination = os.path.realpath(destination)
@@ -118,9 +118,9 @@ def _make_folder(path: str, ids: tuple[int, int] | None) -> None:
 
 
 def _ids(owner: str) -> tuple[int, int]:
-    """Read "USER" or "USER:GROUP", each a name or a number. Raises ValueError.
+    """Parse "USER" or "USER:GROUP", each a name or a number, into uid and gid. Raises ValueError.
 
-    "NUMBER:" takes the group with which the programs of this user run.
+    "NUMBER:" takes that user's primary group.
     """
     user, colon, group = owner.partition(":")
     if colon and not group and user.isdecimal():

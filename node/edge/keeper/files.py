@@ -1,4 +1,4 @@
-"""Mounts the files of containers: layers that nobody changes, and on top one directory for each container."""
+"""Mounts containers' files with overlayfs: immutable layers, and a writable directory for each container."""
 
 from __future__ import annotations
 
@@ -17,20 +17,20 @@ from typing import Any
 from shoal.linux import syscalls
 
 PLACE = "/dev/shm"  # noqa: S108 - the keeper has mounted it for itself alone
-"""Short paths, and gone with the keeper."""
+"""The keeper's private tmpfs: its paths are short, and it disappears with the keeper."""
 SHARED = f"{PLACE}/shared"
-"""What containers get that mount /dev/shm of their host: PLACE itself has the secrets of all."""
+"""What a container gets when it mounts its host's /dev/shm: PLACE itself holds all containers' secrets."""
 USER_FILES = ("etc/passwd", "etc/group")
 USER_FILE_BYTES_MAX = 32_768
 VOLATILE_MARK = "work/work/incompat/volatile"
-"""The kernel leaves it after a mount with the option "volatile", and mounts the files again only without it.
+"""overlayfs leaves this after a "volatile" mount, and refuses to mount again until it is removed.
 
-Without this option, each container that ends would wait until the machine has written all its files to disk.
+Without "volatile", each container's exit would wait until the whole file system is synced to disk.
 """
 
 
 def mount_root(directory: str, layers: list[str]) -> dict[str, str]:
-    """Mount the layers, the top one first, at DIRECTORY/root; returns its users and groups.
+    """Mount the layers, top first, at DIRECTORY/root; return the image's passwd and group files.
 
     Changes go to DIRECTORY/upper.
     """
@@ -40,7 +40,7 @@ def mount_root(directory: str, layers: list[str]) -> dict[str, str]:
     shutil.rmtree(f"{directory}/{VOLATILE_MARK}", ignore_errors=True)
     root = f"{directory}/root"
     with contextlib.ExitStack() as opened:
-        short = []  # the options of a mount have at most 4,096 bytes, and an image can have 127 layers
+        short = []  # mount options are limited to 4,096 bytes, and an image can have 127 layers
         for layer in layers:
             opened.callback(os.close, number := os.open(layer, syscalls.O_PATH | os.O_DIRECTORY))
             short.append(f"/proc/self/fd/{number}")
@@ -52,7 +52,7 @@ def mount_root(directory: str, layers: list[str]) -> dict[str, str]:
 
 
 def try_out(directory: str) -> None:
-    """Find out whether the kernel can mount layers there; raises OSError, with "overlay" as its filename."""
+    """Check that overlayfs works in this directory. Raises OSError with "overlay" as its filename."""
     try:
         os.makedirs(f"{directory}/layer")
         mount_root(directory, [f"{directory}/layer"])
@@ -64,15 +64,15 @@ def try_out(directory: str) -> None:
 
 
 def read_users(directory: str) -> dict[str, str]:
-    """Read the files of a mounted container that say which users and groups it has."""
+    """Read /etc/passwd and /etc/group of a mounted container."""
     return {name: read(f"{directory}/root", name) for name in USER_FILES}
 
 
 def read(root: str, path: str) -> str:
-    """Read a text file of a container; "" if there is none, or something else at its place."""
+    """Read a text file of a container; return "" if it is missing or not a regular file."""
     folder = os.open(root, syscalls.O_PATH | os.O_DIRECTORY)
     try:
-        opened = syscalls.open_in_root(folder, path, os.O_RDONLY | os.O_NONBLOCK)  # a pipe would block
+        opened = syscalls.open_in_root(folder, path, os.O_RDONLY | os.O_NONBLOCK)  # a FIFO would block
     except OSError:
         return ""
     finally:
@@ -85,7 +85,7 @@ def read(root: str, path: str) -> str:
 
 
 def walk(directory: str, *, into_mounts: bool = True) -> Iterator[os.DirEntry[str]]:
-    """Yield all that is in a directory and below it, however deep that is."""
+    """Yield all entries of a directory tree, without recursion, so at any depth."""
     folders = [] if os.path.islink(directory) else [directory]
     while folders:
         with contextlib.suppress(OSError), os.scandir(folders.pop()) as entries:  # it was removed meanwhile
@@ -96,7 +96,7 @@ def walk(directory: str, *, into_mounts: bool = True) -> Iterator[os.DirEntry[st
 
 
 def size(directory: str) -> int:
-    """The size of all files in a directory, in bytes."""
+    """Return the total size of the files in a directory tree, in bytes."""
     found = 0
     for entry in walk(directory):
         with contextlib.suppress(FileNotFoundError):
@@ -119,7 +119,7 @@ def copy_up(root: str, path: str, volume: str) -> None:
 
 
 def private_file(name: str, number: int) -> str:
-    """Where the keeper has a container's secret or config: in memory, and only it can see the place."""
+    """Return the path of a container's secret or config on the keeper's private tmpfs."""
     return f"{PLACE}/{name}.private/{number}"
 
 
@@ -142,16 +142,16 @@ def remove_private(name: str) -> None:
 
 
 def complete_config(config: str, network: str, place: str) -> None:
-    """Write into a config.json what only the keeper knows: the path of the network, of parts of volumes ...
+    """Complete a config.json with what only the keeper knows, such as the network namespace's path.
 
-    Parts of volumes and read-only trees are mounted at PLACE.0, PLACE.1 ..., and crun binds them from there.
+    Volume subpaths and read-only trees are mounted at PLACE.0, PLACE.1 ..., and crun binds them from there.
     """
     file = Path(config)
     content = json.loads(file.read_text())
     for namespace in content["linux"]["namespaces"]:
         if namespace["type"] == "network":
             namespace["path"] = network
-    if "oomScoreAdj" in content["process"]:  # only root could go below the own one
+    if "oomScoreAdj" in content["process"]:  # only root may go below the keeper's own value
         own = int(Path("/proc/self/oom_score_adj").read_text())
         content["process"]["oomScoreAdj"] = max(own, content["process"]["oomScoreAdj"])
     indirect = [mount for mount in content["mounts"] if "subpath" in mount or "rro" in mount["options"]]
@@ -181,7 +181,7 @@ def _make_working_directory(config: dict[str, Any]) -> None:
 
 
 def _mount_indirectly(mount: dict[str, Any], place: str) -> None:
-    """Bind the source of a mount at ``place``, and make that its source.
+    """Bind-mount a mount's source at ``place``, and make that the new source.
 
     A subpath is resolved here, so that no link in a volume leads out of it. The option "rro" is applied here,
     too: crun before 1.4 ignores it and mounts read-write, and 1.8 applies it only to folders.

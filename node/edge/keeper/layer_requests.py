@@ -1,4 +1,4 @@
-"""The requests about the files of images. Each runs in a process of its own: see archives.confine."""
+"""The keeper's requests for image layers. Each runs in a chrooted child process (archives.confine)."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from .programs import Programs
 
 
 class LayerRequests:
-    """Requests about layers."""
+    """Handlers for the requests that pack, unpack and copy the files of images."""
 
     def __init__(self, programs: Programs) -> None:
         self._programs = programs
 
     def unpack_layer(self, reply: Reply[int], directory: str, is_layer: bool) -> None:
-        """Extract what comes from a pipe into a new directory. Answers with the size of its files."""
+        """Extract a tar stream from the received pipe into a new directory; reply with its files' size."""
         from . import layers
 
         def work() -> int:
@@ -31,7 +31,7 @@ class LayerRequests:
         self._programs.fork(work, reply)
 
     def pack_layer(self, reply: Reply[int], directory: str, archive: str, left_out: list[str]) -> None:
-        """Write what a container has changed into a file. Answers with the number of files."""
+        """Write a container's changes as a tar archive; reply with the number of files."""
         from . import layers
 
         def work() -> int:
@@ -44,7 +44,7 @@ class LayerRequests:
     def select_files(
         self, reply: Reply[tuple[str, int, bool]], root: RootSpec, archive: str, pattern: str, extracts: bool
     ) -> None:
-        """Pack files of an image or folder. Answers with what it has found."""
+        """Pack the matching files of an image or directory; reply with the result of copying.select."""
         from . import copying
 
         def work() -> tuple[str, int, bool]:
@@ -63,7 +63,7 @@ class LayerRequests:
         owner_and_mode: tuple[str, int | str | None],
         is_file: bool,
     ) -> None:
-        """Extract what select_files has packed onto an image."""
+        """Extract the archives of select_files on top of an image."""
         from . import copying
 
         def work() -> None:

@@ -1,7 +1,7 @@
 """Turns tar archives into layers, and layers into tar archives.
 
-An archive comes from a stranger. So the process has the layer as its root directory (archives.confine).
-No link leads out of it. A deleted file is written in two ways (image-spec, layer.md; Linux, overlayfs.rst):
+Archives are untrusted, so the process is chrooted into the layer (archives.confine), and no symlink leads
+out. Whiteouts have two formats (image-spec, layer.md; Linux, overlayfs.rst):
 
                                     in an archive          in a layer
     a file is deleted               .wh.NAME               NAME, a character device 0/0
@@ -32,7 +32,7 @@ _CAPABILITY_HEADER = f"SCHILY.xattr.{_CAPABILITY}"
 
 
 class _Forward:
-    """Lets tarfile read a pipe as it reads a file. Its own way for pipes copies all data several times."""
+    """Wraps a pipe as a file that seeks forward only. tarfile's stream mode copies all data several times."""
 
     def __init__(self, pipe: IO[bytes]) -> None:
         self._pipe, self._position = pipe, 0
@@ -55,7 +55,7 @@ class _Forward:
 
 
 def reader(pipe: IO[bytes]) -> tarfile.TarFile:
-    """Open a tar archive that can only be read from its beginning to its end. Raises ValueError."""
+    """Open a tar archive for sequential reading. Raises ValueError."""
     try:
         return tarfile.TarFile(fileobj=cast("IO[bytes]", _Forward(pipe)), copybufsize=PIECE_BYTES)
     except tarfile.ReadError:
@@ -63,12 +63,12 @@ def reader(pipe: IO[bytes]) -> tarfile.TarFile:
 
 
 def writer(file: IO[bytes]) -> tarfile.TarFile:
-    """Begin a tar archive."""
+    """Open a tar archive for writing."""
     return tarfile.TarFile(fileobj=file, mode="w", copybufsize=PIECE_BYTES)
 
 
 def entries(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
-    """Yield what an archive holds, with relative names, but without devices. Raises ValueError."""
+    """Yield an archive's entries with relative names, skipping devices. Raises ValueError beyond limits."""
     with contextlib.suppress(ValueError):  # the limit is lower already
         resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES_MAX, MEMORY_BYTES_MAX))
     count = size = 0
@@ -86,7 +86,7 @@ def entries(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
 
 
 def _headers(tar: tarfile.TarFile) -> Iterator[tarfile.TarInfo]:
-    """An archive may end with the last byte of a file, without zeros: `docker build -f -` sends such."""
+    """Yield the tar headers. The final padding may be missing, as in archives from `docker build -f -`."""
     end = 0
     try:
         while (entry := tar.next()) is not None:
@@ -118,7 +118,7 @@ def unpack(pipe: IO[bytes], *, is_layer: bool) -> int:
             if is_layer and name == OPAQUE:
                 os.setxattr(above, _OPAQUE_ATTRIBUTE, b"y")
             elif is_layer and name.startswith(WHITEOUT):
-                with contextlib.suppress(FileExistsError):  # it deletes only what is in lower layers
+                with contextlib.suppress(FileExistsError):  # a whiteout affects only lower layers
                     os.mknod(f"{above}/{name.removeprefix(WHITEOUT)}", stat.S_IFCHR, 0)
             else:
                 if not is_layer:
@@ -127,16 +127,16 @@ def unpack(pipe: IO[bytes], *, is_layer: bool) -> int:
                 size += entry.size
                 if entry.isdir():
                     folders[path] = entry.mtime
-    for path, modified_s in folders.items():  # each new file in a folder has changed its time
+    for path, modified_s in folders.items():  # creating files has changed their directories' mtimes
         with contextlib.suppress(OSError, OverflowError):
             os.utime(path, (modified_s, modified_s))
-    while pipe.read(PIECE_BYTES):  # the zeros at its end belong to its digest
+    while pipe.read(PIECE_BYTES):  # the trailing padding is part of the digest
         pass
     return size
 
 
 def create(tar: tarfile.TarFile, entry: tarfile.TarInfo, path: str, root: str) -> None:
-    """Make one file of an archive, in place of what is there. Hard links name files below ``root``."""
+    """Extract one entry, replacing what is at ``path``. Hard link targets are relative to ``root``."""
     if not (entry.isdir() and os.path.isdir(path)):
         try:
             os.unlink(path)
@@ -159,14 +159,14 @@ def create(tar: tarfile.TarFile, entry: tarfile.TarInfo, path: str, root: str) -
     if not entry.issym():
         os.chmod(path, stat.S_IMODE(entry.mode))
     if entry.isreg() and (capability := entry.pax_headers.get(_CAPABILITY_HEADER)):
-        with contextlib.suppress(OSError):  # not each file system keeps them
+        with contextlib.suppress(OSError):  # not every file system supports the attribute
             os.setxattr(path, _CAPABILITY, capability.encode(errors="surrogateescape"))
     with contextlib.suppress(OverflowError):
         os.utime(path, (entry.mtime, entry.mtime), follow_symlinks=False)
 
 
 def change_owner(path: str, uid: int, gid: int) -> None:
-    """Give a file to a user. It stays root's if containers on this machine do not have that user."""
+    """Change a file's owner. It stays root's if the ids are not mapped in this user namespace."""
     try:
         os.lchown(path, uid, gid)
     except OSError as error:
@@ -200,10 +200,10 @@ def _is_filled(path: str, left_out: Collection[str]) -> bool:
 
 
 def add(tar: tarfile.TarFile, path: str, name: str) -> None:
-    """Write one file into an archive; of a folder only itself, and no socket."""
+    """Add one file to an archive. Directories are added without their contents, and sockets are skipped."""
     if not (entry := tar.gettarinfo(path, name)):
         return
-    entry.mtime = int(entry.mtime)  # a fraction needs a second header
+    entry.mtime = int(entry.mtime)  # a fractional mtime would need an extra PAX header
     if not entry.isreg():
         tar.addfile(entry)
         return

@@ -1,7 +1,7 @@
-"""Answers the requests of a node, one after the other.
+"""The keeper's main loop: it handles the node's requests one at a time.
 
-Each answer names its request. When the node closes the socket, or is killed, the keeper ends, and all its
-containers end with it.
+Each response carries its request's number. When the node closes the socket, or is killed, the keeper exits,
+and all its containers die with it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from .requests import FileRequests, NetworkRequests, ProgramRequests
 
 
 class Keeper:
-    """Reads requests from the node, and sends answers."""
+    """Reads requests from the node, dispatches them to their handlers, and sends the responses."""
 
     def __init__(self, connection: socket.socket, node: int) -> None:
         self._connection = connection
@@ -48,7 +48,7 @@ class Keeper:
             os.close(file)
 
     def serve(self) -> None:
-        """Answer until the node closes the connection."""
+        """Handle requests and signals until the node closes the connection."""
         woken, wake = os.pipe()
         os.set_blocking(woken, False)
         os.set_blocking(wake, False)
@@ -75,7 +75,7 @@ class Keeper:
         number, verb = request["number"], request["do"]
 
         def answer(result: dict[str, Any], fds: Sequence[int]) -> None:
-            if number:  # else nobody waits
+            if number:  # 0 marks a notification, which gets no response
                 self._send({"number": number, **result}, fds)
 
         try:
@@ -89,13 +89,13 @@ class Keeper:
 
 
 def main(directory: str, place: str) -> None:
-    """Start a keeper for the node with this directory, and answer requests on the standard input, a socket.
+    """Start a keeper for the node with this directory, and serve requests on stdin, which is a socket.
 
-    ``place`` is JSON: the ids for a new user namespace ("uid", "gid"), or the open files of the fast path's
-    namespaces ("user", "network") and the node's number there ("node"); "" if crun has made the namespaces.
+    ``place`` is JSON: the id maps for a new user namespace ("uid", "gid"), or file descriptors of the fast
+    path's namespaces ("user", "network") and the node's number there ("node"); "" if crun made them.
     """
     connection = socket.socket(fileno=os.dup(0))
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # programs that are started here must not get the socket
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # child processes must not inherit the socket
     os.umask(0o022)
     try:
         node = 1

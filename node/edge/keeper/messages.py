@@ -1,6 +1,6 @@
-"""Carries messages and open files between a node and its keeper, on a SOCK_SEQPACKET socket.
+"""Carries messages and file descriptors between a node and its keeper, on a SOCK_SEQPACKET socket.
 
-A message is a JSON object in one packet. If it is too long for that, it travels as a file in memory.
+A message is a JSON object in one packet. If it is too long for that, it is passed in a memfd.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from shoal.linux import syscalls
 
 PACKET_BYTES_MAX = 65_536
 FILES_MAX = 64
-"""Open files that one message may carry."""
+"""File descriptors that one message may carry."""
 _IN_FILE = b"file"
 
 T = TypeVar("T")
@@ -30,7 +30,7 @@ class Reply(Generic[T]):
     transmit: Callable[[dict[str, Any], Sequence[int]], None]
     """Sends a raw message with "result" or "error", and closes the file descriptors that go with it."""
     received_fds: list[int]
-    """Came with the request. They are closed when its handler returns."""
+    """The file descriptors that came with the request. They are closed when its handler returns."""
 
     def send(self, result: T, fds: Sequence[int] = ()) -> None:
         """Send the result, and hand over these file descriptors."""
@@ -42,14 +42,14 @@ Request = Callable[Concatenate[Any, Reply[T], P], None]
 
 
 def described(error: Exception) -> dict[str, Any]:
-    """The answer to a request that failed."""
+    """Return the error response for an exception."""
     words = getattr(error, "strerror", None) or str(error) or repr(error)
     name = getattr(error, "filename", None)
     return {"error": f"{words}: {name}" if name else words, "errno": getattr(error, "errno", None)}
 
 
 def send(connection: socket.socket, message: dict[str, Any], opened: Sequence[int]) -> None:
-    """Send a message and copies of open files. Raises OSError."""
+    """Send a message and copies of the file descriptors ``opened``. Raises OSError."""
     data = json.dumps(message).encode()
     if len(data) <= PACKET_BYTES_MAX:
         socket.send_fds(connection, [data], opened)
@@ -61,7 +61,7 @@ def send(connection: socket.socket, message: dict[str, Any], opened: Sequence[in
 
 
 def receive(connection: socket.socket) -> tuple[dict[str, Any] | None, list[int]]:
-    """Receive a message and its open files; None if the other side has closed the socket. Raises OSError."""
+    """Receive a message and its file descriptors; the message is None at EOF. Raises OSError."""
     data, opened, _, _ = socket.recv_fds(connection, PACKET_BYTES_MAX, FILES_MAX + 1)
     if data == _IN_FILE:
         with os.fdopen(opened.pop(0), "rb") as file:

@@ -14,7 +14,7 @@ from . import control_groups, files
 
 
 def make(maps: namespaces.IdMaps) -> None:
-    """Continue as PID 1 of new namespaces. The calling process ends."""
+    """Create all namespaces, and continue in a child as their PID 1. The calling process exits."""
     control_group = control_groups.own()
     namespaces.enter_new_user(maps)
     namespaces.become_root()
@@ -22,7 +22,7 @@ def make(maps: namespaces.IdMaps) -> None:
 
 
 def join(user: int, network: int) -> None:
-    """The same, but in the user and network namespaces of two file descriptors: those of the fast path."""
+    """Like ``make``, but join the fast path's user and network namespaces, given as file descriptors."""
     control_group = control_groups.own()
     namespaces.join_user(user)
     namespaces.become_root()
@@ -32,7 +32,7 @@ def join(user: int, network: int) -> None:
 
 
 def complete() -> None:
-    """Add the control group namespace to those that crun has made."""
+    """Add a cgroup namespace to those that crun has made."""
     if control_group := control_groups.own():
         with namespaces.step("control groups"):
             syscalls.unshare(syscalls.CLONE_NEWCGROUP)
@@ -40,7 +40,7 @@ def complete() -> None:
 
 
 def _separate(more: int, control_group: str) -> None:
-    """Continue as PID 1 of all other namespaces."""
+    """Unshare the mount, PID, IPC, UTS and cgroup namespaces and ``more``; fork to become PID 1."""
     kinds = syscalls.CLONE_NEWNS | syscalls.CLONE_NEWPID | syscalls.CLONE_NEWIPC | syscalls.CLONE_NEWUTS
     namespaces.unshare(kinds | syscalls.CLONE_NEWCGROUP | more)
     if control_group:
@@ -52,11 +52,11 @@ def _separate(more: int, control_group: str) -> None:
 
 
 def mount_own() -> None:
-    """Hide the machine's processes and control groups, and make a place for what must not stay on a disk."""
+    """Mount a private /proc and cgroup tree, and a tmpfs for data that must not reach a disk."""
     syscalls.mount("", "/", flags=syscalls.MS_REC | syscalls.MS_PRIVATE)
     harmless = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
     syscalls.mount("proc", "/proc", "proc", harmless)
-    syscalls.mount("tmpfs", control_groups.PLACE, "tmpfs", harmless, "size=64k")  # crun stops at version 1
+    syscalls.mount("tmpfs", control_groups.PLACE, "tmpfs", harmless, "size=64k")  # crun fails on cgroup v1
     if control_groups.is_divided():
         syscalls.mount("cgroup2", control_groups.PLACE, "cgroup2", harmless)
     syscalls.mount("tmpfs", files.PLACE, "tmpfs", harmless, "mode=0700")

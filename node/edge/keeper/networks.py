@@ -1,12 +1,12 @@
-"""Makes the networks of containers in the kernel.
+"""Creates and configures the network namespaces of containers.
 
     container's namespace       the keeper's namespace: its own, or the fast path's (node/edge/fast_path)
       eth0 ===== veth ========== n1p2 --+
       eth0 ===== veth ========== n1p3 --+-- packet sockets --> the node's switchboard
       127.0.0.11:53 --(nftables)--> sockets that the node's name server reads
 
-The node says what it wants: all interfaces and routes, each time. Only differences from its last wish are
-made, so that a container may change its own network.
+The node sends the complete desired state each time: all interfaces and routes. Only the differences from its
+previous request are applied, so that a container's own changes to its network survive.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ SETTINGS = {
     "ipv4/ip_forward": "1",
     "ipv4/ip_unprivileged_port_start": "0",
 }
-"""As in the engine's containers, but without IPv6."""
+"""The same sysctls as in the engine's containers, but with IPv6 disabled."""
 
 _SERVING = {"tcp": "0A", "tcp6": "0A", "udp": "07", "udp6": "07"}
-"""The state of a socket that serves, by table, as /proc shows it."""
+"""The state of a listening (TCP) or unconnected (UDP) socket, for each table in /proc/net."""
 EPHEMERAL_PORT = 32_768
-"""From here on, ports belong to clients (ip(7), ip_local_port_range)."""
+"""The first ephemeral port; from here on, ports belong to clients (ip(7), ip_local_port_range)."""
 
 _REDIRECT = """
 table ip shoal {{
@@ -59,20 +59,20 @@ class InterfaceSpec(TypedDict):
 
 @dataclass(slots=True)
 class Network:
-    """A container's network namespace, and what the node has asked for."""
+    """A container's network namespace, and the configuration that the node last requested."""
 
     namespace: int
-    """An open file: it keeps the namespace while no process is in it."""
+    """A file descriptor: it keeps the namespace alive while no process is in it."""
     made: int = 1
-    """The number of the newest interface; lo is 1."""
+    """The index of the newest interface; lo is 1."""
     interfaces: dict[str, InterfaceSpec] = field(default_factory=dict)
     routes: list[list[str]] = field(default_factory=list)
 
 
 class Networks:
-    """All networks of one node's containers, by the name of their sandbox.
+    """The network namespaces of one node's containers, by the name of their sandbox.
 
-    ``node`` is a number above 0: other nodes that share the keeper's network have others.
+    ``node`` is a number above 0, unique among the nodes that share the keeper's network namespace.
     """
 
     def __init__(self, node: int) -> None:
@@ -90,7 +90,7 @@ class Networks:
             self._filter: Nftables | None = Nftables()
             self._filter.run("add table ip shoal; delete table ip shoal")
         except OSError:
-            self._filter = None  # then the name server has port 53 for itself
+            self._filter = None  # without DNAT, the name server binds port 53 itself
 
     @contextlib.contextmanager
     def _inside(self, network: Network):  # type: ignore[no-untyped-def]
@@ -105,7 +105,7 @@ class Networks:
         return name in self._networks
 
     def create(self, name: str) -> list[int]:
-        """Make a network with the interface lo; returns a UDP and a TCP socket for its name server."""
+        """Create a network namespace with lo; return a UDP and a TCP socket for its name server."""
         syscalls.unshare(syscalls.CLONE_NEWNET)
         try:
             self._networks[name] = Network(os.open("/proc/self/ns/net", os.O_RDONLY))
@@ -128,13 +128,13 @@ class Networks:
         return [datagrams.detach(), streams.detach()]
 
     def path(self, name: str) -> str:
-        """The path by which another process of the keeper finds the namespace."""
+        """Return the /proc path at which the keeper's child processes can open the namespace."""
         return f"/proc/{os.getpid()}/fd/{self._networks[name].namespace}"
 
     def configure(
         self, name: str, interfaces: list[InterfaceSpec], routes: list[list[str]]
     ) -> list[tuple[str, int]]:
-        """Make interfaces and routes as wanted; returns name and number of each new one's outer end.
+        """Apply the given interfaces and routes; return the name and index of each new outer veth end.
 
         A route has destination, gateway and interface, the first two as ip-route(8) writes them.
         """
@@ -178,7 +178,7 @@ class Networks:
         return list(outer.values())
 
     def _outer_end(self) -> tuple[str, int]:
-        """Name and number for the outer end of an interface."""
+        """Allocate a name and an interface index for the outer end of a veth pair."""
         self._made += 1
         return f"n{self.node}p{self._made}", self.node << 16 | self._made
 
@@ -188,17 +188,17 @@ class Networks:
             self._filter.run("flush map netdev shoal direct")
 
     def set_offload(self, name: str, interface: str, *, enabled: bool) -> None:
-        """Let the kernel hand over up to 64 KB at once, or frames as they are on a wire."""
+        """Turn offloads on (the container sends frames of up to 64 KB) or off (frames as on a wire)."""
         with self._inside(self._networks[name]):
             devices.set_offload(interface, enabled=enabled)
 
     def open_socket(self, name: str, kind: int) -> int:
-        """Open a socket of a container: SOCK_DGRAM or SOCK_STREAM."""
+        """Open a socket in a container's network namespace; ``kind`` is SOCK_DGRAM or SOCK_STREAM."""
         with self._inside(self._networks[name]):
             return socket.socket(socket.AF_INET, kind | socket.SOCK_NONBLOCK).detach()
 
     def listening(self, name: str) -> list[tuple[str, str, int]]:
-        """Protocol, address and number of each port that programs of a network serve (proc(5), net/tcp)."""
+        """Return protocol, address and port of each listening socket in a namespace (proc(5), net/tcp)."""
         found = []
         for table, state in _SERVING.items():
             with self._inside(self._networks[name]), open(f"/proc/thread-self/net/{table}") as file:
@@ -210,6 +210,6 @@ class Networks:
         return [one for one in found if one[1] != NAME_SERVER and one[2] < EPHEMERAL_PORT]
 
     def remove(self, name: str) -> None:
-        """Let go of a network: it vanishes when its last process ends. Harmless if it could not be made."""
+        """Release a namespace, if it exists. The kernel removes it when its last process exits."""
         if (network := self._networks.pop(name, None)) is not None:
             os.close(network.namespace)

@@ -17,9 +17,9 @@ class Nftables:
         library.nft_ctx_get_error_buffer.restype = ctypes.c_char_p
 
     def run(self, commands: str) -> None:
-        """Do all of it or nothing. Raises OSError with nft's own words."""
+        """Run the commands atomically. Raises OSError with nft's error message."""
         library = self._library
-        context = ctypes.c_void_p(library.nft_ctx_new(0))  # it stays in the namespace where it was made
+        context = ctypes.c_void_p(library.nft_ctx_new(0))  # it is bound to the current network namespace
         try:
             library.nft_ctx_buffer_error(context)
             if library.nft_run_cmd_from_buffer(context, commands.encode()):

@@ -1,9 +1,9 @@
-"""Starts programs with crun, and notices how they end.
+"""Starts programs with crun, and reaps them when they exit.
 
-    start --> crun --detach --> the program becomes a child of this process --> "ended", with its exit code
-                 '--> ends, and has written the program's process number into a file
+    start --> crun --detach --> the program is reparented to this process --> "ended", with its exit code
+                 '--> writes the program's PID to a file, and exits
 
-Sources: crun(1); what is special about process 1: pid_namespaces(7).
+Sources: crun(1); for the special role of PID 1, pid_namespaces(7).
 """
 
 from __future__ import annotations
@@ -27,25 +27,25 @@ from .messages import Reply, T
 
 STATE = f"{PLACE}/state"
 UNKNOWN_EXITS_MAX = 100
-"""Processes that ended before they were known; usually there is none."""
+"""Exit codes kept for processes that exited before their PID was known; usually there are none."""
 ERROR_BYTES_MAX = 4096
 FINISH_S = 30
-"""How long work may go on when the node has ended."""
+"""How long forked workers may keep running after the node has exited."""
 
 
 @dataclass(slots=True)
 class Start:
-    """A start under way."""
+    """A crun command that is still starting its program."""
 
     name: str
-    """The container's, or that of a command of `docker exec`."""
+    """The name of the container, or of a `docker exec` command."""
     reply: Reply[int]
     listener: socket.socket | None
-    """Receives the terminal from crun."""
+    """The console socket, on which crun sends the pty master."""
 
 
 class Programs:
-    """The programs of all containers of a node. ``notify`` sends a message that nobody has asked for."""
+    """The processes of a node's containers. ``notify`` sends the node an event when one exits."""
 
     def __init__(self, notify: Callable[[dict[str, Any]], None]) -> None:
         self._notify = notify
@@ -56,10 +56,10 @@ class Programs:
         self._running: dict[int, str] = {}
         self._working: dict[int, tuple[int, Reply[Any]]] = {}
         self._ended: dict[int, int] = {}
-        """Exit codes of processes that ended before crun had told their number."""
+        """Exit codes of processes that exited before crun had reported their PID."""
         self._paused: set[int] = set()
         self._left_groups: set[str] = set()
-        """Control groups of containers that have ended: the last of their processes may take a moment."""
+        """Cgroups of exited containers, still to be removed: their last processes may take a moment."""
 
     def start(
         self,
@@ -73,7 +73,7 @@ class Programs:
         """Run a command of crun, such as ["run", "--bundle", DIRECTORY, ID], and reply with the PID.
 
         ``streams`` are the program's stdin, stdout and stderr. With a terminal there are none: the reply
-        carries the terminal's other end. crun may read the further ``files``.
+        carries the pty master. ``files`` are further file descriptors that crun inherits.
         """
         self._left_groups.discard(name)
         listener, options = None, ["--detach", "--pid-file", f"{PLACE}/{name}.pid"]
@@ -94,11 +94,11 @@ class Programs:
                 pass_fds=files,
                 start_new_session=True,
             )
-        crun.returncode = 0  # this module waits for it, not the object
+        crun.returncode = 0  # _reap waits for it, so Popen must not
         self._starting[crun.pid] = Start(name, reply, listener)
 
     def fork(self, work: Callable[[], T], reply: Reply[T]) -> None:
-        """Do work in a process of its own, and answer with what it returns. It may raise OSError."""
+        """Run ``work`` in a child process, and reply with its result or its exception."""
         results = syscalls.memfd_create("results")
         process = os.fork()
         if process:
@@ -107,14 +107,14 @@ class Programs:
         signal.set_wakeup_fd(-1)
         try:
             result: dict[str, Any] = {"result": work()}
-        except Exception as error:  # noqa: BLE001 - this process ends here, and the node must hear why
+        except Exception as error:  # noqa: BLE001 - any error must be reported to the node
             result = messages.described(error)
         with os.fdopen(results, "w") as file:
             json.dump(result, file)
         os._exit(0)
 
     def reap(self) -> None:
-        """Take leave of all processes that have ended."""
+        """Reap all child processes that have exited, and remove their cgroups."""
         self._reap()
         self._remove_groups()
 
@@ -144,7 +144,7 @@ class Programs:
                     del self._ended[next(iter(self._ended))]
 
     def finish(self) -> None:
-        """End all programs at once, and give work some time to finish, such as to delete files."""
+        """Kill all containers' processes, and give forked workers FINISH_S to finish, e.g. deleting files."""
         signal.signal(signal.SIGALRM, lambda *_: os._exit(0))
         signal.alarm(FINISH_S)
         _signal([each for each in processes() if each not in (os.getpid(), *self._working)], signal.SIGKILL)
@@ -181,7 +181,7 @@ class Programs:
         self._notify({"event": "ended", "name": name, "code": code, "out_of_memory": full})
 
     def limit(self, name: str, resources: dict[str, Any], reply: Reply[None]) -> None:
-        """Change the limits of a container that runs; ``resources`` are as in its config.json."""
+        """Change the limits of a running container; ``resources`` are as in its config.json."""
 
         def work() -> None:
             command = ["crun", *self._flags, "update", "--resources", "-", name]
@@ -199,29 +199,29 @@ class Programs:
         self.fork(work, reply)
 
     def kill(self, process: int, number: int) -> None:
-        """Send a signal to a program that runs; without effect if it has ended."""
+        """Send a signal to a program; do nothing if it has exited."""
         if process in self._running:
             os.kill(process, number)
 
     def pause(self, process: int) -> None:
-        """Stop all processes of a container; ``process`` is its main one."""
+        """Send SIGSTOP to all processes of a container; ``process`` is its main PID."""
         self._paused.add(process)
         _signal(members(process), signal.SIGSTOP)
 
     def resume(self, process: int) -> None:
-        """Let all processes of a paused container go on."""
+        """Send SIGCONT to all processes of a paused container."""
         self._paused.discard(process)
         _signal(members(process), signal.SIGCONT)
 
     def wake(self) -> None:
-        """This node was frozen, and goes on: so do all processes but those of paused containers."""
+        """Send SIGCONT to all processes except those of paused containers, after the node was frozen."""
         self._paused &= self._running.keys()
-        others = {os.getpid()}  # to this process, the signal says that it was frozen
+        others = {os.getpid()}  # SIGCONT to the keeper would trigger wake() again
         others |= {each for process in self._paused for each in members(process)}
         _signal([each for each in processes() if each not in others], signal.SIGCONT)
 
     def forget(self, name: str) -> None:
-        """Delete what crun remembers of a container that has ended."""
+        """Delete crun's state and the cgroup of a container that has exited."""
         shutil.rmtree(f"{STATE}/{name}", ignore_errors=True)
         self._left_groups.add(name)
         self._remove_groups()
@@ -231,7 +231,7 @@ class Programs:
 
 
 def sealed_copy(program: str) -> str:
-    """Copy a program into memory, where nobody can change it; returns the copy's path.
+    """Copy a program into a sealed memfd, which nobody can modify; return the copy's path.
 
     crun runs only from such a copy, and would make a new one at each start.
     """
@@ -255,12 +255,12 @@ def _signal(chosen: list[int], number: int) -> None:
 
 
 def processes() -> list[int]:
-    """All processes of all containers, and this one."""
+    """Return the PIDs of all containers' processes, and the keeper's own."""
     return sorted(int(name) for name in os.listdir("/proc") if name.isdecimal())
 
 
 def members(process: int) -> list[int]:
-    """The processes of the same container as this one: they see the same mounts."""
+    """Return the PIDs in the same container as ``process``: those in its mount namespace."""
     try:
         namespace = os.readlink(f"/proc/{process}/ns/mnt")
     except FileNotFoundError:
@@ -274,9 +274,9 @@ def members(process: int) -> list[int]:
 
 
 def end_left(root: str) -> None:
-    """End what a container's main program has left behind; ``root`` is where its files are mounted.
+    """Kill the processes that a container's main program has left behind; ``root`` is its root mount.
 
-    The kernel does so only if the container had process numbers of its own.
+    The kernel does so only if the container had its own PID namespace.
     """
     if not os.path.ismount(root):
         return
@@ -288,7 +288,7 @@ def end_left(root: str) -> None:
 
 
 def described(process: int) -> dict[str, Any] | None:
-    """What /proc says of a process, for `docker top`; None if it has ended (proc(5))."""
+    """Return a process's row for `docker top`, from /proc; None if it has exited (proc(5))."""
     try:
         with open(f"/proc/{process}/stat") as file:
             name, _, rest = file.read().partition("(")[2].rpartition(")")

@@ -1,4 +1,4 @@
-"""Handles the requests of a node. Every method is one; its arguments and its result travel as JSON."""
+"""The keeper's request handlers, one method for each request. Arguments and results travel as JSON."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from .programs import Programs, described, end_left, handles, members
 
 
 class NetworkRequests:
-    """Requests about the networks of containers."""
+    """Handlers for requests about the network namespaces of containers."""
 
     def __init__(self, networks: Networks) -> None:
         self._networks = networks
 
     def open_packet_sockets(self, reply: Reply[None]) -> None:
-        """Answers with two sockets that hear all interfaces."""
+        """Reply with two packet sockets, for IPv4 and ARP, that receive from all of the node's interfaces."""
         reply.send(None, open_packet_sockets(self._networks.node))
 
     def configure_network(
@@ -36,9 +36,9 @@ class NetworkRequests:
         interfaces: list[InterfaceSpec],
         routes: list[list[str]],
     ) -> None:
-        """Answers with the name and number of each new interface's outer end, in their order.
+        """Configure a network; reply with the name and index of each new outer veth end, in order.
 
-        If the network is new, a UDP and a TCP socket for its name server come with the answer.
+        If the network is new, the reply also carries a UDP and a TCP socket for its name server.
         """
         sockets = [] if self._networks.exists(name) else self._networks.create(name)
         try:
@@ -50,51 +50,51 @@ class NetworkRequests:
         reply.send(ends, sockets)
 
     def set_offload(self, reply: Reply[None], name: str, interface: str, enabled: bool) -> None:
-        """Let an interface of a container send up to 64 KB as one frame, or frames as on a wire."""
+        """Turn an interface's offloads on (frames of up to 64 KB) or off (frames as on a wire)."""
         self._networks.set_offload(name, interface, enabled=enabled)
         reply.send(None)
 
     def end_direct_traffic(self, reply: Reply[None]) -> None:
-        """Lead all frames of the cluster to the packet sockets: the fast path has ended, and cannot do it."""
+        """Flush the map of a fast path that has died, so that all frames reach the packet sockets again."""
         self._networks.end_direct_traffic()
         reply.send(None)
 
     def open_socket(self, reply: Reply[None], name: str, kind: int) -> None:
-        """Answers with a socket of the container."""
+        """Reply with a new socket in the container's network namespace."""
         reply.send(None, [self._networks.open_socket(name, kind)])
 
     def listening(self, reply: Reply[list[tuple[str, str, int]]], name: str) -> None:
-        """Answers with protocol, address and number of each port that programs serve."""
+        """Reply with protocol, address and port of each listening socket in a network."""
         reply.send(self._networks.listening(name))
 
     def remove_network(self, reply: Reply[None], name: str) -> None:
-        """Let go of a network."""
+        """Release a network namespace."""
         self._networks.remove(name)
         reply.send(None)
 
 
 class FileRequests:
-    """Requests about the files of containers and volumes."""
+    """Handlers for requests about the files of containers and volumes."""
 
     def __init__(self, programs: Programs) -> None:
         self._programs = programs
 
     def mount_root(self, reply: Reply[dict[str, str]], directory: str, layers: list[str]) -> None:
-        """Answers with the files that say which users the container has."""
+        """Mount a container's root file system; reply with its passwd and group files."""
         reply.send(files.mount_root(directory, layers))
 
     def read_users(self, reply: Reply[dict[str, str]], directory: str) -> None:
-        """Answers with the files that say which users the container has now."""
+        """Reply with the container's current passwd and group files."""
         reply.send(files.read_users(directory))
 
     def measure(self, reply: Reply[int], directory: str) -> None:
-        """Answers with the size of all files in a directory, in bytes."""
+        """Reply with the total size of the files in a directory tree, in bytes."""
         self._programs.fork(lambda: files.size(directory), reply)
 
     def prepare_mounts(
         self, reply: Reply[None], directory: str, folders: list[str], copies: list[list[str]]
     ) -> None:
-        """Create folders that a container mounts, and fill volumes from the image: [path there, volume]."""
+        """Create missing mount sources, and fill volumes from the image; ``copies`` are [path, volume]."""
         for folder in folders:
             if not os.path.exists(folder):  # it may also be a file
                 os.makedirs(folder)
@@ -108,8 +108,8 @@ class FileRequests:
         reply.send(None)
 
     def delete(self, reply: Reply[None], directory: str) -> None:
-        """Delete a directory in which files belong to users of containers."""
-        gone = f"{directory}.{time.monotonic_ns()}"  # a new volume can have its name at once
+        """Delete a directory tree, whose files may be owned by containers' users."""
+        gone = f"{directory}.{time.monotonic_ns()}"  # frees the name at once for a new volume
         with contextlib.suppress(FileNotFoundError):
             os.rename(directory, gone)
         command = ["rm", "-rf", "--", gone]  # shutil.rmtree goes only 1,000 levels deep
@@ -118,7 +118,7 @@ class FileRequests:
     def describe(
         self, reply: Reply[tuple[str, int, int, float, str] | None], path: str, root: RootSpec
     ) -> None:
-        """Answers with what stat(2) says of a path in a container; see archives.py."""
+        """Reply with lstat(2) data of a path in a container, or None (archives.describe)."""
 
         def work() -> tuple[str, int, int, float, str] | None:
             archives.enter(**root)
@@ -127,7 +127,7 @@ class FileRequests:
         self._programs.fork(work, reply)
 
     def archive(self, reply: Reply[None], path: str, packs: bool, root: RootSpec) -> None:
-        """Pack a path of a container into a pipe, or extract what comes from it into the path."""
+        """Write a container's path to the received pipe as tar if ``packs``, else extract from the pipe."""
 
         def work() -> None:
             archives.enter(**root)
@@ -137,12 +137,12 @@ class FileRequests:
         self._programs.fork(work, reply)
 
     def differences(self, reply: Reply[dict[str, Change]], upper: str, layers: list[str]) -> None:
-        """Answers with what a container has changed."""
+        """Reply with the paths that a container has added, changed or deleted."""
         self._programs.fork(lambda: archives.differences(upper, layers), reply)
 
 
 class ProgramRequests:
-    """Requests about the programs of containers."""
+    """Handlers for requests about the processes of containers."""
 
     def __init__(self, networks: Networks, programs: Programs) -> None:
         self._networks = networks
@@ -161,7 +161,7 @@ class ProgramRequests:
         self._programs.start(name, command, reply.received_fds, Reply(started, []), terminal=terminal)
 
     def exec(self, reply: Reply[int], name: str, terminal: bool, container: str) -> None:
-        """Start a further program in a container; the first file descriptor describes it."""
+        """Start another process in a container; the first file descriptor holds its OCI process spec."""
         described, *streams = reply.received_fds
         command = ["exec", "--process", f"/proc/self/fd/{described}", container]
         self._programs.start(name, command, streams, reply, described, terminal=terminal)
@@ -172,7 +172,7 @@ class ProgramRequests:
         reply.send(None)
 
     def limit(self, reply: Reply[None], name: str, resources: dict[str, Any]) -> None:
-        """Change the limits of a container that runs."""
+        """Change the limits of a running container."""
         self._programs.limit(name, resources, reply)
 
     def pause(self, reply: Reply[None], pid: int) -> None:
@@ -181,20 +181,20 @@ class ProgramRequests:
         reply.send(None)
 
     def resume(self, reply: Reply[None], pid: int) -> None:
-        """Let all processes of a container go on."""
+        """Resume all processes of a paused container."""
         self._programs.resume(pid)
         reply.send(None)
 
     def heeds(self, reply: Reply[bool], pid: int, signal: int) -> None:
-        """Answers whether a container's main program handles a signal; process 1 ignores all others."""
+        """Reply whether a container's main program has a handler for a signal; PID 1 ignores all others."""
         reply.send(handles(pid, signal))
 
     def controllers(self, reply: Reply[list[str]]) -> None:
-        """Answers with what control groups can limit."""
+        """Reply with the cgroup controllers that are available to containers."""
         reply.send(control_groups.available())
 
     def clean_up(self, reply: Reply[None], name: str, directory: str) -> None:
-        """A container has ended: unmount its files, and forget it."""
+        """Clean up after a container has exited: leftover processes, mounts, secrets and crun's state."""
         end_left(f"{directory}/root")
         syscalls.unmount_if_mounted(f"{directory}/root")
         files.unmount_parts(f"{PLACE}/{name}.part")

@@ -1,7 +1,7 @@
-"""Finds out which users of this machine stand for the users of containers.
+"""Maps the uids and gids of containers to ids of this machine.
 
 Container root is the user who starts Shoal. So files in a mounted folder belong to the right user, and no
-container gets rights that this user does not have. Further ids come from /etc/subuid and /etc/subgid.
+container gets privileges that this user lacks. Subordinate ids come from /etc/subuid and /etc/subgid.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from shoal.packages import install_command
 IDS = 65_536
 """How many users and groups a container can have."""
 FIRST_ID = 300_001
-"""Where the further ids begin if root starts containers and /etc/subuid says nothing else."""
+"""The first subordinate id if root starts containers and has no entry in /etc/subuid."""
 
 Map = tuple[tuple[int, int, int], ...]
 """Lines of a uid_map: first id inside, first id outside, count (user_namespaces(7))."""
@@ -27,12 +27,12 @@ Map = tuple[tuple[int, int, int], ...]
 
 @dataclass(frozen=True, slots=True)
 class UserIds:
-    """The ids of containers."""
+    """The uid and gid maps of containers."""
 
     users: Map
     groups: Map
     lacking: str = ""
-    """What to do so that containers have more users than root; "" if they have."""
+    """The command that would give containers more users than root; "" if they have them."""
 
     @property
     def maps(self) -> IdMaps:
@@ -41,7 +41,7 @@ class UserIds:
 
 
 def find(folder: Path = Path("/etc")) -> UserIds:
-    """Find the ids for containers of the user who runs this program."""
+    """Return the id maps for the current user's containers."""
     user, group = os.geteuid(), os.getegid()
     name = str(user)
     with contextlib.suppress(KeyError):
@@ -61,7 +61,7 @@ def find(folder: Path = Path("/etc")) -> UserIds:
 
 
 def read(file: Path) -> str:
-    """Read a file of the system; "" if that is not possible."""
+    """Read a system file; return "" if that fails."""
     try:
         return file.read_text()
     except OSError:
@@ -69,7 +69,7 @@ def read(file: Path) -> str:
 
 
 def _lines(text: str) -> list[tuple[str, int, int]]:
-    """Read lines such as "alice:100000:65536"."""
+    """Parse lines such as "alice:100000:65536"."""
     fields = (line.strip().split(":") for line in text.splitlines())
     return [
         (line[0], int(line[1]), int(line[2]))
@@ -83,5 +83,5 @@ def _first(text: str, names: set[str]) -> int | None:
 
 
 def _free(text: str) -> int:
-    """The first id behind all that are given to somebody."""
+    """Return the first id above all allocated ranges."""
     return max([100_000, *(start + count for _, start, count in _lines(text))])

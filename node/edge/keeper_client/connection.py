@@ -1,4 +1,4 @@
-"""Starts the keeper of a node (node/edge/keeper), and asks it for things."""
+"""The node's connection to its keeper (node/edge/keeper): sends requests, and receives exit events."""
 
 from __future__ import annotations
 
@@ -15,29 +15,29 @@ from ..keeper import messages
 from ..keeper.messages import P, Request, T
 from . import start as keeper_start
 
-if TYPE_CHECKING:  # who only deletes files needs no packets
+if TYPE_CHECKING:  # callers that only delete files need not import the packet code
     from ..fast_path.client import DirectTraffic, FastPathConnection
     from ..veth.wire import Wires
 
 ANSWER_S = 60.0
-"""The keeper answers in milliseconds; it takes longer when the machine is overloaded."""
+"""The default request timeout. The keeper answers in milliseconds, unless the machine is overloaded."""
 
 
 class KeeperError(Failed, OSError):
-    """The keeper could not do what was asked; the text says why. To who uses a socket, it is an OSError."""
+    """A request to the keeper has failed. It is also an OSError, for callers that open sockets through it."""
 
     def __init__(self, reason: str, number: int | None = None) -> None:
-        """``number`` is that of the system's error (errno(3)), if there is one."""
+        """``number`` is the errno, if there is one."""
         super().__init__(reason)
         self.number = number
 
 
 class End(NamedTuple):
-    """How a program has ended."""
+    """The exit status of a program."""
 
     code: int
     out_of_memory: bool = False
-    """The kernel has killed a program of its container because the container's memory was full."""
+    """Whether the OOM killer has killed a process of its container."""
 
 
 class KeeperClient:
@@ -45,16 +45,16 @@ class KeeperClient:
 
     def __init__(self, connection: socket.socket, remedy: str) -> None:
         self.remedy = remedy
-        """What to do so that containers have more users than root; "" if they have."""
+        """The command that would give containers more users than root; "" if they have them."""
         self.crash_listeners: list[Callable[[], None]] = []
-        """They are called if the keeper ends, and nobody has closed the connection."""
+        """Called if the keeper exits without a call of ``close``."""
         self.wires: Wires | None = None
-        """They carry the frames of the keeper's containers."""
+        """Carries the frames of the keeper's containers to and from the switchboard."""
         self.direct: DirectTraffic | None = None
-        """It lets frames go through the kernel; None without a fast path."""
+        """The client of the fast path; None without one."""
         self._connection = connection
         self._unsent: deque[tuple[dict[str, Any], list[int]]] = deque()
-        """Messages, and copies of their open files."""
+        """Queued messages, with duplicates of their file descriptors."""
         self._number = 0
         self._waiting: dict[int, asyncio.Future[tuple[dict[str, Any], list[int]]]] = {}
         self._ended: dict[str, asyncio.Future[End]] = {}
@@ -67,7 +67,7 @@ class KeeperClient:
 
     @classmethod
     async def join(cls, directory: Path, fast_path: FastPathConnection) -> KeeperClient | None:
-        """Start a keeper in the namespaces of the fast path; None if it cannot live there."""
+        """Start a keeper in the fast path's namespaces; return None if that fails."""
         connection = await keeper_start.join(directory, fast_path)
         return None if connection is None else cls(connection, fast_path.remedy)
 
@@ -115,7 +115,7 @@ class KeeperClient:
         self._send_waiting()
 
     def _send_waiting(self) -> None:
-        """Send what waits, or go on when the keeper has read what it has."""
+        """Send the queued messages. If the socket's buffer is full, continue when it is writable."""
         loop = asyncio.get_running_loop()
         loop.remove_writer(self._connection.fileno())
         while self._unsent:
@@ -137,7 +137,7 @@ class KeeperClient:
         return self._connection.fileno() < 0
 
     def ended(self, name: str) -> asyncio.Future[End]:
-        """A future for the end of a program; ask for it before the program starts."""
+        """Return a future for a program's exit status. Call this before the program starts."""
         future = self._ended[name] = asyncio.get_running_loop().create_future()
         future.add_done_callback(lambda _: self._ended.pop(name, None))  # also if it could not start
         return future
@@ -163,11 +163,11 @@ class KeeperClient:
         if waiting is not None and not waiting.done():
             waiting.set_result((message, opened))
             return
-        for file in opened:  # nobody waits for them any more
+        for file in opened:  # the request has timed out or was cancelled
             os.close(file)
 
     def close(self) -> None:
-        """End the keeper, and with it all its containers."""
+        """Close the connection. The keeper then exits, and all its containers die."""
         if self.is_closed:
             return
         loop, connection = asyncio.get_running_loop(), self._connection.fileno()

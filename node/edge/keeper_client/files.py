@@ -8,7 +8,7 @@ from ...errors import Failed
 
 
 def write(file: Path, text: str) -> None:
-    """Write a file that a container sees or is made from. Raises Failed, such as for a full disk."""
+    """Write a container's /etc file or config.json, mode 0644. Raises Failed, such as on a full disk."""
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text)  # in place: the container may have mounted it

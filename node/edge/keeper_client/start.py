@@ -3,7 +3,7 @@
     python --(new user namespace)--> the others --> keeper     what most systems and root allow
     crun ----(all namespaces)---------------------> keeper     Ubuntu 24.04 allows them only to crun
 
-What a machine lacks is found out by trying. The first step that failed chooses the message.
+Missing features are detected by trying. The first step that fails determines the error message.
 """
 
 from __future__ import annotations
@@ -42,12 +42,12 @@ main(*sys.argv[2:])
 """
 PACKAGES = ("crun", "uidmap", "iproute2")
 _STEPS_INSIDE = ("ip", "veth", "overlay")
-"""If one of them fails, the namespaces are there."""
+"""Steps that run inside the namespaces. If one of them fails, creating the namespaces has worked."""
 
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """What a keeper said that could not start."""
+    """The error report of a keeper that could not start."""
 
     step: str
     errno: int
@@ -60,7 +60,7 @@ def is_keeper_of(directory: Path, arguments: Sequence[str]) -> bool:
 
 
 def explained(failure: Failure, kernel: Path, crun_error: str = "") -> str:
-    """Say what the machine lacks, and how to get it. ``kernel`` is /proc/sys: it tells what is forbidden."""
+    """Return a message on what the machine lacks and how to get it. ``kernel`` is the path of /proc/sys."""
     if failure.step == "ip":
         return f"the command ip is missing: {install_command(*PACKAGES)}"
     if failure.step == "veth":
@@ -76,17 +76,17 @@ def explained(failure: Failure, kernel: Path, crun_error: str = "") -> str:
 
 
 async def join(directory: Path, fast_path: FastPathConnection) -> socket.socket | None:
-    """Start a keeper in the fast path's namespaces; None if it cannot live there."""
+    """Start a keeper in the fast path's namespaces; return None if that fails."""
     place = {"user": fast_path.user, "network": fast_path.network, "node": fast_path.number}
     found = await _start_by_python(directory, place, (fast_path.user, fast_path.network))
     return found if isinstance(found, socket.socket) else None
 
 
 async def start(directory: Path) -> tuple[socket.socket, str]:
-    """Start a keeper for the node with this directory; its complaints go to keeper.log there.
+    """Start a keeper for the node with this directory; its stdout and stderr go to keeper.log there.
 
-    Returns the connection, and what to do so that containers have more users than root; "" if they have.
-    Raises Unavailable with a sentence that says what is missing, and how to get it.
+    Returns the connection, and the command that would give containers more users than root, or "". Raises
+    Unavailable with a message that says what is missing, and how to get it.
     """
     if shutil.which("crun") is None:
         raise Unavailable(f"the command crun is missing: {install_command(*PACKAGES)}")
@@ -114,19 +114,19 @@ async def start(directory: Path) -> tuple[socket.socket, str]:
 async def _start_by_python(
     directory: Path, place: Mapping[str, Any], files: Sequence[int] = ()
 ) -> socket.socket | Failure:
-    """``place`` and its open ``files`` are for main() in node/edge/keeper/main.py."""
+    """Start a keeper without crun. ``place`` and the descriptors ``files`` go to main() in keeper/main.py."""
     return await _greeted_in_scope(_command(directory, json.dumps(place)), directory, files)
 
 
 def expected_controllers() -> Sequence[str]:
-    """What a keeper will be able to limit, as far as files tell it before there is one."""
+    """Predict from /sys/fs/cgroup which controllers a keeper will get, before one is started."""
     user = os.geteuid()
     group = f"/user.slice/user-{user}.slice/user@{user}.service" if user else ""
     return user_ids.read(Path(f"{PLACE}{group}/cgroup.controllers")).split() if _scope() else ()
 
 
 def _scope() -> Sequence[str]:
-    """The command that makes systemd give a program a control group of its own; empty without systemd."""
+    """Return the systemd-run prefix that gives a command a delegated cgroup; empty without systemd."""
     user = os.geteuid()
     manager = f"/run/user/{user}/systemd/private" if user else "/run/systemd/private"
     if not (os.path.exists(f"{PLACE}/cgroup.controllers") and os.path.exists(manager)):
@@ -150,7 +150,7 @@ async def _start_by_crun(directory: Path, ids: UserIds) -> socket.socket | Failu
 
 
 def _last_message(directory: Path) -> str:
-    """What a keeper, or the crun before it, printed last."""
+    """Return the last error message that the keeper, or the crun that starts it, has logged."""
     return crun.error_message((directory / "keeper.log").read_bytes())
 
 
@@ -162,18 +162,18 @@ def _command(directory: Path, place: str) -> list[str]:
 async def _greeted_in_scope(
     command: Sequence[str], directory: Path, files: Sequence[int] = ()
 ) -> socket.socket | Failure:
-    """Run the command in a control group of its own, if systemd gives it one."""
+    """Like ``_greeted``, but in a delegated cgroup if systemd grants one."""
     if scope := _scope():
         found = await _greeted([*scope, *command], directory, files)
         if isinstance(found, socket.socket) or found.step:
-            return found  # else it is systemd that has refused
+            return found  # otherwise systemd itself has refused
     return await _greeted(command, directory, files)
 
 
 async def _greeted(
     command: Sequence[str], directory: Path, files: Sequence[int] = ()
 ) -> socket.socket | Failure:
-    """Run a command that leaves a keeper behind, with a socket as its standard input."""
+    """Run a command that starts a keeper with a socket as stdin, and wait for the keeper's greeting."""
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     ours.setblocking(False)
     with theirs, (directory / "keeper.log").open("wb") as log:

@@ -1,4 +1,4 @@
-"""Starts a keeper whose containers can exchange frames: through the switchboard, and directly if possible."""
+"""Starts a keeper, and connects its containers to the switchboard and, if possible, to the fast path."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ async def start_keeper(
     policy: FastPathPolicy | None,
     no_fast_path: Callable[[str], None],
 ) -> KeeperClient:
-    """Start a keeper in the fast path of the cluster, or else in namespaces of its own. Raises Unavailable.
+    """Start a keeper in the namespaces of the cluster's fast path, or else in its own. Raises Unavailable.
 
-    ``no_fast_path`` is told why, and also if the fast path ends later. Without ``policy`` none is used.
+    ``no_fast_path`` gets the reason if the fast path is unusable, now or later. Without ``policy`` it is off.
     """
     if policy is not None and (directory.parent / SOCKET).exists():
         try:
@@ -48,7 +48,7 @@ async def start_keeper(
 
 
 async def _connect(keeper: KeeperClient, clock: Clock, counters: Counters) -> Wires:
-    """Let the frames of the keeper's containers reach the switchboard. Raises Unavailable."""
+    """Connect the keeper's packet sockets to the switchboard. Raises Unavailable."""
     try:
         _, opened = await keeper.exchange(NetworkRequests.open_packet_sockets, (), ANSWER_S)
         ipv4, arp = (socket.socket(fileno=each) for each in opened)
@@ -62,7 +62,7 @@ async def _connect(keeper: KeeperClient, clock: Clock, counters: Counters) -> Wi
 def _abilities(
     keeper: KeeperClient, no_fast_path: Callable[[str], None]
 ) -> tuple[Callable[[End, bool], None], Callable[[str], None]]:
-    """What direct traffic needs of the keeper: see DirectTraffic."""
+    """Return the callbacks ``set_offload`` and ``lost`` for DirectTraffic."""
 
     def set_offload(end: End, enabled: bool) -> None:
         keeper.notify(

@@ -27,11 +27,11 @@ from .sandbox import KernelSandbox
 
 INTERFACE = "eth0"
 ROUTER_MAC = bytes.fromhex("020000000001")
-"""Answers all ARP questions of real programs: their packets go to the host's stack, wherever they lead."""
+"""The MAC address in every ARP reply to real programs, so that all their packets go to the host's stack."""
 
 
 class HostNetwork(KernelSandbox):
-    """See Sandbox. The first container creates it, the others share it."""
+    """The sandbox for network mode "host". The first container creates it, the others share it."""
 
     def __init__(
         self,
@@ -54,14 +54,14 @@ class HostNetwork(KernelSandbox):
         self._link = join_guest(host, self._deliver)
         self._host = host
         self._ports: list[HostPorts] = []
-        """One, from the first start on. All containers in this network have this list."""
+        """Empty until the first start, then one element. All sandboxes in this network share the list."""
 
     def _deliver(self, packet: Packet, now: float) -> None:
-        """Give a packet to real programs."""
+        """Deliver a packet from the host's stack to real programs."""
         self._to_kernel(self._mac + ROUTER_MAC + ethernet.IPV4 + packet.emit(), now)
 
     def _from_kernel(self, frame: bytes, now: float) -> None:
-        """Send what a real program sends."""
+        """Handle a frame from a real program: answer ARP, and pass IPv4 to the host's stack."""
         try:
             if frame[12:14] == ethernet.ARP:
                 self._answer(arp.parse(frame[ethernet.HEADER_BYTES :]), now)
@@ -76,7 +76,7 @@ class HostNetwork(KernelSandbox):
             self._to_kernel(self._mac + ROUTER_MAC + ethernet.ARP + answer.emit(), now)
 
     def _show_other_interfaces(self) -> None:
-        """Give the kernel the host's bridges and VLANs. They carry no packets: all routes lead to eth0."""
+        """Mirror the host's bridges and VLANs in the kernel. They carry no packets: all routes use eth0."""
         present = self._host.stack.interfaces
         for name in [one for one in self.stack.interfaces if one not in present]:
             self.detach(name)
@@ -87,20 +87,18 @@ class HostNetwork(KernelSandbox):
                 shown.add_address(f"{format_ipv4(one.address)}/32")
 
     async def apply(self, etc_files: Mapping[str, str]) -> None:
-        """See Sandbox."""
         self._show_other_interfaces()
         await super().apply(etc_files)
         if not self._ports and self.expose is not None:
             self._ports.append(HostPorts(self._host, self._open_socket, self._listening, self.expose))
 
     async def _listening(self) -> list[Served]:
-        """The ports that real programs serve. Raises OSError."""
+        """Return the ports on which real programs listen. Raises OSError."""
         keeper = await self._keeper()
         ports = await keeper.ask(NetworkRequests.listening, name=self.network)
         return [(protocol, address, port) for protocol, address, port in ports]
 
     def close(self) -> None:
-        """See Sandbox."""
         super().close()
         if not self.is_held and self._ports:
             self._ports.pop().close()

@@ -1,4 +1,4 @@
-"""Makes the ports of a host the same for real and for simulated programs, and for programs of this machine.
+"""Shares a host's listening ports between real programs, simulated programs, and this machine.
 
 simulated program or docker-proxy listens --> a socket at the same port in the kernel's network
 real program listens -----------------------> a port of this machine (node/edge/sockets/host_ports.py)
@@ -20,19 +20,19 @@ from ..sockets.port_forwarding import TcpForwarder
 from ..sockets.stream import SocketStream
 
 LOOK_S = 0.5
-"""Time between two looks at which ports real programs serve."""
+"""Time between two polls of the ports on which real programs listen."""
 BACKLOG = 128
 LOCALHOST = "127.0.0.1"
 
 OpenSocket = Callable[[int], Awaitable[socket.socket]]
-"""Opens a socket in the kernel's network: SOCK_STREAM or SOCK_DGRAM."""
+"""Opens a socket in the host's network namespace: SOCK_STREAM or SOCK_DGRAM."""
 Served = tuple[str, str, int]
-"""A port that a real program serves: protocol, address, number."""
+"""A port on which a real program listens: protocol, address, number."""
 Listening = Callable[[], Awaitable[list[Served]]]
 
 
 class HostPorts:
-    """Follows the ports of a host until closed. ``listening`` finds those that real programs serve."""
+    """Mirrors a host's listening ports until closed. ``listening`` returns those of real programs."""
 
     def __init__(self, host: Sandbox, open_socket: OpenSocket, listening: Listening, expose: Expose) -> None:
         self._host = host
@@ -44,7 +44,7 @@ class HostPorts:
         self._outward: dict[Served, Closable] = {}
         """Ports of real programs, opened for programs of this machine."""
         self._changed = asyncio.Event()
-        """A simulated program or docker-proxy has opened or closed a port."""
+        """Set when a simulated program or docker-proxy opens or closes a port."""
         host.stack.tcp.table.changed = self._changed.set
         self._following = start_task(self._follow(), "ports of the host")
 

@@ -15,7 +15,7 @@ DATAGRAM_BYTES_MAX = 65_535
 
 
 class KernelNameSockets:
-    """See NameSockets (node/stack/name_sockets.py). ``open_socket`` opens one inside the container."""
+    """Implements NameSockets (node/stack/name_sockets.py) with kernel sockets inside the container."""
 
     def __init__(self, open_socket: Callable[[int], Awaitable[socket.socket]]) -> None:
         self._open_socket = open_socket
@@ -25,7 +25,7 @@ class KernelNameSockets:
         self._opened = asyncio.Event()
 
     def serve(self, answer: Answer) -> None:
-        """See NameSockets. Queries are answered as soon as the sockets are open."""
+        """Answer queries with ``answer``, as soon as the sockets are open."""
         self._answer = answer
 
     def open(self, datagrams: socket.socket, listener: socket.socket) -> None:
@@ -41,19 +41,17 @@ class KernelNameSockets:
         try:
             query, client = self._datagrams.recvfrom(DATAGRAM_BYTES_MAX)
         except OSError:
-            return  # an earlier answer found nobody
+            return  # an ICMP error for an earlier response
         answer = self._answer(query, client) if self._answer is not None else None
         if answer is not None:
             self.send(answer, client)
 
     def send(self, data: bytes, client: TextAddress) -> None:
-        """See NameSockets."""
         if self._datagrams is not None:
             with contextlib.suppress(OSError):  # the client has gone
                 self._datagrams.sendto(data, client)
 
     async def accept(self) -> ByteStream:
-        """See NameSockets."""
         await self._opened.wait()
         if self._listener is None:
             raise ConnectionAbortedError("the sandbox is closed")
@@ -61,7 +59,6 @@ class KernelNameSockets:
         return SocketStream(connection)
 
     async def ask(self, server: str, query: bytes) -> bytes:
-        """See NameSockets."""
         loop = asyncio.get_running_loop()
         with await self._open_socket(socket.SOCK_DGRAM) as asked:
             asked.setblocking(False)
@@ -73,7 +70,6 @@ class KernelNameSockets:
                     return data
 
     async def connect(self, server: str) -> ByteStream:
-        """See NameSockets."""
         return await SocketStream.connect(await self._open_socket(socket.SOCK_STREAM), (server, PORT))
 
     def close(self) -> None:

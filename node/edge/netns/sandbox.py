@@ -3,8 +3,8 @@
     Sandbox (interfaces, addresses, routes) --apply--> keeper: the same in the container's network namespace
     switchboard <---- Wire ---- packet sockets <---- veth ---- eth0 of the container
 
-The simulated stack stays as the wish: it holds what the node wants, and announces addresses. It receives no
-frames.
+The simulated stack remains as the desired state: it holds the configuration, and announces addresses. It
+receives no frames.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ _numbers = itertools.count(1)
 
 
 class KernelSandbox(Sandbox):
-    """See Sandbox. ``directory`` is the container's: its files in /etc are written there.
+    """A Sandbox backed by a network namespace. The files for /etc are written below ``directory``.
 
-    Changes wait until ``apply`` is called.
+    Changes reach the kernel only when ``apply`` is called.
     """
 
     def __init__(
@@ -52,43 +52,39 @@ class KernelSandbox(Sandbox):
         self.network = f"{name}-{next(_numbers)}"
         """The name of the network namespace; sandboxes that share it have the same.
 
-        A container that starts again gets a new one: others may still use the last.
+        A restarted container gets a new namespace, because others may still use the previous one.
         """
         self._counters = counters
         self._keeper = keeper
         self._directory = directory
         self._transmits: dict[str, tuple[str, Transmit]] = {}
-        """By interface: the name of its port, and what takes its frames."""
+        """By interface: the name of its port, and the callback for its outgoing frames."""
         self._wires: dict[str, Wire] = {}
         self._name_sockets = KernelNameSockets(self._open_socket)
         self._made: list[KeeperClient] = []
-        """The keeper that has made the network; empty before. All sandboxes that share it have this list."""
+        """The keeper that made the namespace; empty until then. Sandboxes that share it share this list."""
 
     def share(self, name: str) -> KernelSandbox:
-        """See Sandbox."""
         other = super().share(name)
         assert isinstance(other, KernelSandbox), "a copy has the same class"
         other._directory = self._directory.parent / name
         return other
 
     def name_sockets(self) -> NameSockets:
-        """See Sandbox."""
         return self._name_sockets
 
     def attach(self, name: str, mac: str, mtu: int, transmit: Transmit, address: str) -> Interface:
-        """See Sandbox."""
         self._transmits[name] = f"{self.name}/{name}", transmit
         return super().attach(name, mac, mtu, transmit, address)
 
     def detach(self, name: str) -> None:
-        """See Sandbox."""
         self._transmits.pop(name, None)
         if (wire := self._wires.pop(name, None)) is not None:
             wire.close()
         super().detach(name)
 
     def receiver(self, name: str) -> Callable[[bytes, float], None]:
-        """See Sandbox. Frames are lost while the interface does not exist in the kernel."""
+        """Return an interface's receive callback. It drops frames until the kernel has the interface."""
         wires = self._wires
 
         def take(frame: bytes, now: float) -> None:
@@ -98,7 +94,6 @@ class KernelSandbox(Sandbox):
         return take
 
     async def apply(self, etc_files: Mapping[str, str]) -> None:
-        """See Sandbox."""
         keeper = self._made[0] if self._made else await self._keeper()
         if not self._made:
             self._made.append(keeper)
@@ -123,7 +118,7 @@ class KernelSandbox(Sandbox):
         self._write(etc_files)
 
     def _spec(self) -> tuple[list[InterfaceSpec], list[list[str]]]:
-        """All interfaces and routes that the container should have."""
+        """Return all interfaces and routes that the container should have."""
         interfaces: list[InterfaceSpec] = [
             {
                 "name": one.name,
@@ -146,7 +141,7 @@ class KernelSandbox(Sandbox):
         return interfaces, routes
 
     def _write(self, etc_files: Mapping[str, str]) -> None:
-        """Write in place, because the container has mounted each file."""
+        """Write the files for /etc in place, because each is bind-mounted into the container."""
         for path, text in etc_files.items():
             write(self._directory / "etc" / Path(path).name, text)
 
@@ -158,7 +153,6 @@ class KernelSandbox(Sandbox):
         return socket.socket(fileno=opened)
 
     def close(self) -> None:
-        """See Sandbox."""
         super().close()
         if self.is_held or not self._made:
             return

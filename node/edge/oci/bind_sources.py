@@ -1,7 +1,7 @@
-"""Decides which files of this machine a container may have.
+"""Decides which paths of this machine a container may bind-mount.
 
-The root user of a container is the user who runs the node. A container with a socket of an engine, or with
-the whole home directory, could do all that this user can do. So these are refused, also behind a link.
+The root user of a container is the user who runs the node. A container with an engine's socket, or with the
+whole home directory, could do all that this user can do. So these are refused, also through symlinks.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from ...model.mount import MountPoint
 from ..keeper.files import PLACE, SHARED
 
 SOCKETS = ("docker.sock", "podman.sock", "containerd.sock", "supervisor.sock", "systemd/private")
-"""Who can open one of these controls containers, clusters or services of this machine."""
+"""Access to one of these sockets gives control over containers, clusters or services of this machine."""
 
 
 def in_keeper(mounts: Sequence[MountPoint]) -> Iterator[MountPoint]:
-    """Yield the mounts with the sources that the keeper binds. None shows the keeper's own /dev/shm."""
+    """Yield the mounts with /dev/shm redirected to SHARED, so that none exposes the keeper's own tmpfs."""
     for mount in mounts:
         real = Path(os.path.realpath(mount.source or "/"))
         is_shared = real.is_relative_to(PLACE)
@@ -39,7 +39,7 @@ class BindSources:
         self._home = home.resolve()
 
     async def check(self, mounts: Sequence[MountPoint]) -> None:
-        """Raises InvalidParameter for a path that does not exist, or that no container may have."""
+        """Raise InvalidParameter for a source path that does not exist, or that no container may mount."""
         if mounts:
             await asyncio.to_thread(self._check, mounts)
 
@@ -51,7 +51,7 @@ class BindSources:
             try:
                 reason = self._refusal(path, path.resolve(), read_only=mount.read_only)
                 is_missing = not mount.create_source and not path.exists()
-            except (OSError, RuntimeError) as error:  # RuntimeError: links in a circle
+            except (OSError, RuntimeError) as error:  # RuntimeError: a symlink loop
                 raise InvalidParameter(f"{path} cannot be mounted: {error}") from None
             if reason:
                 raise InvalidParameter(f"{path} cannot be mounted: {reason}")
@@ -65,7 +65,7 @@ class BindSources:
         return path.parent.parent.resolve() == self._directory / "volumes" and not path.is_symlink()
 
     def _refusal(self, path: Path, real: Path, *, read_only: bool) -> str:
-        """Why no container may have a path; "" if it may. ``real`` is the same without links."""
+        """Return why no container may mount a path, or "". ``real`` is the path with symlinks resolved."""
         if real.is_socket() or real.name in SOCKETS:
             return "it is a socket, with which a program could control this machine; publish a port instead"
         if real.parts[1:2] in (("proc",), ("sys",)) and not (read_only and len(real.parts) == 2):

@@ -29,7 +29,7 @@ from .settings import (
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 INIT = "/dev/docker-init"
-"""Where a container has the program of `--init`."""
+"""The path of the `--init` program inside a container."""
 SHARED_MEMORY_BYTES = 64 << 20
 """The size of /dev/shm, unless `--shm-size` says something else."""
 
@@ -43,10 +43,10 @@ class Prepared:
     machine: Machine
     tree: RootTree
     directory: Path
-    """The container's: it has root/ and etc/."""
+    """The container's directory, with root/ and etc/."""
     user: User
     init: Path | None = None
-    """The program that `--init` starts as process 1; None without the option."""
+    """The program that `--init` starts as PID 1; None without the option."""
 
 
 def config(program: ProgramSpec, prepared: Prepared) -> dict[str, Any]:
@@ -89,7 +89,7 @@ def config(program: ProgramSpec, prepared: Prepared) -> dict[str, Any]:
 
 
 def _process_namespace(program: ProgramSpec) -> list[dict[str, str]]:
-    """Its own, another container's, or none for `--pid host`: then it sees all programs of the node."""
+    """Return the PID namespace entry: new, another container's, or none for `--pid host` (the keeper's)."""
     if program.container.spec.host_config.get("PidMode") == "host":
         return []
     other = program.processes_of
@@ -97,7 +97,7 @@ def _process_namespace(program: ProgramSpec) -> list[dict[str, str]]:
 
 
 def process(program: ProgramSpec, prepared: Prepared, rights: Confinement) -> dict[str, Any]:
-    """Describe the container's main program."""
+    """Build the "process" section of config.json, for the container's main program."""
     spec, user = program.container.spec, prepared.user
     own = [f"PATH={DEFAULT_PATH}", f"HOSTNAME={program.hostname}", *(["TERM=xterm"] if spec.tty else [])]
     return {
@@ -114,12 +114,12 @@ def process(program: ProgramSpec, prepared: Prepared, rights: Confinement) -> di
 
 
 def user_ids(user: User) -> dict[str, Any]:
-    """Describe the user of a process. The main group is also one of the others, as in the engine."""
+    """Build a process's "user" section. The primary group is also a supplementary one, as in the engine."""
     return {"uid": user.uid, "gid": user.gid, "additionalGids": list(all_groups(user))}
 
 
 def capability_sets(names: Sequence[str]) -> dict[str, list[str]]:
-    """Describe the capabilities of a process."""
+    """Build a process's "capabilities" section."""
     full = [f"CAP_{name}" for name in names]
     return dict.fromkeys(("bounding", "effective", "permitted"), full)
 
@@ -177,7 +177,7 @@ def _private_mounts(program: ProgramSpec, directory: Path) -> list[dict[str, Any
 
 
 def _user_mount(point: MountPoint) -> dict[str, Any]:
-    """Mount what the user asked for. No setuid program or device of the machine works there."""
+    """Build the entry for one of the user's mounts. Bind mounts are always nosuid and nodev."""
     access = "ro" if point.read_only else "rw"
     if point.type == "tmpfs":
         quiet = [option for option in _QUIET if option.removeprefix("no") not in point.options]
@@ -185,7 +185,7 @@ def _user_mount(point: MountPoint) -> dict[str, Any]:
     way = ("rbind", "rro" if point.read_only else "rw") if point.recursive else ("bind", access)
     options = [*way, "nosuid", "nodev", *([point.propagation] if point.propagation else [])]
     mount = _mount(point.destination, "bind", point.source, options)
-    return {**mount, "subpath": point.subpath} if point.subpath else mount  # the keeper finds it
+    return {**mount, "subpath": point.subpath} if point.subpath else mount  # the keeper resolves it
 
 
 def _mount(destination: str, kind: str, source: str, options: Sequence[str]) -> dict[str, Any]:

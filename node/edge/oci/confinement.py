@@ -1,7 +1,7 @@
-"""Decides what the programs of a container may do: capabilities, system calls, paths of the kernel.
+"""Decides what the programs of a container may do: capabilities, system calls, paths in /proc and /sys.
 
-The engine's rules apply, inside the user namespace of the keeper. So no container gets a right that the user
-who starts Shoal does not have. If that is the machine's root, a further rule keeps the machine safe: see
+The engine's rules apply, inside the keeper's user namespace. So no container gets a privilege that the user
+who starts Shoal lacks. If that user is root, some capabilities are withheld to protect the machine: see
 WITHHELD.
 
 Sources: moby oci/defaults.go, daemon/oci_linux.go.
@@ -27,9 +27,9 @@ MASKED_PATHS = (
 READONLY_PATHS = ("/proc/bus", "/proc/fs", "/proc/irq", SETTINGS, "/proc/sysrq-trigger")
 
 WITHHELD = ("SYS_ADMIN", "SYS_PTRACE")
-"""No container has these capabilities if root starts Shoal. With the first one it could mount the machine's
-settings and programs writable, which belong to root. With the second one it could take over crun, which has
-the first, while that prepares a program for `docker exec`.
+"""Capabilities that no container gets if root starts Shoal. SYS_ADMIN could remount the machine's sysctls
+and programs, which root owns, writable. SYS_PTRACE could take over crun, which has SYS_ADMIN, while it
+prepares a process for `docker exec`.
 """
 
 
@@ -39,7 +39,7 @@ class Confinement:
 
     capabilities: tuple[str, ...]
     seccomp: Mapping[str, Any] | None
-    """The filter of system calls, as config.json describes it; None allows all."""
+    """The seccomp section of config.json; None allows all system calls."""
     masked_paths: Sequence[str]
     readonly_paths: Sequence[str]
     no_new_privileges: bool
@@ -65,13 +65,13 @@ def confinement(spec: ContainerSpec, machine: Machine) -> Confinement:
 
 
 def allowed(host_config: Mapping[str, Any], machine: Machine) -> tuple[str, ...]:
-    """The capabilities that a container gets. Raises InvalidParameter."""
+    """Return the capabilities that a container gets. Raises InvalidParameter."""
     return tuple(name for name in chosen(host_config) if not (machine.has_root and name in WITHHELD))
 
 
 def _paths(
     host_config: Mapping[str, Any], key: str, default: Sequence[str], machine: Machine
 ) -> Sequence[str]:
-    """The paths of the request (`--security-opt systempaths=unconfined` sends none) or the engine's own."""
+    """Return the requested paths (none with `systempaths=unconfined`); ``default`` if unset or as root."""
     given = host_config.get(key)
     return default if given is None or machine.has_root else given

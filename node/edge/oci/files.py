@@ -1,4 +1,4 @@
-"""The files of real containers and volumes. They lie on the disk; the keeper mounts and packs them."""
+"""The files of real containers and volumes. They are on disk; the keeper mounts and archives them."""
 
 from __future__ import annotations
 
@@ -31,13 +31,12 @@ def _make_open(directory: Path) -> None:
 
 
 class KernelVolumes:
-    """See VolumeFiles (node/runtime/runtime.py)."""
+    """Implements VolumeFiles (node/runtime/runtime.py) with directories on disk."""
 
     def __init__(self, keeper: NewKeeper) -> None:
         self._keeper = keeper
 
     async def create(self, volume: VolumeRecord) -> None:
-        """See VolumeFiles."""
         place = Path(volume.mountpoint)
         try:
             await asyncio.to_thread(_make_open, place)
@@ -47,7 +46,6 @@ class KernelVolumes:
             ) from None
 
     async def remove(self, volume: VolumeRecord) -> None:
-        """See VolumeFiles."""
         directory = Path(volume.mountpoint).parent
         try:
             await (await self._keeper()).ask(FileRequests.delete, directory=str(directory))
@@ -55,7 +53,6 @@ class KernelVolumes:
             await asyncio.to_thread(shutil.rmtree, directory, ignore_errors=True)
 
     async def size(self, volume: VolumeRecord) -> int:
-        """See VolumeFiles."""
         try:
             return await (await self._keeper()).ask(FileRequests.measure, directory=volume.source)
         except (Unavailable, KeeperError):
@@ -64,17 +61,17 @@ class KernelVolumes:
 
 @dataclass(slots=True, eq=False)
 class KernelFiles:
-    """See ContainerFiles (node/runtime/runtime.py)."""
+    """Implements ContainerFiles (node/runtime/runtime.py) for a real container, by requests to the keeper."""
 
     container: ContainerRecord
     directory: Path
-    """The container's own."""
+    """The container's own directory."""
     keeper: NewKeeper
     tree: Callable[[], Awaitable[RootTree]]
     """Finds the files of the image."""
     listeners: list[Callable[[], None]]
     process: int = 0
-    """The container's main process; 0 while none runs."""
+    """The PID of the container's main process; 0 while none runs."""
 
     async def _place(self) -> RootSpec:
         tree = await self.tree()
@@ -88,16 +85,13 @@ class KernelFiles:
         return {"directory": str(self.directory), "process": self.process, "layers": layers, "binds": binds}
 
     async def stat(self, path: str) -> PathStat | None:
-        """See ContainerFiles."""
         found = await (await self.keeper()).ask(FileRequests.describe, path=path, root=await self._place())
         return PathStat(*found) if found else None
 
     async def size(self) -> int:
-        """See ContainerFiles."""
         return await (await self.keeper()).ask(FileRequests.measure, directory=f"{self.directory}/upper")
 
     async def pack(self, path: str) -> AsyncGenerator[bytes, None]:
-        """See ContainerFiles."""
         keeper, place = await self.keeper(), await self._place()
         read, write = os.pipe()
         os.set_blocking(read, False)
@@ -105,7 +99,7 @@ class KernelFiles:
             keeper.exchange(FileRequests.archive, [write], None, path=path, packs=True, root=place)
         )
         try:
-            await asyncio.sleep(0)  # the task has sent the pipe
+            await asyncio.sleep(0)  # let the task duplicate the descriptor first
             os.close(write)
             async for piece in read_pieces(read):
                 yield piece
@@ -115,7 +109,6 @@ class KernelFiles:
             packing.cancel()
 
     async def unpack(self, path: str, archive: AsyncIterator[bytes]) -> None:
-        """See ContainerFiles."""
         keeper, place = await self.keeper(), await self._place()
         read, write = os.pipe()
         os.set_blocking(write, False)
@@ -129,7 +122,7 @@ class KernelFiles:
                 async for piece in archive:
                     await write_input(write, piece)
             except BrokenPipeError:
-                pass  # the answer says why
+                pass  # the keeper's response has the error
             finally:
                 os.close(write)
             await unpacking
@@ -143,18 +136,17 @@ class KernelFiles:
             unpacking.cancel()
 
     async def changes(self) -> Mapping[str, Change]:
-        """See ContainerFiles."""
         upper = f"{self.directory}/upper"
         layers = [str(layer) for layer in (await self.tree()).layers]
         return await (await self.keeper()).ask(FileRequests.differences, upper=upper, layers=layers)
 
     async def discard(self) -> None:
-        """See ContainerFiles. Nobody has to wait."""
+        """Have the keeper delete the container's directory, without waiting for it."""
         if self.directory.exists():
             (await self.keeper()).notify(FileRequests.delete, directory=str(self.directory))
 
     def written(self) -> Mapping[str, bytes]:
-        """Nothing: the files are on the disk."""
+        """Return nothing to save: the files are on disk."""
         return {}
 
     def restore(self, written: Mapping[str, bytes]) -> None:

@@ -16,29 +16,29 @@ ULIMITS = (
 )  # fmt: skip
 LIMITS: Sequence[Limit] = ("memory", "cpu", "cpuset", "pids")
 PROCESS_LIMIT_KERNEL = (6, 14)
-"""From this version on, a process namespace has a pid_max of its own (pid_namespaces(7))."""
+"""From this Linux version on, each PID namespace has its own pid_max (pid_namespaces(7))."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Machine:
-    """What matters of a machine."""
+    """The properties of a machine that container options depend on."""
 
     has_root: bool = False
-    """Root has started Shoal."""
+    """Whether Shoal runs as root."""
     architecture: str = "x86_64"
     """As uname(2) names it."""
     kernel: tuple[int, ...] = PROCESS_LIMIT_KERNEL
-    """Its version."""
+    """The kernel's major and minor version."""
     settings: tuple[str, ...] = ("kernel", "net", "vm")
     """The folders of /proc/sys."""
     controllers: tuple[str, ...] = ()
-    """What control groups can limit, as the keeper found out: "cpu", "memory" ..."""
+    """The cgroup controllers that the keeper has found: "cpu", "memory" ..."""
     ulimits: Mapping[str, int] = field(default_factory=dict)
-    """The highest value that a container can have, by name; those without a limit are missing."""
+    """The hard rlimits by name, which no container can exceed; unlimited ones are omitted."""
 
     @classmethod
     def current(cls) -> Machine:
-        """The machine that this process runs on."""
+        """Describe the machine that this process runs on."""
         system = os.uname()
         highest = {name: _hard_limit(name) for name in ULIMITS}
         return cls(
@@ -51,7 +51,7 @@ class Machine:
 
     @property
     def limits(self) -> Sequence[Limit]:
-        """Of what containers can have a limit."""
+        """The resources that can be limited for containers."""
         found = set(self.controllers) | ({"pids"} if self.kernel >= PROCESS_LIMIT_KERNEL else set())
         return [limit for limit in LIMITS if limit in found]
 

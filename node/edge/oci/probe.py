@@ -20,7 +20,7 @@ IDENTITY = "0" * 64
 
 
 async def find_limits(directory: Path, cache: Path) -> Sequence[Limit]:
-    """Of what containers can have a limit; raises NodeError if no real programs run."""
+    """Return the resources that can be limited for containers. Raises NodeError if real ones cannot run."""
     runtime = CrunRuntime(directory, cache, None).bind(SystemClock(), random.Random(), Counters())
     try:
         await runtime.keeper()

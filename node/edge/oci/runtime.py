@@ -1,4 +1,4 @@
-"""Runs real programs in containers by crun. See Runtime (node/runtime/runtime.py).
+"""Runs real programs in containers with crun.
 
 start: files are mounted --> config.json --> crun, in the keeper --> the program runs in the sandbox's network
 """
@@ -44,12 +44,12 @@ from .supported import supported
 from .task import KernelTask
 
 PAUSE_S = 5.0
-"""Time between two attempts to start a keeper on a machine that cannot: each takes a while."""
+"""How long a failure to start the keeper is cached, because each attempt is slow."""
 ONLY_ROOT = "Containers have no user but root here, so chown, su and servers with a user of their own fail"
 
 
 class CrunRuntime:
-    """See Runtime. The keeper starts with the first container, and ends with ``close``."""
+    """Implements Runtime (node/runtime/runtime.py) with crun. The keeper starts on first use."""
 
     name = "crun"
     security_options: Sequence[str] = ("name=seccomp,profile=builtin", "name=userns")
@@ -62,10 +62,10 @@ class CrunRuntime:
         crashed: Callable[[], None] = lambda: None,
         no_fast_path: Callable[[str], None] = lambda reason: None,
     ) -> None:
-        """``directory`` is the node's, ``cache`` holds images, ``python`` is the one of the image python.
+        """``directory`` is the node's, ``cache`` holds images, ``python`` runs in the image "python".
 
-        ``crashed`` is called when the keeper has ended by itself, and all containers with it.
-        ``no_fast_path`` is told why all traffic goes through the switchboard.
+        ``crashed`` is called when the keeper has died, and all containers with it. ``no_fast_path`` is called
+        with the reason if the fast path is unavailable.
         """
         self._no_fast_path = no_fast_path
         self._crashed = crashed
@@ -101,11 +101,11 @@ class CrunRuntime:
         return self
 
     def forbid(self, reason: str) -> None:
-        """Run nothing, and say why."""
+        """Disable this runtime: every attempt to use the keeper raises Unavailable with ``reason``."""
         self._failure, self._next_try_s = Unavailable(reason), math.inf
 
     async def keeper(self) -> KeeperClient:
-        """The keeper, started if there is none. Raises Unavailable with what this machine lacks."""
+        """Return the keeper, starting it if necessary. Raises Unavailable with what this machine lacks."""
         async with self._starting:
             if self._keeper is not None and not self._keeper.is_closed:
                 return self._keeper
@@ -125,12 +125,10 @@ class CrunRuntime:
 
     @property
     def notice(self) -> str:
-        """See Runtime."""
         remedy = self._keeper.remedy if self._keeper is not None else ""
         return f"{ONLY_ROOT}. To fix this: {remedy}; then start the cluster again" if remedy else ""
 
     async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
-        """See Runtime."""
         try:
             await self.keeper()
             await self.trees.of_container(image)
@@ -141,20 +139,17 @@ class CrunRuntime:
 
     @property
     def limits(self) -> Sequence[Limit]:
-        """See Runtime."""
         return self._machine.limits
 
     def supported(self, spec: ContainerSpec) -> tuple[ContainerSpec, Sequence[str]]:
-        """See Runtime."""
         return supported(spec, self._machine)
 
     def new_sandbox(self, name: str) -> Sandbox:
-        """See Runtime."""
         directory = self.directory_of(name)
         return KernelSandbox(name, self._clock, self._rng, self._counters, self.keeper, directory)
 
     def host_sandbox(self, host: Sandbox, name: str) -> Sandbox:
-        """See Runtime. All containers share one network, as long as one of them runs."""
+        """Return a sandbox for network mode "host". All such containers share one network namespace."""
         if self._host_network is not None and self._host_network.is_held:
             return self._host_network.share(name)
         directory = self.directory_of(name)
@@ -162,16 +157,14 @@ class CrunRuntime:
         return self._host_network
 
     def directory_of(self, name: str) -> Path:
-        """The folder of the container with this short id."""
+        """Return the directory of the container with this short id."""
         return self._directory / "containers" / name
 
     def files(self, container: ContainerRecord, image: Image) -> KernelFiles:
-        """See Runtime."""
         directory = self.directory_of(short(container.id))
         return KernelFiles(container, directory, self.keeper, lambda: self.trees.of_container(image), [])
 
     async def start(self, program: ProgramSpec) -> KernelTask:
-        """See Runtime."""
         keeper, name = await self.keeper(), short(program.container.id)
         directory = self.directory_of(name)
         files, sandbox = program.files, program.sandbox
@@ -204,7 +197,6 @@ class CrunRuntime:
         return task
 
     async def limit(self, container: ContainerRecord) -> None:
-        """See Runtime."""
         resources = group_limits(container.spec.host_config, self._machine)
         if resources:
             await (await self.keeper()).ask(
@@ -219,7 +211,7 @@ class CrunRuntime:
         folders = [one.source for one in in_keeper(container.mounts) if one.create_source or one.name]
         copies = [[one.destination, one.source] for one in container.mounts if one.copy_up]
         found = await keeper.ask(FileRequests.mount_root, directory=str(directory), layers=layers)
-        await self._bind_sources.check(container.mounts)  # again, for links may have changed
+        await self._bind_sources.check(container.mounts)  # again: symlinks may have changed
         await keeper.ask(
             FileRequests.prepare_mounts, directory=str(directory), folders=folders, copies=copies
         )

@@ -1,7 +1,7 @@
-"""Says which system calls the programs of a container may not use (seccomp(2)).
+"""Builds the seccomp(2) filter that denies system calls to the programs of a container.
 
-The engine has a list of 400 calls that are allowed. Here is what that list leaves out, because a short filter
-is ready in a tenth of the time. The user's own profile (`--security-opt seccomp=FILE`) is taken as it is.
+The engine has an allowlist of 400 calls. This is the denylist of what that leaves out, because a short filter
+compiles in a tenth of the time. The user's own profile (`--security-opt seccomp=FILE`) is used as it is.
 
 Sources: moby profiles/seccomp/default.json, seccomp_linux.go (setupSeccomp); runtime-spec, config-linux.md.
 """
@@ -41,15 +41,15 @@ REFUSED: Mapping[str, Sequence[str]] = {
     "SYS_TIME": ("clock_settime", "clock_settime64", "settimeofday", "stime"),
     "SYS_TTY_CONFIG": ("vhangup",),
 }  # fmt: skip
-"""System calls by the capability that allows them; "" is none."""
+"""Denied system calls, by the capability that allows them; those under "" are always denied."""
 WITH_SYS_ADMIN = ("bpf", "perf_event_open", "syslog")
-"""They have a capability of their own, and this one allows them, too."""
+"""Calls that SYS_ADMIN allows, although they are listed under another capability."""
 
 ARCHITECTURES = {
     "x86_64": ("SCMP_ARCH_X86_64", "SCMP_ARCH_X86"),
     "aarch64": ("SCMP_ARCH_AARCH64", "SCMP_ARCH_ARM"),
 }
-"""Programs of 32 bits run, too."""
+"""The seccomp architectures of each processor; 32-bit programs run, too."""
 GO_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 _NEW_USER_NAMESPACE = 0x1000_0000
@@ -58,7 +58,7 @@ _NO_SUCH_CALL = 38
 
 
 def own_filter(capabilities: Collection[str], architecture: str) -> dict[str, Any]:
-    """Describe the filter for a container with these capabilities, on a processor as uname(2) names it."""
+    """Build the default filter for these capabilities; ``architecture`` is as uname(2) names it."""
     names = [name for needed, calls in REFUSED.items() if needed not in capabilities for name in calls]
     rules: list[dict[str, Any]] = [_rule("socket", {"index": 0, "value": _VSOCK, "op": "SCMP_CMP_EQ"})]
     if "SYS_ADMIN" in capabilities:
@@ -66,7 +66,7 @@ def own_filter(capabilities: Collection[str], architecture: str) -> dict[str, An
     else:
         flag = {"value": _NEW_USER_NAMESPACE, "valueTwo": _NEW_USER_NAMESPACE}
         rules.append(_rule("clone", {"index": 0, **flag, "op": "SCMP_CMP_MASKED_EQ"}))
-        # Its flags are in memory, where no filter sees them. Programs then use clone.
+        # clone3's flags are in memory, which seccomp cannot read. On ENOSYS, programs fall back to clone.
         rules.append({"names": ["clone3"], "action": "SCMP_ACT_ERRNO", "errnoRet": _NO_SUCH_CALL})
     return {
         "defaultAction": "SCMP_ACT_ALLOW",
@@ -82,7 +82,7 @@ def _rule(name: str, *arguments: dict[str, Any]) -> dict[str, Any]:
 def users_filter(
     text: str, capabilities: Collection[str], architecture: str, kernel: tuple[int, ...]
 ) -> dict[str, Any]:
-    """Read a profile in the engine's format. Raises InvalidParameter.
+    """Convert a profile in the engine's format to an OCI seccomp section. Raises InvalidParameter.
 
     Rules can depend on capabilities, on the processor and on the version of the kernel.
     """

@@ -1,6 +1,6 @@
-"""Turns limits, kernel settings and devices of `docker run` into what crun expects.
+"""Converts the limits, sysctls and devices of `docker run` to crun's configuration.
 
-All functions read HostConfig, and raise Failed in the engine's words.
+All functions read HostConfig, and raise Failed with the engine's error messages.
 Sources: runc libcontainer/configs/validate/validator.go (sysctl), moby daemon/oci_linux.go.
 """
 
@@ -18,12 +18,12 @@ IPC_SETTINGS = (
     "kernel.shmmni", "kernel.shm_rmid_forced",
 )  # fmt: skip
 DEVICES = ("/dev/net/tun", "/dev/fuse")
-"""They do nothing to the machine: what programs make with them stays in the container."""
+"""The devices that containers may have. What programs create with them stays in the container."""
 PROCESSES_MAX = 2048
-"""Processes and threads of a container without `--pids-limit`: a fork bomb leaves the others working."""
+"""The default `--pids-limit`, for processes and threads, so that a fork bomb spares other containers."""
 CPU_PERIOD_US = 100_000
 RESERVED_NUMBERS = 300
-"""Process numbers that the kernel does not use again (kernel/pid.c)."""
+"""The kernel does not reuse PIDs below this after it wraps around (kernel/pid.c, RESERVED_PIDS)."""
 
 _REFUSED = (
     "failed to create task for container: failed to create shim task: OCI runtime create failed: "
@@ -32,7 +32,7 @@ _REFUSED = (
 
 
 def kernel_settings(host_config: Mapping[str, Any]) -> dict[str, str]:
-    """`--sysctl`: only settings that each container has for itself."""
+    """Return the `--sysctl` settings. Only namespaced ones are allowed."""
     wanted: Mapping[str, str] = host_config.get("Sysctls") or {}
     for given in wanted:
         name = given.replace("/", ".")
@@ -46,7 +46,7 @@ def kernel_settings(host_config: Mapping[str, Any]) -> dict[str, str]:
 
 
 def resource_limits(host_config: Mapping[str, Any], machine: Machine) -> list[dict[str, Any]]:
-    """`--ulimit`, and a limit of processes for all containers together where one has none of its own."""
+    """Return the `--ulimit` rlimits. Without per-container PID limits, add RLIMIT_NPROC, shared by all."""
     wanted = {limit["Name"]: (limit["Soft"], limit["Hard"]) for limit in host_config.get("Ulimits") or ()}
     if "pids" not in machine.limits:
         wanted.setdefault("nproc", (PROCESSES_MAX, PROCESSES_MAX))
@@ -57,7 +57,7 @@ def resource_limits(host_config: Mapping[str, Any], machine: Machine) -> list[di
 
 
 def group_limits(host_config: Mapping[str, Any], machine: Machine) -> dict[str, Any]:
-    """Limits of memory, processors and processes, for the control group of the container."""
+    """Return the memory, CPU and PID limits for the container's cgroup."""
 
     def given(**fields: str) -> dict[str, Any]:
         return {name: host_config[field] for name, field in fields.items() if host_config.get(field)}
@@ -74,16 +74,16 @@ def group_limits(host_config: Mapping[str, Any], machine: Machine) -> dict[str, 
 
 
 def process_limit(host_config: Mapping[str, Any], machine: Machine) -> dict[str, Any]:
-    """`--pids-limit`: the highest process number of the container, written before its program starts."""
+    """Return a hook that enforces `--pids-limit` by pid_max, if there is no pids cgroup controller."""
     if "pids" in machine.controllers or "pids" not in machine.limits:
         return {}
     highest = RESERVED_NUMBERS + (host_config.get("PidsLimit") or PROCESSES_MAX)
-    command = f"read -r state; echo {highest} >{SETTINGS}/kernel/pid_max"  # crun tells each hook the state
+    command = f"read -r state; echo {highest} >{SETTINGS}/kernel/pid_max"  # hooks get the state on stdin
     return {"createContainer": [{"path": "/bin/sh", "args": ["sh", "-c", command]}]}
 
 
 def devices(host_config: Mapping[str, Any]) -> Sequence[tuple[str, str]]:
-    """`--device`: returns paths on this machine and in the container. `--gpus` is refused."""
+    """Return each `--device` as (path on this machine, path in the container). `--gpus` is refused."""
     if requests := host_config.get("DeviceRequests"):
         kinds = " ".join(f"[{' '.join(kind)}]" for kind in requests[0].get("Capabilities") or ())
         driver = requests[0].get("Driver", "")

@@ -15,7 +15,7 @@ PIPE_BYTES_MAX = 1_048_576
 
 
 async def copy_output(opened: int, stream: Literal[1, 2], console: Console) -> None:
-    """Copy what a program writes to its console until the end; a slow reader makes the program wait."""
+    """Copy a program's output to its console until EOF. A slow reader blocks the program."""
     loop = asyncio.get_running_loop()
     try:
         while True:
@@ -39,7 +39,7 @@ def empty_pipe(opened: int, stream: Literal[1, 2], console: Console) -> None:
 
 
 def _copy_piece(opened: int, stream: Literal[1, 2], console: Console) -> int | None:
-    """Copy one piece of output, and return its size: 0 at the end, None if there is none now."""
+    """Copy one chunk of output, and return its size: 0 at EOF, None if no data is ready."""
     try:
         data = os.read(opened, READ_BYTES_MAX)
     except BlockingIOError:
@@ -52,7 +52,7 @@ def _copy_piece(opened: int, stream: Literal[1, 2], console: Console) -> int | N
 
 
 async def read_pieces(opened: int) -> AsyncIterator[bytes]:
-    """Read a pipe until its end."""
+    """Yield chunks from a non-blocking pipe until EOF."""
     loop = asyncio.get_running_loop()
     while True:
         await _ready(opened, loop.add_reader, loop.remove_reader)
@@ -66,7 +66,7 @@ async def read_pieces(opened: int) -> AsyncIterator[bytes]:
 
 
 async def write_input(opened: int, data: bytes) -> None:
-    """Give a program input; wait while its buffer is full. Raises OSError if it reads no more."""
+    """Write all data to a non-blocking pipe or pty, waiting while it is full. Raises OSError if closed."""
     loop = asyncio.get_running_loop()
     while data:
         try:

@@ -1,4 +1,4 @@
-"""Takes out of a container's options what this machine cannot do, and says so in the engine's words.
+"""Removes the container options that this machine does not support, with the engine's warnings.
 
 Source: moby daemon/daemon_unix.go (verifyPlatformContainerResources).
 """
@@ -51,11 +51,11 @@ LIMITS: Sequence[tuple[str, Sequence[str], str]] = (
     ),
     ("pids", ("PidsLimit",), f"{_SUPPORT} PIDs limit capabilities {_MOUNTED} PIDs limit discarded."),
 )
-"""What a limit needs (see Limit; "" is never there), its fields in HostConfig, and the warning without it."""
+"""For each limit: the Limit that it needs ("": never supported), its HostConfig fields, and the warning."""
 
 
 def supported(spec: ContainerSpec, machine: Machine) -> tuple[ContainerSpec, Sequence[str]]:
-    """What is left of a container's options, and warnings. Raises InvalidParameter."""
+    """Return the spec without its unsupported options, and warnings. Raises InvalidParameter."""
     host, warnings = dict(spec.host_config), []
     if host.get("IpcMode", "").partition(":")[0] in ("host", "container"):
         raise InvalidParameter("real containers share no memory with others yet: leave out --ipc")
@@ -80,7 +80,7 @@ def supported(spec: ContainerSpec, machine: Machine) -> tuple[ContainerSpec, Seq
 def _within_own(
     limits: Sequence[Mapping[str, Any]], machine: Machine
 ) -> tuple[list[dict[str, Any]], list[str]]:
-    """Lower limits to those of this process, because only root could raise them; returns also warnings."""
+    """Cap ulimits at this process's hard limits, which only root could raise; return them and warnings."""
     found, warnings = [], []
     for limit in limits:
         name = limit.get("Name", "")

@@ -1,4 +1,4 @@
-"""Controls one real program of a container through the keeper. See Task (node/runtime/runtime.py)."""
+"""Controls one real program of a container through the keeper."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from .machine import Machine
 from .streams import copy_output, empty_pipe, write_input
 
 OUTPUT_S = 2.0
-"""How long a program's output may come after its end: a program that it left behind may hold the streams."""
+"""How long to wait for output after a program exits: a child that it left behind may hold the pipes open."""
 CREATE = (
     "failed to create task for container: failed to create shim task: OCI runtime create failed: "
     "runc create failed: unable to start container process: error during container init: "
@@ -47,7 +47,7 @@ EXEC = f"{EXEC_FAILED}unable to start container process: "
 
 
 class KernelTask:
-    """A program that runs. Create it with ``run``, or with the exec of another one."""
+    """Implements Task (node/runtime/runtime.py) for a real process. ``run`` or ``exec`` starts one."""
 
     def __init__(
         self, keeper: KeeperClient, name: str, directory: Path, process: dict[str, Any], user: User
@@ -60,9 +60,9 @@ class KernelTask:
         self._name = name
         self._directory = directory
         self._process = process
-        """As config.json describes it."""
+        """The "process" section of config.json."""
         self._input: int | None = None
-        """The program's standard input, or its terminal."""
+        """The file descriptor of the program's stdin pipe, or its pty master."""
         self._copying: list[asyncio.Task[None]] = []
         self.ended = keeper.ended(name)
         """Done when the program has ended; cancelled if the program could not start."""
@@ -116,7 +116,6 @@ class KernelTask:
         self._copying = [start_task(copy_output(*output), "output of a container") for output in outputs]
 
     async def wait(self) -> int:
-        """See Task."""
         code, self.out_of_memory = await asyncio.shield(self.ended)
         if self._copying:
             await asyncio.wait(self._copying, timeout=OUTPUT_S)
@@ -131,23 +130,19 @@ class KernelTask:
             self._input = None
 
     def kill(self, signal: int) -> None:
-        """See Task."""
         self._notify(ProgramRequests.kill, self.pid, signal)
 
     async def heeds(self, signal: int) -> bool:
-        """See Task."""
         try:
             return await self._keeper.ask(ProgramRequests.heeds, pid=self.pid, signal=signal)
         except KeeperError:
             return False
 
     def pause(self) -> None:
-        """See Task."""
         self.paused = True
         self._notify(ProgramRequests.pause, self.pid)
 
     def resume(self) -> None:
-        """See Task."""
         self.paused = False
         self._notify(ProgramRequests.resume, self.pid)
 
@@ -156,34 +151,30 @@ class KernelTask:
             self._keeper.notify(request, *args, **kwargs)
 
     def resize(self, height: int, width: int) -> None:
-        """See Task."""
         if self._input is not None and self._process["terminal"]:
             fcntl.ioctl(
                 self._input, termios.TIOCSWINSZ, struct.pack("4H", height & 0xFFFF, width & 0xFFFF, 0, 0)
             )
 
     async def type(self, data: bytes) -> None:
-        """See Task."""
         if self._input is not None:
-            own = os.dup(self._input)  # the other may be closed while this waits
+            own = os.dup(self._input)  # the original may be closed during the write
             try:
-                with contextlib.suppress(OSError):  # the program reads no more
+                with contextlib.suppress(OSError):  # the program has closed its stdin
                     await write_input(own, data)
             finally:
                 os.close(own)
 
     def close_stdin(self) -> None:
-        """See Task. A terminal stays open."""
+        """Close the program's stdin. A terminal stays open."""
         if not self._process["terminal"]:
             self._close_input()
 
     async def find_user(self, text: str, groups: tuple[str, ...]) -> User:
-        """See Task."""
         found = await self._keeper.ask(FileRequests.read_users, directory=str(self._directory))
         return users.find(text, found["etc/passwd"], found["etc/group"], groups)
 
     async def exec(self, spec: ExecSpec, user: User, console: Console) -> KernelTask:
-        """See Task."""
         if spec.working_directory and not spec.working_directory.startswith("/"):
             raise Failed(f"{EXEC_FAILED}Cwd must be an absolute path")
         home, term = f"HOME={self.user.home}", ["TERM=xterm"] if spec.tty else []
@@ -200,7 +191,7 @@ class KernelTask:
             process["capabilities"] = capability_sets(allowed({"Privileged": True}, Machine.current()))
         name = f"{self._name}-{time.monotonic_ns():x}"
         task = KernelTask(self._keeper, name, self._directory, process, user)
-        described = syscalls.memfd_create(name)  # a file on the disk would need room there
+        described = syscalls.memfd_create(name)  # a memfd also works on a full disk
         try:
             with os.fdopen(os.dup(described), "w") as file:
                 json.dump(process, file)
@@ -212,7 +203,6 @@ class KernelTask:
         return task
 
     async def processes(self) -> list[ProcessRow]:
-        """See Task."""
         try:
             rows = await self._keeper.ask(ProgramRequests.processes, pid=self.pid)
         except KeeperError:
@@ -222,7 +212,7 @@ class KernelTask:
 
 
 def _pipes() -> tuple[list[int], list[int]]:
-    """Three pipes: the program's ends of stdin, stdout and stderr, and ours."""
+    """Create pipes for stdin, stdout and stderr; return the program's ends, and our non-blocking ends."""
     (stdin, feed), (out, stdout), (err, stderr) = os.pipe(), os.pipe(), os.pipe()
     for each in (feed, out, err):
         os.set_blocking(each, False)

@@ -33,13 +33,13 @@ from ...state import keys
 
 LAN = "192.168.65.{}/24"
 TAKEN = (0, 1, 255)
-"""Last numbers of the LAN itself, its router and its broadcast address."""
+"""The last octets of the LAN's network address, its router and its broadcast address."""
 ANSWER_S = 5.0
 """How long a name server may take to answer."""
 SOMEWHERE = "192.0.2.1"
-"""An address that nobody has (RFC 5737)."""
+"""A documentation address (RFC 5737), used to find the default route."""
 DISCARD = 9
-"""A port (RFC 863)."""
+"""The discard port (RFC 863)."""
 LOOK_S = 1.0
 """Time between two checks whether the node still has its address."""
 
@@ -65,8 +65,8 @@ def complete(settings: dict[str, Any]) -> dict[str, Any]:
 def own_address(others: Sequence[str]) -> str:
     """Return the address from which this machine reaches one of these (host:port). Raises ConfigError.
 
-    In Docker a stopped member has no name, so the next one is tried. If none has a name, the address towards
-    the internet would only be a guess: the node should rather start again.
+    In Docker a stopped member's name does not resolve, so the next one is tried. If none resolves, the
+    default route's address would only be a guess, so it is better to fail and be restarted.
     """
     for host in [other.rpartition(":")[0] for other in others] or [SOMEWHERE]:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
@@ -83,7 +83,7 @@ def own_address(others: Sequence[str]) -> str:
 
 
 def lan_address(address: str) -> str:
-    """Return the node's address on the simulated LAN, with the same last number as ``address``.
+    """Return the node's address on the simulated LAN, with the same last octet as ``address``.
 
     Raises ConfigError if the LAN reserves that number.
     """
@@ -112,9 +112,9 @@ def own_name(address: str, cluster: str) -> str:
 
 
 async def moved(address: str, store: Store | None) -> None:
-    """Return when this machine has lost the address and yet reaches the store: it has another one.
+    """Return once this machine has lost ``address`` but still reaches the store, so has a new address.
 
-    While it reaches nobody, it is only cut off, and may get the same address again.
+    While the store is unreachable, the machine is only disconnected, and may get the same address again.
     """
     while True:
         await asyncio.sleep(LOOK_S)

@@ -22,7 +22,7 @@ from ...interfaces import HostPort
 from ...tasks import start_task
 from .port_forwarding import Connect, TcpForwarder, UdpForwarder
 
-ANY = "0.0.0.0"  # noqa: S104 - as a host's programs say it; nothing binds to it here
+ANY = "0.0.0.0"  # noqa: S104 - a simulated host's wildcard address; nothing binds to it here
 ANY_IPV6 = "::"
 LOCALHOST, LOCALHOST_IPV6 = "127.0.0.1", "::1"
 LOOK_S = 1.0
@@ -34,7 +34,7 @@ PRIVILEGED = (errno.EACCES, errno.EPERM)
 IPV6_IS_MISSING = (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT)
 
 Place = tuple[str, ...]
-"""Addresses of this machine that are opened together or not at all, the best known first."""
+"""Addresses of this machine that are bound together or not at all; the first is shown to users."""
 
 
 class RealOutside:
@@ -51,9 +51,8 @@ class RealOutside:
         self._open: dict[RealPort, None] = {}
 
     def open(self, port: HostPort, connect: Connect) -> RealPort:
-        """See Outside."""
         opened = RealPort(port, self._places(port.address), connect, self._open)
-        is_elsewhere = port.service and opened.places  # every host leads to the same tasks
+        is_elsewhere = port.service and opened.places  # every host routes to the same tasks
         if opened.missing and not is_elsewhere:
             # Reported later: a caller that can use another port closes this one at once.
             asyncio.get_running_loop().call_soon(self._emit, opened)
@@ -64,11 +63,10 @@ class RealOutside:
             self._on_partly_open(opened.port.number, self._explain(opened.port, opened.missing))
 
     def unavailable_reason(self, port: HostPort) -> str:
-        """See Outside."""
         missing = {}
         for place in self._places(port.address):
             if (place[0], port.protocol, port.number) in self._held():
-                continue  # this host has it, and knows itself whether it can open it twice
+                continue  # this host has bound it, and checks for its own conflicts
             if number := _error_at(port, place):
                 missing[place] = number
         return self._explain(port, missing) if missing else ""
@@ -90,7 +88,6 @@ class RealOutside:
         return {(one.address, one.protocol, one.number) for one in self.listing()}
 
     def listing(self) -> tuple[HostPort, ...]:
-        """See Outside."""
         return tuple(
             replace(one.port, address=place[0])
             for one in self._open
@@ -98,7 +95,7 @@ class RealOutside:
         )
 
     def _places(self, address: str) -> list[Place]:
-        """Return where to open a port that the host has at this simulated address.
+        """Return the addresses of this machine to bind for a port at this simulated address.
 
         A port that only the host itself may reach never opens where other machines can reach it.
         """
@@ -116,7 +113,7 @@ class RealOutside:
 
 
 class RealPort:
-    """Keeps a port open, and opens it at more places once they are free; in ``registry`` until closed."""
+    """An open port, which retries addresses that are in use. It is listed in ``registry`` until closed."""
 
     def __init__(
         self, port: HostPort, places: list[Place], connect: Connect, registry: dict[RealPort, None]
@@ -124,7 +121,7 @@ class RealPort:
         self.port = port
         self.places: list[Place] = []
         self.missing: dict[Place, int] = {}
-        """Places where it is not open, each with the errno."""
+        """The addresses that could not be bound, each with its errno."""
         self._forwarder = (
             TcpForwarder(lambda _: connect()) if port.protocol == "tcp" else UdpForwarder(connect)
         )
@@ -136,7 +133,6 @@ class RealPort:
 
     @property
     def is_shared(self) -> bool:
-        """See OpenPort."""
         return errno.EADDRINUSE in self.missing.values()
 
     def _take(self, place: Place) -> None:

@@ -1,4 +1,4 @@
-"""Connects the gateway with the internet, by ordinary sockets. See Internet (node/interfaces.py)."""
+"""Connects the gateway to the internet with ordinary sockets."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _NLMSG_ERROR, _RTM_GETROUTE, _NLM_F_REQUEST, _RTA_DST, _RTN_UNICAST = 2, 26, 1, 
 
 
 def check_foreign(text: str) -> None:
-    """Raise OSError EACCES unless an address is that of one other machine.
+    """Raise OSError EACCES unless an address is a unicast address of another machine.
 
     Link-local ones are refused, too: in a cloud, 169.254.169.254 hands out the machine's credentials.
     """
@@ -40,7 +40,7 @@ def check_foreign(text: str) -> None:
 
 
 def _is_own(family: int, address: str) -> bool:
-    """Ask the kernel. It knows all own addresses, also those of a moment ago."""
+    """Whether an address is local. The kernel is asked each time, so new addresses count at once."""
     with socket.socket(family, socket.SOCK_DGRAM) as trial:
         try:
             trial.bind((address, 0))
@@ -63,24 +63,22 @@ def _route_type(family: int, address: str) -> int:
 
 
 class RealInternet:
-    """See Internet."""
+    """Implements Internet (node/interfaces.py) with this machine's sockets."""
 
     async def connect(self, protocol: str, address: str, port: int) -> SocketStream:
-        """See Internet."""
         check_foreign(address)
         return await _open(protocol, address, port)
 
     async def connect_to_machine(self, protocol: str, port: int) -> SocketStream:
-        """See Internet."""
         return await _open(protocol, "127.0.0.1", port)
 
     async def connect_to_name_server(self, protocol: str) -> SocketStream:
-        """See Internet. A laptop has another in each network, so the file is read each time."""
+        """Connect to the machine's name server. It changes when a laptop roams, so it is never cached."""
         return await _open(protocol, _name_server(), NAME_SERVER_PORT)
 
 
 def _name_server() -> str:
-    """The first one of this machine (resolv.conf(5))."""
+    """Return this machine's first name server (resolv.conf(5))."""
     found = re.search(rb"^nameserver\s+([!-~]+)", Path("/etc/resolv.conf").read_bytes(), re.MULTILINE)
     return found[1].decode() if found else "127.0.0.1"
 

@@ -22,7 +22,7 @@ from .stream import SocketStream
 CLIENTS_MAX = 4096
 """Clients that one port serves at the same time."""
 HANDSHAKES_MAX = 64
-"""Connections that one port opens inside at the same time: more could overflow a small backlog."""
+"""Concurrent connection attempts from one port into the simulation: more could overflow a small backlog."""
 ACCEPTED_MAX = 128
 """Connections accepted in a row, before other tasks get their turn."""
 BYTES_MAX = 65_536
@@ -30,7 +30,7 @@ DATAGRAMS_WAITING_MAX = 256
 UDP_IDLE_S = 90.0
 TOO_MANY_FILES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 AGAIN_S = 1.0
-"""Pause after the machine had no resources for one more connection."""
+"""Pause before the next accept(2) when file descriptors or memory have run out."""
 
 Connect = Callable[[], Awaitable[Conversation]]
 
@@ -38,7 +38,7 @@ Connect = Callable[[], Awaitable[Conversation]]
 class TcpForwarder:
     """Accepts TCP connections and forwards their bytes into the simulation.
 
-    ``connect`` opens the connection there; it is told the address and port that the client has called.
+    ``connect`` opens the inner connection; it gets the address and port that the client connected to.
     """
 
     def __init__(self, connect: Callable[[TextAddress], Awaitable[Conversation]]) -> None:
@@ -105,7 +105,7 @@ Client = tuple[socket.socket, Any]
 
 
 class UdpForwarder:
-    """Forwards UDP datagrams into the simulation, and answers back; it drops what comes too fast."""
+    """Forwards UDP datagrams into the simulation, and replies back. A full queue drops datagrams."""
 
     def __init__(self, connect: Connect) -> None:
         self._connect = connect

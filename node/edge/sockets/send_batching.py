@@ -1,10 +1,10 @@
-"""Sends datagrams that follow each other closely together.
+"""Batches datagrams that are sent in quick succession into one system call.
 
-    a lone one, or the first --> at once                            the sender knows whether it is refused
-    those that follow        --> wait for the end of the wake-up --> one call for each flow (UDP_SEGMENT)
+    a lone one, or the first --> sent at once                       the caller learns if it is refused
+    those that follow        --> queued for one loop iteration  --> one call for each flow (UDP_SEGMENT)
 
-So a lone datagram is not late, and a busy node needs a system call for up to 64 of them. On the wire each
-is a datagram of its own.
+So a lone datagram is not delayed, and a busy node needs one system call for up to 64. On the wire each is a
+datagram of its own.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ TOGETHER_MAX = 64
 """Datagrams in one call: UDP_MAX_SEGMENTS of Linux before 6.9."""
 TOGETHER_BYTES_MAX = 65_000
 CLOSE_S = 0.00005
-"""A datagram that comes later than this after the last one does not wait for others."""
+"""A datagram that follows the previous one by more than this is sent at once."""
 
 # Values of Linux that Python's socket module does not name.
 _SOL_UDP = 17
@@ -45,9 +45,9 @@ Address = tuple[str, int]
 
 
 class SendBatcher:
-    """Holds the datagrams of one flow that wait for the end of the wake-up.
+    """Queues the datagrams of one flow until the next iteration of the event loop.
 
-    ``refused_late`` is called for each that the kernel refuses then.
+    ``refused_late`` is called for each queued datagram that the kernel refuses.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, refused_late: Callable[[], None]) -> None:
@@ -57,7 +57,7 @@ class SendBatcher:
         self._sender: socket.socket | None = None
         self._address: Address = "", 0
         self._room = 0
-        """How many datagrams can still join those that wait."""
+        """How many more datagrams fit into the current batch."""
         self._next_bytes_max = 0
         """All datagrams of one call have the same length; only the last may be shorter."""
         self._last_s = 0.0
@@ -88,7 +88,7 @@ class SendBatcher:
         return True
 
     def flush(self) -> None:
-        """Send everything that waits."""
+        """Send the queued datagrams."""
         waiting, self._waiting, self._room = self._waiting, [], 0
         if not waiting:
             return

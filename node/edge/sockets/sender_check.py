@@ -1,9 +1,9 @@
 """Decides which senders of datagrams to trust: on this machine, only the same user and root.
 
 Every user of a machine can send from 127.0.0.3 like a node. Such frames would reach all networks, and the
-hosts' LAN would learn wrong addresses from them. But the kernel tells which user owns a socket.
+hosts' LAN would learn wrong addresses from them. But /proc/net/udp shows which user owns a socket.
 
-Datagrams from other machines are not checked: nothing tells who sent them (docs/machines.md).
+Datagrams from other machines are not checked: their sender cannot be verified (docs/machines.md).
 """
 
 from __future__ import annotations

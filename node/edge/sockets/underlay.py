@@ -3,8 +3,8 @@
     send --> one of 8 senders, chosen by the flow --udp--> address:4789 --> drained in a loop --> receive
              (ports 49152-65535)                           address:8472
 
-Datagrams that follow each other closely leave in one call (departures.py), and the kernel joins what
-arrives in the same way (UDP_GRO). On the wire each is a datagram of its own.
+Datagrams that follow each other closely leave in one system call (send_batching.py), and the kernel coalesces
+arriving ones (UDP_GRO). On the wire each is a datagram of its own.
 
 The outer source port carries the inner flow's hash, so that a network between the nodes can spread
 flows over its links and still keep each in order (RFC 7348 section 5). A kernel's vtep does the same,
@@ -42,7 +42,7 @@ BELIEVED_S = 10.0
 DELIVERED_MAX = 64
 """Datagrams delivered in a row, before timers and other sockets get their turn."""
 FETCHED_MAX = 512
-"""Times that the kernel's buffer is read ahead. Each read may have up to 64 datagrams, or 64 KB."""
+"""Reads from the socket that are queued ahead of delivery. Each has up to 64 datagrams, or 64 KB."""
 
 _FIRST_SENDER_PORT = 49_152
 _SENDER_PORTS = (65_536 - _FIRST_SENDER_PORT) // SENDERS
@@ -73,7 +73,7 @@ class UdpUnderlay:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._batcher: SendBatcher | None = None
         self.refused_late: Callable[[], None] = lambda: None
-        """Called for each datagram that send() has taken, but then the kernel refused it. Set it first."""
+        """Called for each datagram that send() queued but the kernel refused. Set it before listen()."""
         try:
             for channel, port in self._udp_ports.items():
                 self._receivers[channel] = _open(address, port)
@@ -88,14 +88,13 @@ class UdpUnderlay:
         return sum(_kernel_drops(receiver) for receiver in self._receivers.values())
 
     def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
-        """See node/interfaces.py."""
         sender, address = self._senders[flow_hash % SENDERS], (destination, self._udp_ports[channel])
         if self._batcher is None:
             return send(sender, address, datagram)
         return self._batcher.send(sender, address, datagram)
 
     def listen(self, receive: Receive) -> None:
-        """See node/interfaces.py. Needs the running event loop; once only."""
+        """Deliver incoming datagrams to ``receive``. Call it only once, in the running event loop."""
         assert self._loop is None, "an underlay has one listener"
         self._loop = asyncio.get_running_loop()
         self._batcher = SendBatcher(self._loop, self.refused_late)
@@ -105,7 +104,7 @@ class UdpUnderlay:
             self._loop.add_reader(receiver.fileno(), arrivals.read)
 
     def _forget(self) -> None:
-        """Check all sources again from time to time: a port may pass from one user to another."""
+        """Clear the cache of trusted sources periodically: a port may pass from one user to another."""
         if self._loop is not None:
             self._believed.clear()
             self._loop.call_later(BELIEVED_S, self._forget)
@@ -125,8 +124,8 @@ class UdpUnderlay:
 class Arrivals:
     """Reads datagrams as soon as they come, and delivers them in their order.
 
-    The kernel's buffer is small for an ordinary user: it has room for some 100 datagrams (net.core.rmem_max).
-    So it is emptied before anything is delivered.
+    An unprivileged socket's receive buffer holds only some 100 datagrams (net.core.rmem_max). So it is
+    drained before anything is delivered.
     """
 
     def __init__(
@@ -147,16 +146,16 @@ class Arrivals:
         self._is_due = False
 
     def read(self) -> None:
-        """Take what has come, and deliver some of it."""
+        """Drain the socket, and deliver a batch of datagrams."""
         self._fetch()
         if not self._is_due:
             self._deliver()
 
     def _fetch(self) -> None:
-        """Empty the kernel's buffer.
+        """Drain the socket's receive buffer into the queue.
 
-        recvmsg with a fresh buffer is quicker than recvmsg_into with a lasting one, which needs a copy and a
-        slice of it.
+        recvmsg with a fresh buffer is faster than recvmsg_into with a reused one, which needs a slice and a
+        copy.
         """
         while len(self._fetched) < FETCHED_MAX:
             try:
@@ -164,7 +163,7 @@ class Arrivals:
             except (BlockingIOError, ValueError):  # ValueError: it has been closed
                 return
             if self._believed[source]:
-                # The kernel has joined datagrams of one flow: they have the same length, but for the last.
+                # UDP_GRO coalesces datagrams of one flow: all but the last have the same length.
                 size = int.from_bytes(notes[0][2], sys.byteorder) if notes else len(data)
                 self._fetched.append((data, size, source[0]))
 
@@ -197,7 +196,7 @@ def _open(address: str, port: int) -> socket.socket:
     try:
         opened.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
         opened.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
-        with suppress(OSError):  # Linux before 5.0 joins no datagrams
+        with suppress(OSError):  # Linux before 5.0 has no UDP_GRO
             opened.setsockopt(_SOL_UDP, _UDP_GRO, 1)
         opened.setsockopt(socket.IPPROTO_IP, _IP_MTU_DISCOVER, _IP_PMTUDISC_DONT)
         opened.bind((address, port))
@@ -220,7 +219,7 @@ def _open_sender(address: str, index: int) -> socket.socket:
             break
     else:
         sender = _open(address, 0)
-    # Nobody reads this socket, so datagrams from strangers must not fill a buffer.
+    # Nobody reads this socket, so stray datagrams must not fill a buffer.
     sender.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 0)
     return sender
 

@@ -16,7 +16,7 @@ from .log_lines import json_line, text_line
 from .log_output import LogOutput
 
 # structlog imports rich, if present, for coloured tracebacks: 40 ms at each start, and none is shown here.
-_RICH = sys.modules.setdefault("rich", None)  # type: ignore[arg-type] # None says that there is none
+_RICH = sys.modules.setdefault("rich", None)  # type: ignore[arg-type] # None makes the import fail
 import structlog  # noqa: E402
 
 if _RICH is None:
@@ -97,14 +97,13 @@ class LogTelemetry:
         return LEVEL_OF.get(event) == "debug" and self.level != "debug"
 
     def emit(self, event: str, **fields: object) -> None:
-        """See node/interfaces.py."""
         is_written = getattr(self._log, LEVEL_OF.get(event, "info"))(event, **fields)
         if is_written and (lost := self._output.lost) > self._lost_reported:
             self._log.error("log.lost", lines=lost - self._lost_reported)
             self._lost_reported = lost
 
     def emit_earlier(self, ago_s: float, event: str, fields: dict[str, object]) -> None:
-        """Write an event that has happened so many seconds ago."""
+        """Log an event that happened ``ago_s`` seconds ago."""
         self.emit(event, **{**fields, "timestamp": self._timestamp(ago_s)})
 
     def close(self) -> None:

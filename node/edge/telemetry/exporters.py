@@ -34,7 +34,6 @@ class Watchers:
         self._metrics: MetricsServer | None = None
 
     def emit(self, event: str, **fields: object) -> None:
-        """See node/interfaces.py."""
         self.log.emit(event, **fields)
         if self._mqtt is not None and not self.log.leaves_out(event):
             self._mqtt.emit(event, **fields)

@@ -73,7 +73,7 @@ class LogOutput:
         self._room.register(self._file, select.POLLOUT)
 
     def _takes_more(self) -> bool:
-        """Return whether a write returns at once: the node does not wait for a slow reader of its log."""
+        """Whether a write would not block: the node does not wait for a slow reader of its log."""
         return self._is_bounded or bool(self._room.poll(0))
 
     def _start_anew(self) -> None:

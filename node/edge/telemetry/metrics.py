@@ -97,13 +97,12 @@ def _latency(name: str, what: str, latencies: Sequence[Latency]) -> Iterator[Met
 
 
 class Collector:
-    """Gives the metrics of one snapshot to prometheus_client."""
+    """A prometheus_client collector for the metrics of one snapshot."""
 
     def __init__(self, snapshot: NodeMetrics) -> None:
         self._snapshot = snapshot
 
     def collect(self) -> Iterator[Metric]:
-        """See prometheus_client.registry.Collector."""
         return metrics(self._snapshot)
 
 
@@ -111,7 +110,7 @@ class MetricsServer:
     """Serves the metrics over HTTP for Prometheus."""
 
     def __init__(self, address: str, port: int, take: Take, password: str = "") -> None:
-        """Without a password, the server answers everybody except web pages."""
+        """Without a password, the server accepts all requests except those from foreign web pages."""
         self._address = address
         self._port = port
         self._take = take

@@ -4,8 +4,8 @@
                  |                              ^
                  '- full: lost, and counted     '- snapshots, again and again
 
-While the broker is away, a node loses nothing but telemetry. When it is back, it gets the current state of
-the node, and then the events that waited.
+While the broker is unreachable, a node loses nothing but telemetry. After a reconnect, the broker gets the
+node's current state, and then the queued events.
 """
 
 from __future__ import annotations
@@ -39,16 +39,16 @@ KEEPALIVE_S = 10
 FAREWELL_S = 0.5
 """How long a stopping node still publishes waiting events, and how long it then waits for the broker."""
 AT_LEAST_ONCE = 1
-"""MQTT's quality of service: at most one message is under way, so that a slow broker fills no buffer."""
+"""MQTT QoS 1. At most one message is in flight, so that a slow broker fills no buffer."""
 
 Take = Callable[[], NodeMetrics | None]
 """Reads the node's metrics; returns None while a fault blocks telemetry."""
 
 
 class MqttTelemetry:
-    """Publishes events and snapshots. ``lost`` counts the events that found the queue full.
+    """Publishes events and snapshots. ``lost`` counts the events that a full queue has dropped.
 
-    ``log`` gets an event when the broker stays away, and when it is back.
+    ``log`` gets an event when the broker stays unreachable, and when it is back.
     """
 
     def __init__(self, config: NodeConfig, clock: Clock, log: Telemetry) -> None:
@@ -64,7 +64,6 @@ class MqttTelemetry:
         self._end_at = math.inf
 
     def emit(self, event: str, **fields: object) -> None:
-        """See node/interfaces.py."""
         message = self.reporter.event_message(event, fields, stamp(self._clock.wall()))
         if len(self._queue) >= QUEUE_MAX:
             self.lost += 1

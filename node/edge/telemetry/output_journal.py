@@ -1,4 +1,4 @@
-"""Writes all output of a node's containers into files that followers have created: one event in each line.
+"""Appends the output of a node's containers to journal files that followers create, one event per line.
 
     program --pipe--> console --> DIRECTORY/output-journals/NAME --> shoal/cluster/testbed/output_follower.py
 
@@ -31,18 +31,18 @@ JOURNALS = "output-journals"
 FILE_BYTES_MAX = 1 << 30
 TICK_S = 0.01
 TICKS = 4
-"""What is in a pipe at one tick is read before the third tick after it: each takes a turn of the loop."""
+"""Ticks to remember. Data in a pipe at one tick is read before the third tick (loop iteration) after it."""
 LOCK_TICKS = 100
-"""After so many ticks, the node checks whether followers still live."""
+"""Ticks between two checks whether the followers still hold their locks."""
 
 
 class Opened(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """A node writes to the journal from now on: it has started, or it has found the file."""
+    """The first record from a node: it has started, or has just found the file."""
 
     containers: tuple[Named, ...]
-    """All that it has now."""
+    """All of the node's containers at this moment."""
     running: tuple[str, ...]
-    """The ids of those whose earlier output is missing."""
+    """The ids of the running containers, whose earlier output is missing."""
 
 
 class Closed(msgspec.Struct, frozen=True, tag=True, array_like=True):
@@ -74,7 +74,7 @@ class _File:
     descriptor: int
     size: int
     written: Counter[str] = field(default_factory=Counter)
-    """The bytes of output, by container."""
+    """Bytes of output written so far, by container."""
 
 
 class OutputJournals:
@@ -90,7 +90,7 @@ class OutputJournals:
         """By container: when its last start began, and when the node could read its pipes."""
 
     def follow(self, agent: Agent) -> None:
-        """Begin, before the agent starts."""
+        """Subscribe to the agent's container output. Call this before the agent starts."""
         self._agent = agent
         tap_output(agent.instances, agent.container_records, agent.events, time.monotonic, self._write)
         agent.supervisor.before_start.append(self._starting)
@@ -105,7 +105,7 @@ class OutputJournals:
         self._read_pipes()
 
     def close(self) -> None:
-        """Write the rest, after all programs have ended."""
+        """Write the remaining output and a Closed record, once all programs have exited."""
         self._read_pipes()
         for path in list(self._files):
             self._append(path, Closed(time.monotonic()))
@@ -173,12 +173,12 @@ class OutputJournals:
         path.unlink(missing_ok=True)
 
     def _tick(self, number: int) -> None:
-        """Note that the event loop runs. A busy machine delays it, and with it the times of lines."""
+        """Record the time to measure event loop lag, which makes the timestamps of output late."""
         self._ticks.append(time.monotonic())
         if number % LOCK_TICKS == 0:
             self._starts = {key: one for key, one in self._starts.items() if self._is_recent(key, one[1])}
             for path, file in list(self._files.items()):
-                with suppress(BlockingIOError):  # its follower lives
+                with suppress(BlockingIOError):  # its follower still holds the lock
                     fcntl.flock(file.descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
                     self._delete(path)
         loop = asyncio.get_running_loop()

@@ -3,7 +3,7 @@
     NodeService                                    nodes, each only under its own name
     ChaosService, InspectionService, LogService    clients
 
-Before this check, gRPC itself refuses callers without a certificate of the right authority.
+Before this check, gRPC itself rejects callers without a certificate from the right CA.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def _subject(certificate: bytes) -> Subject | None:
 
 
 class Admission(grpc.aio.ServerInterceptor):
-    """Refuses calls that the certificate of the caller does not allow."""
+    """A gRPC interceptor that refuses calls which the caller's certificate does not allow."""
 
     def __init__(self, credentials: Credentials, telemetry: Telemetry) -> None:
         self.credentials = credentials

@@ -23,7 +23,7 @@ Stamps = tuple[tuple[int, int], ...]
 
 @dataclass(frozen=True, slots=True)
 class Files:
-    """Holds the contents of the files at one moment."""
+    """A snapshot of the three PEM files."""
 
     authorities: bytes
     certificate: bytes
@@ -44,21 +44,21 @@ class Credentials:
         self._calls = self._files, _for_calls(self._files)
 
     def for_calls(self) -> Any:
-        """Return the credentials of a channel: the same object until the files change."""
+        """Return gRPC channel credentials: the same object until the files change."""
         files = self._newest()
         if self._calls[0] is not files:
             self._calls = files, _for_calls(files)
         return self._calls[1]
 
     def for_answers(self) -> Any:
-        """Return the credentials of a server that refuses callers without a certificate."""
+        """Return gRPC server credentials that require a client certificate."""
         shown = self._files
 
         def changed() -> Any:
             """Return a new configuration if the files have changed, else None.
 
-            gRPC asks at each connection, and frees the old configuration while other threads may use it. If
-            every connection brought a new one, many callers at once would crash the node.
+            gRPC calls this for each connection, and frees the old configuration while other threads may use
+            it. If every connection brought a new one, many callers at once would crash the node.
             """
             nonlocal shown
             files = self._newest()

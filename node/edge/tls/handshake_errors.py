@@ -1,10 +1,10 @@
-"""Explains in one sentence why a TLS connection fails.
+"""Diagnoses why a TLS connection fails.
 
-    here   the other side's certificate is refused: Python's ssl says why
-    there  ours is refused: the other side says why in an alert (RFC 8446 section 6.2), or closes without
-           one, as gRPC does; then our own files are checked
+    we reject the peer's certificate    Python's ssl gives the reason
+    the peer rejects ours               it sends an alert (RFC 8446 section 6.2), or closes without one, as
+                                        gRPC does; then our own files are checked
 
-For the second, gRPC says only "Socket closed", so Python's ssl repeats the handshake.
+In the second case gRPC reports only "Socket closed", so the handshake is repeated with Python's ssl.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from .credentials import Credentials
 
 TIMEOUT_S = 2.0
 NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG", "HTTP_REQUEST")
-"""Errors of OpenSSL when the answer is not TLS."""
+"""OpenSSL's error reasons when the peer does not speak TLS."""
 
 
 async def refusal(address: str, credentials: Credentials | None, now: float, server_name: str = "") -> str:
@@ -43,7 +43,7 @@ async def refusal(address: str, credentials: Credentials | None, now: float, ser
                 host, int(port), ssl=context, server_hostname=server_name or host
             )
             try:
-                if await reader.read(1):  # in TLS 1.3 a client hears only now whether it was accepted
+                if await reader.read(1):  # in TLS 1.3 a client learns only now whether it was accepted
                     return ""
             finally:
                 writer.close()
@@ -71,7 +71,7 @@ async def check_store(endpoints: Sequence[str], credentials: Credentials | None,
 def _context(credentials: Credentials | None) -> ssl.SSLContext:
     if credentials is None:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # only to hear whether it is TLS
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # only to detect whether it is TLS
     else:
         directory = credentials.directory
         context = ssl.create_default_context(cafile=str(directory / AUTHORITIES))

@@ -17,7 +17,7 @@ LINGER_S = 2.0
 
 
 class TlsTransport(asyncio.Transport, asyncio.Protocol):
-    """The protocol of a TCP connection, and the transport of what ``accept`` returns after the handshake."""
+    """A TLS layer: the protocol of a TCP connection, and the transport of the protocol from ``accept()``."""
 
     _tcp: asyncio.Transport
     _timer: asyncio.TimerHandle

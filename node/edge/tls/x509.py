@@ -1,10 +1,10 @@
-"""X.509 certificates (RFC 5280): an authority signs those of nodes, stores and clients.
+"""X.509 certificates (RFC 5280): a certificate authority (CA) signs those of nodes, stores and clients.
 
-    new_authority --> KeyPair: certificate and key   the key stays with whoever signs
-    new_key, request --> signed --> certificate      the key stays with whoever asks
+    new_authority --> KeyPair: certificate and key        the key stays with the CA
+    new_key, signing_request --> signed --> certificate   the key stays with the requester
 
-Keys are ECDSA on P-256. They are drawn from the operating system and from nothing else: a seed that
-makes a node repeatable must not make its key so. Everything is PEM outside this file.
+Keys are ECDSA on P-256. Their randomness comes only from the operating system: a seed that makes a node
+reproducible must not make its key predictable. Outside this file, everything is PEM.
 """
 
 from __future__ import annotations
@@ -37,19 +37,20 @@ MANAGER = "swarm-manager"
 """Every manager's certificate has this DNS name, besides the manager's own names and addresses."""
 
 _UNIT = "swarm-"
-"""Of the organizational unit, as the swarm writes it: swarm-manager, swarm-worker. It is a DNS name of its
-holder, too (swarmkit: ca/certificates.go): without one, TLS libraries take the common name for it."""
+"""The prefix of the organizational unit, as in swarm-manager and swarm-worker. The unit is also a DNS name
+in the certificate (swarmkit: ca/certificates.go): without one, TLS libraries fall back to the common name.
+"""
 
 
 class BadCertificate(ValueError):
-    """Something is wrong with a certificate, a key or a request; the text says what."""
+    """A certificate, key or signing request is invalid."""
 
 
 @dataclass(frozen=True, slots=True)
 class Subject:
     """The holder of a certificate: a name, and the addresses at which the holder answers.
 
-    The name itself is no address: new nodes choose their names, and one could choose another host's.
+    The name is not certified as a DNS name: new nodes choose their names, and could choose another host's.
     """
 
     name: str
@@ -83,7 +84,7 @@ class CertificateInfo:
     """The contents of a certificate. Times are seconds since 1970."""
 
     subject: Subject | None
-    """None for the certificate of an authority, or one without a role in a swarm."""
+    """None for a CA's certificate, or one without a role in a swarm."""
     name: str
     issuer: str
     serial: int
@@ -99,7 +100,7 @@ def new_key() -> bytes:
 
 
 def new_authority(name: str, now: float, days: int = AUTHORITY_DAYS) -> KeyPair:
-    """Make an authority with a certificate that it signs itself; ``now`` is in seconds since 1970."""
+    """Create a CA with a self-signed certificate; ``now`` is in seconds since 1970."""
     key = new_key()
     public = _private(key).public_key()
     named = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
@@ -114,7 +115,7 @@ def new_authority(name: str, now: float, days: int = AUTHORITY_DAYS) -> KeyPair:
 
 
 def signing_request(key: bytes, name: str) -> bytes:
-    """Make the request for an authority (PKCS #10, RFC 2986). The authority decides what it certifies."""
+    """Create a certificate signing request (PKCS #10, RFC 2986). The CA decides what it certifies."""
     named = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     request = x509.CertificateSigningRequestBuilder().subject_name(named).sign(_private(key), hashes.SHA256())
     return request.public_bytes(serialization.Encoding.PEM)
@@ -125,7 +126,7 @@ def signed(
 ) -> bytes:
     """Sign a certificate for the key in ``request``. Raises BadCertificate.
 
-    The certificate ends with the authority's own at the latest.
+    The certificate expires no later than the CA's own.
     """
     try:
         asked = x509.load_pem_x509_csr(request)
@@ -149,13 +150,13 @@ def signed(
 
 
 def issued(authority: KeyPair, subject: Subject, now: float, days: int = CERTIFICATE_DAYS) -> KeyPair:
-    """Make a key and its certificate together, on the authority's machine."""
+    """Create a key and its certificate together, on the CA's machine."""
     key = new_key()
     return KeyPair(signed(authority, signing_request(key, subject.name), subject, now, days), key)
 
 
 def shown(certificate: bytes) -> CertificateInfo:
-    """Read the first certificate of a PEM text. Raises BadCertificate."""
+    """Parse the first certificate of a PEM text. Raises BadCertificate."""
     found = _certificate(certificate)
     units = _texts(found.subject, NameOID.ORGANIZATIONAL_UNIT_NAME)
     name = next(iter(_texts(found.subject, NameOID.COMMON_NAME)), "")
@@ -179,14 +180,14 @@ def shown(certificate: bytes) -> CertificateInfo:
 
 
 def belong_together(key_pair: KeyPair) -> bool:
-    """Whether a certificate belongs to the key beside it. Raises BadCertificate."""
+    """Whether a key pair's certificate matches its private key. Raises BadCertificate."""
     return _private(key_pair.key).public_key() == _certificate(key_pair.certificate).public_key()
 
 
 def trouble(authorities: bytes, key_pair: KeyPair, now: float) -> str:
-    """Why others will refuse this certificate, as the end of a sentence about it; "" if they accept it.
+    """Return why peers will reject this certificate, as a phrase like "has expired on ...", or "".
 
-    Raises BadCertificate if it is no certificate or key at all.
+    Raises BadCertificate if the certificate or key cannot be parsed.
     """
     certificate, facts = _certificate(key_pair.certificate), shown(key_pair.certificate)
     if not belong_together(key_pair):
@@ -231,7 +232,7 @@ def _begun(
 def _leaf_extensions(
     subject: Subject, public: ec.EllipticCurvePublicKey, issuer: x509.Certificate
 ) -> list[tuple[x509.ExtensionType, bool]]:
-    """Each extension, and whether it is critical."""
+    """Return the extensions of a leaf certificate, each with its critical flag."""
     usages = [ExtendedKeyUsageOID.CLIENT_AUTH]
     if subject.part != "client":
         usages.insert(0, ExtendedKeyUsageOID.SERVER_AUTH)
@@ -249,7 +250,7 @@ def _leaf_extensions(
 
 
 def _usage(*, signs_certificates: bool) -> x509.KeyUsage:
-    """Key usage (section 4.2.1.3): authorities sign certificates and revocation lists, others handshakes."""
+    """Return the key usage (RFC 5280, 4.2.1.3): CAs sign certificates and CRLs, others sign handshakes."""
     return x509.KeyUsage(
         digital_signature=not signs_certificates,
         key_cert_sign=signs_certificates,

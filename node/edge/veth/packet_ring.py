@@ -1,9 +1,9 @@
-"""Exchanges frames with a packet socket through memory that the kernel shares (its packet_mmap.rst).
+"""Exchanges frames with a packet socket through memory-mapped rings (Linux: networking/packet_mmap.rst).
 
     receive slots    written by the kernel, read here, given back one by one
     send slots       written here; one system call sends all that wait for one interface
 
-A slot begins with a header of the kernel (struct tpacket2_hdr), the first word of which says whose it is.
+A slot begins with a struct tpacket2_hdr, whose first word (tp_status) says who owns the slot.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from contextlib import suppress
 from .super_frames import NOTE_BYTES
 
 SLOT_BYTES = 2048
-"""Enough for the frames of most networks. Larger ones take the slow way, through the socket."""
+"""Enough for the frames of most networks. Larger ones take the slow path, through the socket."""
 RECEIVE_SLOTS = 2048
 SEND_SLOTS = 512
 
@@ -26,25 +26,25 @@ _SOL_PACKET = 263
 _RECEIVE_RING, _STATISTICS, _COPY_LARGE, _VERSION, _SEND_RING = 5, 6, 7, 10, 13
 _VERSION_2 = 1
 
-# Bits of a slot's first word.
+# Bits of tp_status.
 _FREE = 0
 _READABLE, _IS_IN_SOCKET, _HAS_LOST = 1, 2, 4
 _SEND, _IS_WRONG = 1, 4
 
 _RECEIVED = struct.Struct("=IIIH22xI")
-"""The first word, bytes on the wire, bytes in the slot, where they begin, and the interface's number."""
+"""tp_status, length on the wire, length in the slot, offset of the frame, and the interface index."""
 _TO_SEND = struct.Struct("=I26xH")
-"""From the second word: bytes with the note, and the first field of the note that is not zero."""
+"""From the slot's second word on: tp_len, which includes the virtio header, and that header's hdr_len."""
 _SEND_NOTE = 32
 _SEND_FRAME = _SEND_NOTE + NOTE_BYTES
 SENT_BYTES_MAX = SLOT_BYTES - _SEND_FRAME
 
 
 class PacketRing:
-    """The shared memory of one packet socket, which hands over virtio's note with each frame."""
+    """The receive and send rings of one packet socket. Each frame is preceded by a virtio-net header."""
 
     def __init__(self, packets: socket.socket, lost: Callable[[int], None]) -> None:
-        """Takes some 30 ms in the kernel. ``lost`` is told how many frames found no free slot."""
+        """Map the rings, which takes some 30 ms. ``lost`` gets the number of frames dropped on receipt."""
         self._socket = packets
         self._lost = lost
         packets.setsockopt(_SOL_PACKET, _VERSION, _VERSION_2)
@@ -63,7 +63,7 @@ class PacketRing:
         self._waiting = 0
 
     def read(self, most: int) -> Iterator[tuple[int, bytes, bytes]]:
-        """Yield waiting frames: the interface's number, the note, the frame."""
+        """Yield up to ``most`` received frames, as (interface index, virtio header, frame)."""
         memory, words = self._memory, self._words
         for _ in range(most):
             begin = self._next_received * SLOT_BYTES
@@ -90,7 +90,7 @@ class PacketRing:
         size = len(frame)
         if size > SENT_BYTES_MAX or self._words[begin >> 2] != _FREE:
             return False
-        # The kernel copies as much as the note calls headers. It would use the rest where it is, for long.
+        # The kernel copies only hdr_len bytes and keeps referring to the rest, so hdr_len covers the frame.
         _TO_SEND.pack_into(self._memory, begin + 4, size + NOTE_BYTES, size)
         self._memory[begin + _SEND_FRAME : begin + _SEND_FRAME + size] = frame
         self._words[begin >> 2] = _SEND
@@ -113,6 +113,6 @@ class PacketRing:
         return waiting
 
     def close(self) -> None:
-        """Let go of the memory."""
+        """Unmap the rings."""
         self._words.release()
         self._memory.close()

@@ -1,13 +1,13 @@
-"""Cuts the super-frames of a kernel into the frames that a wire carries.
+"""Segments the kernel's GSO super-frames into the frames that a wire carries.
 
-A kernel leaves work to its network hardware: it hands over up to 64 KB of one TCP connection as one frame,
-and checksums that are not finished. A note in front of each frame says what is left to do. Its format is
-that of virtio (OASIS virtio 1.2, section 5.1.6):
+The kernel offloads work to the network hardware: it passes up to 64 KB of one TCP connection as one frame,
+and leaves checksums unfinished. A virtio-net header (``note``) before each frame says what is left to do
+(OASIS virtio 1.2, section 5.1.6):
 
- 0       1       2               4               6               8              10
-+-------+-------+---------------+---------------+---------------+---------------+
-| flags | kind  | headers' size | segment size  | checksum from | and its place |
-+-------+-------+---------------+---------------+---------------+---------------+
+ 0       1          2               4               6               8              10
++-------+----------+---------------+---------------+---------------+---------------+
+| flags | gso_type | hdr_len       | gso_size      | csum_start    | csum_offset   |
++-------+----------+---------------+---------------+---------------+---------------+
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from ...wire.tcp import FIN, PSH
 
 NOTE_BYTES = 10
 NOTHING_LEFT = bytes(NOTE_BYTES)
-"""The note of a frame that is finished."""
+"""The virtio header of a frame that needs neither segmentation nor a checksum."""
 
 _NOTE = struct.Struct("=BBHHHH")
 _NEEDS_CHECKSUM = 1
 _WHOLE, _TCP, _UDP = 0, 1, 5
 _KIND_MASK = 0x7F
-"""The highest bit only says that the first segment announces congestion."""
+"""Masks out the ECN bit of gso_type, which only says that the first segment has CWR set."""
 
 
 def cut(note: bytes, frame: bytes) -> Iterator[bytes]:
@@ -86,7 +86,7 @@ def _number_packet(header: bytearray, frame: bytes, number: int, ip_end: int, fr
 
 
 def _number_segment(header: bytearray, frame: bytes, tcp: int, offset: int, *, is_last: bool) -> None:
-    """Give the TCP header of one segment its sequence number; only the last one ends or pushes."""
+    """Set the sequence number in one segment's TCP header; only the last segment keeps FIN and PSH."""
     sequence = int.from_bytes(frame[tcp + 4 : tcp + 8], "big") + offset & 0xFFFFFFFF
     header[tcp + 4 : tcp + 8] = sequence.to_bytes(4, "big")
     header[tcp + 13] = frame[tcp + 13] if is_last else frame[tcp + 13] & ~(FIN | PSH)

@@ -5,7 +5,7 @@
                                +--- packet sockets, one each for IPv4 and ARP --- Wires ---+--- port
     eth0 ==== veth ===== p2 ---+                                                           +--- port
 
-The sockets hear all interfaces. Most frames come and go through memory that the kernel shares.
+The sockets receive from all interfaces. Most frames pass through memory-mapped rings (packet_ring.py).
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ FRAME_BYTES_MAX = 1 << 17
 
 @dataclass(slots=True, eq=False)
 class End:
-    """The outer end of a container's interface. ``transmit`` gets all frames that come from there."""
+    """The outer end of a container's veth pair. ``transmit`` gets all frames that the container sends."""
 
     name: str
     number: int
@@ -39,14 +39,14 @@ class End:
     network: str
     """The name of the container's network in the keeper."""
     interface: Interface
-    """It counts what is carried, in frames of the kernel."""
+    """Holds the traffic counters, in which a super-frame counts as one frame."""
     transmit: Transmit
 
 
 class Wires:
-    """Connects ports of the switchboard with the outer ends of interfaces, each known by name and number.
+    """Connects switchboard ports with the outer veth ends, each known by name and interface index.
 
-    ``drop`` counts what cannot be carried.
+    ``drop`` counts the frames that are lost.
     """
 
     def __init__(
@@ -59,14 +59,14 @@ class Wires:
         self._now = now
         self._drop = drop
         self.ends: dict[int, End] = {}
-        """By number."""
+        """By interface index."""
         self.destinations: dict[tuple[int, bytes], None] = {}
-        """Numbers of interfaces, and the hardware addresses to which they have sent frames."""
+        """The set of (interface index, destination MAC address) seen in sent frames."""
         self.noticed: Callable[[], None] | None = None
-        """Called when there is an end or a destination more or less; None: nobody needs the destinations."""
+        """Called when ends or destinations change. While it is None, destinations are not recorded."""
         self.numbers: dict[str, int] = {}
         self._waiting_for = ""
-        """The interface for which frames wait until the end of the wake-up."""
+        """The interface whose frames are queued in the send ring."""
         self._last_s = 0.0
         self._is_closed = False
         self._loop = asyncio.get_running_loop()
@@ -90,7 +90,7 @@ class Wires:
             self.noticed()
 
     def send(self, name: str, frame: bytes, now: float) -> None:
-        """Send a frame to the container behind an interface, at the latest at the end of the wake-up."""
+        """Send a frame to the container behind an interface, now or in the event loop's next iteration."""
         if name == self._waiting_for and self._ring.write(frame):
             return
         self._flush()
@@ -147,7 +147,7 @@ class Wires:
                 self._finish(end, data[:NOTE_BYTES], data[NOTE_BYTES:], self._now())
 
     def _finish(self, end: End, note: bytes, frame: bytes, now: float) -> None:
-        """Transmit what the container's kernel has left to the network hardware."""
+        """Segment and checksum a frame as the network hardware would, and transmit the results."""
         try:
             for exact in cut(note, frame):
                 end.transmit(exact, now)
@@ -159,7 +159,7 @@ class Wires:
             self._drop(Drop.INTERFACE_OVERRUN)
 
     def close(self) -> None:
-        """Close the sockets. That takes the kernel long, so a thread waits for it."""
+        """Close the sockets. Closing a packet socket is slow, so it is done in a thread."""
         self._is_closed = True
         self._waiting_for = ""
         for each in (self._ipv4, self._arp):
@@ -185,5 +185,5 @@ class Wire:
         self._wires.send(self._name, frame, now)
 
     def close(self) -> None:
-        """Carry nothing any more."""
+        """Disconnect the interface from its port."""
         self._wires.disconnect(self._name)

@@ -65,7 +65,7 @@ class ChaosServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def List(self, request, context):
-        """List returns the active faults, and on request how much each fault has touched.
+        """List returns the active faults, and on request each fault's hit counts.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

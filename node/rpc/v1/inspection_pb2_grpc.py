@@ -101,7 +101,7 @@ class InspectionServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def CheckerState(self, request, context):
-        """CheckerState returns what the node holds, for invariant checkers. UNAVAILABLE if its own
+        """CheckerState returns the node's state, for checking invariants. UNAVAILABLE if its own
         store cannot be read.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

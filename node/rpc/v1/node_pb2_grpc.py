@@ -72,7 +72,7 @@ class NodeServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ReadLog(self, request, context):
-        """ReadLog returns the log of a container of a service, piece by piece. Only managers may ask. The initial
+        """ReadLog returns the log of a container of a service, in chunks. Only managers may call it. The initial
         metadata arrives at once.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
