@@ -38,7 +38,7 @@ ALLOWED: dict[str, str] = {
     "shoal/simulator/shim/descriptors.py: stream has parameters": "those of io.open",
     "tests/node/api/memory_containers.py: MemoryContainers has methods": "its protocol has 13",
 }
-"""Why a complaint may stand, by the complaint without figures: "node/x.py: Class.method has lines"."""
+"""Why an error is allowed, by its text without figures: "node/x.py: Class.method has lines"."""
 
 GENERATED = ("node", "rpc")
 TEXT_SUFFIXES = {"", ".md", ".proto", ".py", ".sh", ".toml", ".yaml", ".yml"}
@@ -48,10 +48,10 @@ MACHINE_PATH = re.compile(r"(?<![\w./~-])/work/")
 MACHINE_PATH_IN_DOCS = re.compile(r"(?<![\w./~-])/(work|tmp|root|home)/")
 
 
-# --- the checkers: text in, complaints out ---------------------------------------------------------------
+# --- the checkers: text in, errors out ---------------------------------------------------------------
 
 
-def complaints_about_code(path: str, text: str) -> Iterator[str]:
+def errors_in_code(path: str, text: str) -> Iterator[str]:
     """Every limit that this Python file exceeds, as "path: what has N unit (at most M)"."""
     tree = ast.parse(text)
     if ast.get_docstring(tree) is None:
@@ -69,7 +69,7 @@ def complaints_about_code(path: str, text: str) -> Iterator[str]:
             yield from _too_many(subject, "parameters", _parameters(definition), PARAMETERS_MAX)
 
 
-def complaints_about_text(path: str, text: str) -> Iterator[str]:
+def errors_in_text(path: str, text: str) -> Iterator[str]:
     """Words of unfinished work, and paths of one particular machine."""
     machine_path = MACHINE_PATH_IN_DOCS if path.endswith(".md") else MACHINE_PATH
     for number, line in enumerate(text.splitlines(), start=1):
@@ -133,30 +133,30 @@ def name_of(path: Path) -> str:
 
 
 def test_code_stays_within_its_limits() -> None:
-    complaints = [
-        complaint
+    errors = [
+        error
         for path in files()
         if path.suffix == ".py"
-        for complaint in complaints_about_code(name_of(path), path.read_text())
+        for error in errors_in_code(name_of(path), path.read_text())
     ]
-    by_rule = {re.sub(r" \d+ (\w+) \(.*", r" \1", complaint): complaint for complaint in complaints}
+    by_rule = {re.sub(r" \d+ (\w+) \(.*", r" \1", error): error for error in errors}
     assert [text for rule, text in by_rule.items() if rule not in ALLOWED] == []
     assert [rule for rule in ALLOWED if rule not in by_rule] == [], "nothing exceeds a limit there any more"
 
 
 def test_nothing_is_left_unfinished() -> None:
-    complaints = [
-        complaint
+    errors = [
+        error
         for path in files()
         if path != Path(__file__)  # which has to spell them out
-        for complaint in complaints_about_text(name_of(path), path.read_text())
+        for error in errors_in_text(name_of(path), path.read_text())
     ]
-    assert complaints == []
+    assert errors == []
 
 
 def test_every_package_says_what_it_is() -> None:
     folders = {path.parent for path in files() if path.suffix == ".py"}
-    packages = {folder for folder in folders if name_of(folder).split("/")[0] in ("node", "kvstore", "lab")}
+    packages = {folder for folder in folders if name_of(folder).split("/")[0] in ("node", "kvstore", "shoal")}
     assert ROOT / "node" / "wire" in packages
     missing = [name_of(folder) for folder in sorted(packages) if not (folder / "__init__.py").exists()]
     assert missing == [], "a folder of code needs an __init__.py with a docstring"
@@ -187,15 +187,15 @@ AT_THE_LIMIT = DOCSTRING + (
 )
 
 
-@pytest.mark.parametrize("complaint", BAD_CODE)
-def test_a_limit_bites(complaint: str) -> None:
-    found = list(complaints_about_code("bad.py", BAD_CODE[complaint]))
+@pytest.mark.parametrize("error", BAD_CODE)
+def test_a_limit_bites(error: str) -> None:
+    found = list(errors_in_code("bad.py", BAD_CODE[error]))
     assert len(found) == 1
-    assert found[0].startswith(f"bad.py: {complaint}")
+    assert found[0].startswith(f"bad.py: {error}")
 
 
 def test_code_at_the_limit_is_fine() -> None:
-    assert list(complaints_about_code("good.py", AT_THE_LIMIT)) == []
+    assert list(errors_in_code("good.py", AT_THE_LIMIT)) == []
 
 
 @pytest.mark.parametrize(
@@ -211,7 +211,7 @@ def test_code_at_the_limit_is_fine() -> None:
     ],
 )
 def test_a_forbidden_word_is_found(path: str, line: str) -> None:
-    assert len(list(complaints_about_text(path, f"fine\n{line}\n"))) == 1
+    assert len(list(errors_in_text(path, f"fine\n{line}\n"))) == 1
 
 
 @pytest.mark.parametrize(
@@ -224,4 +224,4 @@ def test_a_forbidden_word_is_found(path: str, line: str) -> None:
     ],
 )
 def test_an_innocent_line_is_left_alone(path: str, line: str) -> None:
-    assert list(complaints_about_text(path, line)) == []
+    assert list(errors_in_text(path, line)) == []

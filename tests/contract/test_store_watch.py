@@ -166,10 +166,10 @@ async def test_closing_ends_watches(bench: Bench) -> None:
 
 async def test_follow_lists_and_goes_on_from_there(bench: Bench) -> None:
     stands = await commit(bench.store, Put("n/a", b"1"), Put("m", b""))
-    async with aclosing(follow(bench.store, "n/", sleep=asyncio.sleep, random=Random(1))) as news:
-        assert await take(news, 1) == [Snapshot(stands, (KeyValue("n/a", b"1", stands, stands),))]
+    async with aclosing(follow(bench.store, "n/", sleep=asyncio.sleep, random=Random(1))) as updates:
+        assert await take(updates, 1) == [Snapshot(stands, (KeyValue("n/a", b"1", stands, stands),))]
         later = await commit(bench.other, Put("n/b", b"2"))
-        assert await take(news, 1) == [Batch(later, (Event("n/b", KeyValue("n/b", b"2", later, later)),))]
+        assert await take(updates, 1) == [Batch(later, (Event("n/b", KeyValue("n/b", b"2", later, later)),))]
 
 
 async def test_follow_loses_nothing_when_the_connection_drops(bench: Bench) -> None:
@@ -185,26 +185,26 @@ async def test_follow_loses_nothing_when_the_connection_drops(bench: Bench) -> N
             random=Random(1),
             on_state=lambda connected, reason: states.append(connected),
         )
-    ) as news:
-        await take(news, 1)
+    ) as updates:
+        await take(updates, 1)
         for _ in range(3):
             revisions += [await commit(bench.store, Put("a", b"")) for _ in range(3)]
-            assert [item.revision for item in await take(news, 3)] == revisions[-3:]
+            assert [item.revision for item in await take(updates, 3)] == revisions[-3:]
             await bench.drop_connection()
     assert states == [True, False, True, False, True]
 
 
 async def test_follow_lists_again_after_compaction(bench: Bench) -> None:
     await commit(bench.store, Put("a", b""), Put("b", b""))
-    async with aclosing(follow(bench.store, "", sleep=asyncio.sleep, random=Random(1))) as news:
-        await take(news, 1)
+    async with aclosing(follow(bench.store, "", sleep=asyncio.sleep, random=Random(1))) as updates:
+        await take(updates, 1)
         await commit(bench.store, Put("a", b"1"))
-        await take(news, 1)
+        await take(updates, 1)
         await bench.drop_connection()
         await commit(bench.store, Delete("b"))
         stands = await commit(bench.store, Put("a", b"2"))
         await bench.store.compact(stands)
-        (again,) = await take(news, 1)
+        (again,) = await take(updates, 1)
         assert isinstance(again, Snapshot)
         assert again.revision == stands
         assert [(item.key, item.value) for item in again.items] == [("a", b"2")]

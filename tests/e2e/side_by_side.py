@@ -16,7 +16,7 @@ import pytest
 AT_ONCE = 3
 """With more, two slow cores answer later than scenarios expect. So these tests have the marker `alone`."""
 
-Wish = TypeVar("Wish")
+Play = TypeVar("Play")
 Outcome = TypeVar("Outcome")
 Environment = dict[str, str]
 """Of the processes that the work starts. pytest writes into its own before each test, and a process that
@@ -25,8 +25,8 @@ inherits it in that moment does not start ("Bad address")."""
 
 @contextmanager
 def side_by_side(
-    request: pytest.FixtureRequest, parameter: str, do: Callable[[Wish, Environment], Outcome]
-) -> Iterator[dict[Wish, Future[Outcome]]]:
+    request: pytest.FixtureRequest, parameter: str, do: Callable[[Play, Environment], Outcome]
+) -> Iterator[dict[Play, Future[Outcome]]]:
     """Do it for every value that a parameter has in the chosen tests of this module."""
     chosen = [
         item.callspec.params[parameter]
@@ -35,7 +35,7 @@ def side_by_side(
     ]
     environment = dict(os.environ)
     with ThreadPoolExecutor(AT_ONCE) as working:
-        yield {wish: working.submit(do, wish, environment) for wish in chosen}
+        yield {play: working.submit(do, play, environment) for play in chosen}
         working.shutdown(cancel_futures=True)
 
 

@@ -46,8 +46,8 @@ async def test_nodes_and_store_hear_nobody_without_a_certificate(cluster: Cluste
     authority = (cluster.certificates / "authority" / "ca.pem").read_bytes()
     name = [("grpc.ssl_target_name_override", SERVER_NAME)]
     nameless = grpc.aio.secure_channel(config.store[0], grpc.ssl_channel_credentials(authority), name)
-    for stranger in (grpc.aio.insecure_channel(config.store[0]), nameless):
-        async with stranger as channel:
+    for untrusted in (grpc.aio.insecure_channel(config.store[0]), nameless):
+        async with untrusted as channel:
             with pytest.raises(grpc.aio.AioRpcError) as refused:
                 await channel.unary_unary("/etcdserverpb.KV/Range")(b"\n\x01a", timeout=3)
             assert refused.value.code() is grpc.StatusCode.UNAVAILABLE

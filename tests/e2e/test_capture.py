@@ -74,8 +74,8 @@ def test_tshark_and_scapy_read_our_datagrams_without_a_complaint(
     # The outer checksum is finished by the network card, which the loopback has not; ours is whole.
     wrpcap(str(tmp_path / "inner.pcap"), [each[Ether] for each in inner])
     checks = ("-o", "ip.check_checksum:TRUE", "-o", "udp.check_checksum:TRUE")
-    complaints = [row for row in read(tshark, tmp_path / "inner.pcap", *checks) if row[1] or row[2]]
-    assert [row for row in complaints if "hecksum" in row[2] or "alformed" in row[2]] == []
+    errors = [row for row in read(tshark, tmp_path / "inner.pcap", *checks) if row[1] or row[2]]
+    assert [row for row in errors if "hecksum" in row[2] or "alformed" in row[2]] == []
     assert all(int(each.flags) == 0x08 and each.haslayer(Ether) for each in inner)
     pings = [each for each in inner if each.haslayer(ICMP) and each[ICMP].type in (0, 8)]
     assert len(pings) == 6

@@ -41,7 +41,7 @@ def watched(lab_home: Path) -> Iterator[Cluster]:
     stop(NAME)
 
 
-class Stranger:
+class Subscriber:
     """`mosquitto_sub --unix BROKER -t TOPIC -v`: a line for each message, its topic before its payload."""
 
     def __init__(self, binary: str, broker: str, topic: str) -> None:
@@ -81,10 +81,10 @@ class Stranger:
 
 
 @pytest.fixture
-def stranger(watched: Cluster, mosquitto_sub: str) -> Iterator[Stranger]:
+def subscriber(watched: Cluster, mosquitto_sub: str) -> Iterator[Subscriber]:
     """Somebody who subscribes to everything once the broker answers."""
     shoal("events", "--name", NAME)
-    one = Stranger(mosquitto_sub, watched.broker, "shoal/#")
+    one = Subscriber(mosquitto_sub, watched.broker, "shoal/#")
     yield one
     one.process.kill()
     one.process.communicate()
@@ -106,47 +106,47 @@ def engine(node: str) -> Engine:
     return Engine(existing(NAME).node(node).config.socket_path, 20.0)
 
 
-def test_a_container_a_fault_and_drops_are_seen(stranger: Stranger) -> None:
+def test_a_container_a_fault_and_drops_are_seen(subscriber: Subscriber) -> None:
     states = set()
-    stranger.until(
+    subscriber.until(
         lambda topic, state: topic.endswith("/state") and (states.add(state["node"]) or len(states) == 3)
     )
     one = engine("node-1")
     one.call("POST", "/networks/create", {"Name": "app", "Driver": "overlay", "Attachable": True})
-    stranger.event("network", "create", name="app")  # every manager tells it
+    subscriber.event("network", "create", name="app")  # every manager tells it
     identity = one.create("alpine", ["sleep", "1000"], network="app", name="web")
     one.call("POST", f"/containers/{identity}/start")
-    stranger.event("network", "connect", name="app", container=identity[:12])
-    assert stranger.event("container", "start", name="web")["fields"]["image"] == "alpine"
-    stranger.until(lambda topic, state: topic.endswith("/node-1/state") and state["containers"] == 1)
+    subscriber.event("network", "connect", name="app", container=identity[:12])
+    assert subscriber.event("container", "start", name="web")["fields"]["image"] == "alpine"
+    subscriber.until(lambda topic, state: topic.endswith("/node-1/state") and state["containers"] == 1)
 
     one.execute("web", ["ping", "-c", "1", "-W", "1", "10.0.1.200"])
-    assert stranger.event("drop", "first", network="app")["fields"]["meaning"]
+    assert subscriber.event("drop", "first", network="app")["fields"]["meaning"]
 
     shoal("chaos", "partition", "node-1", "node-2", "--for", "1s", "--name", NAME)
-    injected = stranger.event("fault", "injected", kind="Partition")
-    stranger.event("fault", "ended", fault=injected["fields"]["fault"])
+    injected = subscriber.event("fault", "injected", kind="Partition")
+    subscriber.event("fault", "ended", fault=injected["fields"]["fault"])
 
     one.call("DELETE", f"/containers/{identity}?force=true")
-    stranger.event("container", "destroy", name="web")
-    metrics = stranger.until(lambda topic, _: topic.endswith("/node-1/metrics"))[1]
+    subscriber.event("container", "destroy", name="web")
+    metrics = subscriber.until(lambda topic, _: topic.endswith("/node-1/metrics"))[1]
     assert metrics["frames"]["transmitted_bytes"] > 0
 
 
 def test_a_node_that_dies_is_missed_by_the_broker_at_once_and_by_its_peers_when_its_lease_ends(
-    stranger: Stranger,
+    subscriber: Subscriber,
 ) -> None:
     shoal("kill", "node-3", "--name", NAME)
-    _, will = stranger.until(
+    _, will = subscriber.until(
         lambda topic, state: topic.endswith("/node-3/state") and state["status"] == "offline"
     )
     assert will["at"] is None
-    stranger.event("member", "gone", member="node-3")
+    subscriber.event("member", "gone", member="node-3")
     shoal("restart", "node-3", "--name", NAME)
-    stranger.until(lambda topic, state: topic.endswith("/node-3/state") and state["status"] == "online")
+    subscriber.until(lambda topic, state: topic.endswith("/node-3/state") and state["status"] == "online")
 
 
-def test_a_fault_of_its_plane_keeps_telemetry_from_getting_out(stranger: Stranger) -> None:
+def test_a_fault_of_its_plane_keeps_telemetry_from_getting_out(subscriber: Subscriber) -> None:
     assert "shoal_members" in shoal("metrics", "node-2", "--name", NAME)
     shoal("chaos", "loss", "100%", "--on", "node-2", "--plane", "telemetry", "--name", NAME)
     assert "a fault keeps this node's telemetry" in typed("metrics", "node-2", "--name", NAME).stderr
@@ -157,7 +157,7 @@ def test_a_fault_of_its_plane_keeps_telemetry_from_getting_out(stranger: Strange
     shoal("logs", "node-2", "--set-level", "info", "--name", NAME)
     two.call("DELETE", f"/containers/{two.create('alpine', ['true'], network='none', name='heard')}")
     heard = []
-    stranger.until(
+    subscriber.until(
         lambda topic, event: (
             topic.endswith(("/node-2/events/container", "/node-2/events/log"))
             and (heard.append(event["fields"].get("name", "level")) or event["action"] == "destroy")

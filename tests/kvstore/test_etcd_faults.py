@@ -283,13 +283,13 @@ async def test_every_acknowledged_write_is_seen_once_while_etcd_is_killed_again_
 
     async with (
         asyncio.timeout(TIMEOUT_S),
-        aclosing(follow(store, "/", sleep=asyncio.sleep, random=Random(1))) as news,
+        aclosing(follow(store, "/", sleep=asyncio.sleep, random=Random(1))) as updates,
     ):
-        first = await anext(news)
+        first = await anext(updates)
         assert isinstance(first, Snapshot)
 
         async def read() -> None:
-            async for item in news:
+            async for item in updates:
                 assert isinstance(item, Batch), "history was lost"
                 seen.append(item)
 
@@ -319,10 +319,10 @@ async def test_an_etcd_that_comes_back_empty_is_listed_anew(etcd: EtcdProcess, s
         await store.commit(put(f"a/{turn}"))
     async with (
         asyncio.timeout(TIMEOUT_S),
-        aclosing(follow(store, "a/", sleep=asyncio.sleep, random=Random(1))) as news,
+        aclosing(follow(store, "a/", sleep=asyncio.sleep, random=Random(1))) as updates,
     ):
-        before = await anext(news)
-        waiting = asyncio.ensure_future(anext(news))
+        before = await anext(updates)
+        waiting = asyncio.ensure_future(anext(updates))
         await asyncio.sleep(0.05)
         etcd.kill()
         shutil.rmtree(etcd.member.directory / "data")
@@ -333,4 +333,4 @@ async def test_an_etcd_that_comes_back_empty_is_listed_anew(etcd: EtcdProcess, s
         assert after.items == ()
         assert after.revision < before.revision
         revision = (await store.commit(put("a/new"))).revision
-        assert (await anext(news)).revision == revision
+        assert (await anext(updates)).revision == revision

@@ -42,14 +42,16 @@ async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_t
     states: list[bool] = []
 
     async def watch() -> None:
-        async for news in follow(
+        async for updates in follow(
             watching,
             "/t/",
             sleep=asyncio.sleep,
             random=random.Random(1),
             on_state=lambda connected, _: states.append(connected),
         ):
-            items = news.items if isinstance(news, Snapshot) else [event.item for event in news.events]
+            items = (
+                updates.items if isinstance(updates, Snapshot) else [event.item for event in updates.events]
+            )
             seen.extend(item.key for item in items if item is not None)
 
     following = asyncio.create_task(watch())

@@ -38,8 +38,8 @@ def prepare(up: Cluster) -> None:
     """Networks, and containers that stand on their own node's bridge."""
     first = Engine(up.nodes[0].config.socket_path)
     for number in range(NETWORKS):
-        wish = {"Name": f"n{number}", "Driver": "overlay", "Attachable": True}
-        first.call("POST", "/networks/create", wish)
+        spec = {"Name": f"n{number}", "Driver": "overlay", "Attachable": True}
+        first.call("POST", "/networks/create", spec)
     for entry in up.nodes:
         engine = Engine(entry.config.socket_path)
         for number in range(CONTAINERS):
@@ -52,17 +52,17 @@ def prepare(up: Cluster) -> None:
 async def connect_all(up: Cluster) -> float:
     """Every container into every network; how many seconds that took."""
 
-    async def work(session: aiohttp.ClientSession, wishes: list[tuple[int, int]]) -> None:
-        while wishes:
-            network, container = wishes.pop()
+    async def work(session: aiohttp.ClientSession, specs: list[tuple[int, int]]) -> None:
+        while specs:
+            network, container = specs.pop()
             url = f"http://docker/networks/n{network}/connect"
             async with session.post(url, json={"Container": f"c{container}"}) as answer:
                 assert answer.status == 200, await answer.text()
 
     async def node(path: str) -> None:
-        wishes = list(product(range(NETWORKS), range(CONTAINERS)))
+        specs = list(product(range(NETWORKS), range(CONTAINERS)))
         async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(path)) as session:
-            await asyncio.gather(*(work(session, wishes) for _ in range(AT_ONCE)))
+            await asyncio.gather(*(work(session, specs) for _ in range(AT_ONCE)))
 
     begun = time.perf_counter()
     await asyncio.gather(*(node(str(entry.config.socket_path)) for entry in up.nodes))

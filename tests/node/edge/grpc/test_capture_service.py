@@ -176,9 +176,9 @@ async def test_faults_are_told_when_they_begin_and_when_they_end(bench: Bench) -
 
 async def changes(answers: Answers) -> tuple[FaultChange, ...]:
     """The next news of faults."""
-    async for _, news in answers:
-        if news:
-            return news
+    async for _, updates in answers:
+        if updates:
+            return updates
     raise AssertionError("the node has ended the capture")
 
 

@@ -72,13 +72,13 @@ async def test_the_engine_api_answers_no_page_over_tcp_and_everybody_on_its_sock
     server = HttpServer(app, tmp_path / "docker.sock", f"{address}:{port}")
     await server.start()
     try:
-        wish = "POST /containers/create HTTP/1.1"
-        refused = await said(address, port, wish, f"Host: {address}:{port}", "Origin: http://evil.example")
+        request = "POST /containers/create HTTP/1.1"
+        refused = await said(address, port, request, f"Host: {address}:{port}", "Origin: http://evil.example")
         assert refused.startswith("HTTP/1.1 403 ")
         assert '{"message":"web pages are not answered here' in refused
-        assert (await said(address, port, wish, f"Host: evil.example:{port}")).startswith("HTTP/1.1 403 ")
+        assert (await said(address, port, request, f"Host: evil.example:{port}")).startswith("HTTP/1.1 403 ")
         assert app.asked == []
-        assert (await said(address, port, wish, f"Host: {address}:{port}")).startswith("HTTP/1.1 200 ")
+        assert (await said(address, port, request, f"Host: {address}:{port}")).startswith("HTTP/1.1 200 ")
         head, _ = await ask(tmp_path / "docker.sock", "GET", "/x")
         assert b" 200 " in head
     finally:
@@ -98,15 +98,15 @@ async def metrics(request: pytest.FixtureRequest) -> AsyncIterator[tuple[str, in
 
 @pytest.mark.parametrize("metrics", [PASSWORD], indirect=True)
 async def test_figures_are_for_who_knows_the_password(metrics: tuple[str, int]) -> None:
-    wish = "GET /metrics HTTP/1.1", "Host: x"
+    request = "GET /metrics HTTP/1.1", "Host: x"
 
     def basic(text: str) -> str:
         return f"Authorization: Basic {b64encode(text.encode()).decode()}"
 
-    assert " 401 " in await said(*metrics, *wish)
+    assert " 401 " in await said(*metrics, *request)
     for wrong in (basic("shoal:"), basic("shoal:wrong"), "Authorization: Basic ?", "Authorization: x"):
-        assert " 401 " in await said(*metrics, *wish, wrong)
-    assert "shoal_members" in await said(*metrics, *wish, basic(f"anybody:{PASSWORD}"))
+        assert " 401 " in await said(*metrics, *request, wrong)
+    assert "shoal_members" in await said(*metrics, *request, basic(f"anybody:{PASSWORD}"))
 
 
 @pytest.mark.parametrize("metrics", [""], indirect=True)

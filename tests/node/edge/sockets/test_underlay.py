@@ -42,7 +42,7 @@ def underlay(address: str) -> Iterator[UdpUnderlay]:
 
 
 @pytest.fixture
-def stranger(address: str) -> Iterator[tuple[str, UdpUnderlay, socket.socket]]:
+def untrusted(address: str) -> Iterator[tuple[str, UdpUnderlay, socket.socket]]:
     """A plain socket on another address, and an underlay whose data port it has there."""
     there = some_address()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as plain:
@@ -54,9 +54,9 @@ def stranger(address: str) -> Iterator[tuple[str, UdpUnderlay, socket.socket]]:
 
 
 def test_the_source_port_is_the_flows_and_a_dynamic_one(
-    stranger: tuple[str, UdpUnderlay, socket.socket],
+    untrusted: tuple[str, UdpUnderlay, socket.socket],
 ) -> None:
-    there, underlay, plain = stranger
+    there, underlay, plain = untrusted
     seen: dict[int, set[int]] = {}
     for flow in [*range(20), *range(20)]:
         assert underlay.send(Channel.DATA, there, flow, b"frame")
@@ -164,10 +164,10 @@ async def test_what_is_not_fetched_in_time_is_counted_as_overrun(address: str, u
 
 
 async def test_what_leaves_together_arrives_one_by_one_and_in_order(
-    stranger: tuple[str, UdpUnderlay, socket.socket],
+    untrusted: tuple[str, UdpUnderlay, socket.socket],
 ) -> None:
     """Both at another program, which reads plain datagrams, and at another node."""
-    there, underlay, plain = stranger
+    there, underlay, plain = untrusted
     sizes = [1400, 1400, 1400, 60, 1400, 8, 8, 8, 0, 0, 1, 9000, *[1400] * 65]
     sent = [bytes([number]) * size for number, size in enumerate(sizes)]
     underlay.listen(lambda *_: None)

@@ -207,11 +207,11 @@ async def test_the_store_is_reached_with_new_certificates_and_watches_go_on(
     try:
         etcd.start()
         await etcd.wait_ready()
-        async with store.watch("/a", 1) as news:
+        async with store.watch("/a", 1) as updates:
             node(authority, "node-1")
             await store.commit(Transaction((), (Put("/a", b"new"),)))
             async with asyncio.timeout(TIMEOUT_S):
-                batch = await anext(news)
+                batch = await anext(updates)
         assert [event.key for event in batch.events] == ["/a"]
 
         node(authority, "node-1", age_days=91)

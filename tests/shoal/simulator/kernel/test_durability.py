@@ -106,7 +106,7 @@ class History:
     """Random steps of a program, and what it may rely on."""
 
     def __init__(self, folder: Path, seed: int) -> None:
-        self.chance = random.Random(seed)
+        self.rng = random.Random(seed)
         self.folder = folder
         self.record = DurableFolder(folder)
         self.relied: dict[int, bytes] = {}
@@ -117,8 +117,8 @@ class History:
         found = sorted(self.folder.rglob("*"))
         files = [path for path in found if path.is_file()]
         directories = [self.folder, *(path for path in found if path.is_dir())]
-        place = self.chance.choice(directories) / self.chance.choice("abcd")
-        does = self.chance.choice(
+        place = self.rng.choice(directories) / self.rng.choice("abcd")
+        does = self.rng.choice(
             (
                 "write",
                 "append",
@@ -139,22 +139,22 @@ class History:
             if place.exists():
                 self.relied.pop(place.stat().st_ino, None)
                 self.record.emptied(self.name(place))
-            place.write_bytes(self.chance.randbytes(self.chance.choice((0, 10, 5000))))
+            place.write_bytes(self.rng.randbytes(self.rng.choice((0, 10, 5000))))
         elif does == "rmdir":
             for directory in directories[1:]:
                 if not any(directory.iterdir()):
                     directory.rmdir()
         elif does == "sync directory":
-            self.record.synced(self.name(self.chance.choice(directories)))
+            self.record.synced(self.name(self.rng.choice(directories)))
         elif does == "rename" and found:
-            self.rename(self.chance.choice(found), place)
+            self.rename(self.rng.choice(found), place)
         elif files:
-            self.change(does, self.chance.choice(files), place)
+            self.change(does, self.rng.choice(files), place)
 
     def change(self, does: str, file: Path, place: Path) -> None:
         if does == "append":
             with file.open("ab") as opened:
-                opened.write(self.chance.randbytes(100))
+                opened.write(self.rng.randbytes(100))
         elif does == "sync":
             self.record.synced(self.name(file))
             self.relied[file.stat().st_ino] = file.read_bytes()

@@ -1,0 +1,73 @@
+"""The product and its pages use the terms of the field (CONTRIBUTING.md), and name only files that exist."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+INSTEAD = {
+    "patience": "timeout",
+    "wish(es|ed)?": "request or spec",
+    "news": "watch events or updates",
+    "complaints?": "error",
+    "mend(s|ed|ing)?": "fix",
+    "obstacles?": "reason",
+    "ledgers?": "store cache",
+    "seams?": "interface",
+    "fabrics?": "fast path or transport",
+    "undisturbed": "free of faults",
+    "overtaken": "reordered",
+    "process numbers?": "PID",
+    "warm python": "fork server",
+    "see the module": "what the class does",
+}
+RELEASED = re.compile(
+    r"plugin.patience|fabric(\.sock|\.away|_process)|--mended|[`\"]mend(ed)?[`\":]", re.IGNORECASE
+)
+"""Names in the released interface or in stored data. They stay, or have an alias."""
+
+
+def texts():
+    """Yield the path and text of the product's source files and pages."""
+    for pattern in ("node/**/*.py", "kvstore/*.py", "shoal/**/*.py", "docs/*.md", "[RA]*.md"):
+        for path in sorted(ROOT.glob(pattern)):
+            if path.resolve() == ROOT.resolve() / path.relative_to(ROOT):  # not behind a link
+                yield path.relative_to(ROOT), path.read_text()
+
+
+def paraphrases(line):
+    words = re.sub(r"(?<=[a-z])(?=[A-Z])|_", " ", RELEASED.sub("", line)).lower()
+    return [f"say {term}" for pattern, term in INSTEAD.items() if re.search(rf"\b{pattern}\b", words)]
+
+
+def test_no_paraphrase_stands_for_a_term():
+    found = [
+        f"{path}:{number}: {advice}: {line.strip()}"
+        for path, text in texts()
+        if paraphrases(text)
+        for number, line in enumerate(text.splitlines(), 1)
+        for advice in paraphrases(line)
+    ]
+    assert found == []
+
+
+@pytest.mark.parametrize("line", ["PATIENCE_S = 3", "class _OneWish:", "# It is mended."])
+def test_a_paraphrase_is_found_in_names_and_comments(line):
+    assert len(paraphrases(line)) == 1
+
+
+def test_every_path_of_a_source_file_that_is_named_exists():
+    known = [f"/{path}" for top in ("node", "kvstore", "shoal", "tests") for path in _sources(top)]
+    folders = {folder for path in known for folder in path.split("/")[1:-1]}
+    missing = [
+        f"{path}: {name}"
+        for path, text in texts()
+        for name in re.findall(r"(?<![\w/.$}-])(?:\w+/)+\w+\.py\b", text)
+        if name.partition("/")[0] in folders and not any(one.endswith(f"/{name}") for one in known)
+    ]
+    assert missing == []
+
+
+def _sources(top):
+    return (path.relative_to(ROOT) for path in (ROOT / top).rglob("*.py"))
