@@ -64,10 +64,11 @@ def table(grades: Mapping[str, Grade]) -> str:
     text = io.StringIO()
     writer = csv.writer(text)
     checks = [mark.name for mark in next(iter(grades.values())).marks]
-    verdict = "verdict of the grade" if "verdict" in checks else "verdict"
-    writer.writerow(["student", "folder", "points", "of", *checks, verdict])  # programs count the columns
+    writer.writerow(["student", "folder", "points", "of", *checks])
     for folder, grade in grades.items():
-        name = grade.student if grade.student[:1].isalnum() else f"'{grade.student}"  # never a formula
+        name = (
+            grade.student if grade.student[:1].isalnum() else f"'{grade.student}"
+        )  # or it could be a formula
         points = [mark.points for mark in grade.marks]
-        writer.writerow([name, folder, grade.points, grade.points_max, *points, grade.verdict.word])
+        writer.writerow([name, folder, grade.points, grade.points_max, *points])
     return text.getvalue()

@@ -172,6 +172,4 @@ def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli
     now = place.json("grades/ada/grade.json")
     assert now["digest"] != before.pop("digest")
     assert list(lost(before, now)) == []
-    rows = [line.rpartition(b",") for line in (place.path / "grades/grades.csv").read_bytes().splitlines()]
-    assert rows[0][2] == b"verdict", "the one new column comes last"
-    assert [row[0] for row in rows] == table.splitlines()
+    assert (place.path / "grades/grades.csv").read_bytes() == table
