@@ -1,6 +1,6 @@
-"""`python -m shoal.node --config FILE`: one node by hand, or in a container, until a signal ends it.
+"""`python -m shoal.node --config FILE`: runs one node, by hand or in a container, until a signal stops it.
 
-Every setting may also come from the environment (SHOAL_NODE_NAME, ...) or from a flag, later ones first.
+Every setting may also come from the environment (SHOAL_NODE_NAME, ...) or from a flag; later ones win.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from .config import ALIASES, ConfigError, NodeConfig, load
 from .edge.sockets.address_discovery import complete
 
 USAGE = 2
-"""The exit code for a wrong setting."""
+"""The exit code for an invalid setting."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run a node; the exit code."""
+    """Run a node, and return the exit code."""
     words = sys.argv[1:] if arguments is None else arguments
-    parser = _parser(_meanings() if {"-h", "--help"} & set(words) else {})  # nodes need not wait for it
+    parser = _parser(_meanings() if {"-h", "--help"} & set(words) else {})  # slow, so only for --help
     known, rest = parser.parse_known_args(words)
     if rest and not rest[0].startswith("--"):
         parser.error(f'"{rest[0]}" belongs to no flag')
@@ -36,7 +36,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except ConfigError as error:
         print(error, file=sys.stderr)  # noqa: T201
         return USAGE
-    from .edge.process import run  # slow to import: report wrong settings first
+    from .edge.process import run  # slow to import: report invalid settings first
 
     def ready() -> None:
         print(f"{config.name} answers at unix://{config.socket_path}", flush=True)  # noqa: T201
@@ -61,7 +61,7 @@ def _parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:
             )
         elif setting == "default_addr_pool":
             parser.add_argument("--default-addr-pool", action="append", metavar="CIDR", help="of overlays")
-        elif setting not in ("static_peers", "neighbors"):  # too much for a flag: it belongs into the file
+        elif setting not in ("static_peers", "neighbors"):  # too complex for a flag: use the file
             meaning = meanings.get(setting, "").replace("%", "%%")
             parser.add_argument(f"--{setting.replace('_', '-')}", metavar="VALUE", help=meaning)
     for alias in ALIASES:
@@ -70,7 +70,7 @@ def _parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:
 
 
 def _meanings() -> dict[str, str]:
-    """What node/config.py says below each setting."""
+    """Return each setting's help text: its attribute docstring in node/config.py."""
     body = ast.parse(inspect.getsource(NodeConfig)).body[0]
     assert isinstance(body, ast.ClassDef)
     return {
@@ -83,7 +83,7 @@ def _meanings() -> dict[str, str]:
 
 
 def _pool(text: str) -> dict[str, str]:
-    """As dockerd takes it."""
+    """Parse an address pool in dockerd's syntax, "base=CIDR,size=BITS"."""
     return dict(part.partition("=")[::2] for part in text.split(","))
 
 

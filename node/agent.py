@@ -97,7 +97,7 @@ from .tasks import TaskScope, bug_fields
 
 
 class Agent:
-    """A simulated Docker host. Its parts meet here and nowhere else; it makes no decisions of its own."""
+    """One simulated Docker host. It constructs and wires the node's parts, and has no logic of its own."""
 
     def __init__(self, config: NodeConfig, deps: Dependencies, rng: random.Random) -> None:
         self.config = config
@@ -304,9 +304,9 @@ class Agent:
     # -- starting ---------------------------------------------------------------------------------
 
     async def start(self) -> None:
-        """Start the node. If the swarm's store cannot be reached, it works alone for now.
+        """Start the node. If the swarm's store is unreachable, it runs standalone until that returns.
 
-        Raises NodeError if the node cannot go on from what its own store holds.
+        Raises NodeError if the node cannot resume from the state in its local store.
         """
         following = self.tasks.start(self.own.follow(), "own store")
         known = self.tasks.start(self.own.until(lambda view: view.revision > 0), "own view")
@@ -361,7 +361,7 @@ class Agent:
     # -- stopping ---------------------------------------------------------------------------------
 
     async def stop(self, *, graceful: bool = True) -> None:
-        """Stop the node. ``graceful`` is False for a crash: nothing is released, and no node is told."""
+        """Stop the node. ``graceful=False`` simulates a crash: nothing is released, no peer is notified."""
         await self.services.close()
         if graceful:
             await stop_containers(self.container_records, self.instances, self.supervisor)
@@ -381,7 +381,7 @@ class Agent:
 
 
 def _real_runtimes(agent: Agent) -> Sequence[Runtime]:
-    """The runtime for real programs, if this world has one."""
+    """Return the runtime for real programs, if the node's dependencies provide one."""
     deps, address = agent.deps, agent.config.underlay_address
     if deps.new_runtime is None:
         return ()

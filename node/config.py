@@ -1,4 +1,4 @@
-"""The configuration of one node: defaults < file < environment < flags. It is checked here, once."""
+"""The configuration of one node: defaults < file < environment < flags. It is validated here, once."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .settings import AUTO, EXPECTED, converted, error_message, unknown
 
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
 REPEATED = {"default_address_pools": "default_address_pool"}
-"""Settings with several values: the flag has one of them, and a name in the singular."""
+"""List settings whose flag is repeated for each value, with the flag's singular name."""
 ALIASES = {"plugin_patience_s": "plugin_timeout_s"}
 """Old names of settings, which still work in files, variables and flags."""
 DATA_PORT = 4789
@@ -28,11 +28,11 @@ CABLE_PORT = 8472
 CONTROL_PORT = 2377
 """Calls between nodes; Docker's swarm uses the same port."""
 JOIN_PORT = 2378
-"""New nodes get their certificates here, because they need one for the other port."""
+"""New nodes get their certificates here, because the control port requires one."""
 AUTHORITIES, CERTIFICATE, KEY = "ca.pem", "cert.pem", "key.pem"
 """The files in a directory of certificates."""
 AUTHORITY_KEY = "ca-key.pem"
-"""The key of the authority: only a directory where certificates are signed has it."""
+"""The CA's private key; only a directory in which certificates are signed has it."""
 METRICS_PORT = 9323
 """Prometheus reads metrics here; dockerd uses the same port."""
 
@@ -41,7 +41,7 @@ POOL_BITS_MAX = 20
 
 
 class ConfigError(ValueError):
-    """Some settings are wrong. The message has a line for each, which begins with its name."""
+    """Some settings are invalid. The message has one line for each, starting with the setting's name."""
 
 
 class AddressPool(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -52,7 +52,7 @@ class AddressPool(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Neighbor(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Another host on the same LAN, by its address on the real machines and the one inside the simulation."""
+    """Another host on the same LAN: its real underlay address, and its simulated LAN address."""
 
     underlay_address: str
     lan_address: str
@@ -70,17 +70,17 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     socket: Path | None = None
     """The unix socket of the Engine API; by default docker.sock in the directory."""
     engine_address: str = ""
-    """Another host:port for the Engine API, as dockerd's --host tcp://. Its users control this node.
+    """An additional host:port for the Engine API, like dockerd's --host tcp://. Clients control this node.
 
-    With ``certificates`` it answers only clients that have one (docker --tlsverify). Without, everybody who
-    reaches it can use it, so containers run simulated programs only.
+    With ``certificates``, clients need a certificate (docker --tlsverify). Without, anyone who can reach it
+    can use it, so containers run simulated programs only.
     """
     underlay_address: str = "127.0.0.2"
     """The address at which other nodes reach this node."""
     listen_address: str = ""
     """The address to listen on, if it differs: another address of the machine, or 0.0.0.0."""
     lan_address: str = "192.168.65.2/24"
-    """The host's address inside the simulation: each node has another one, all in one network."""
+    """The host's address inside the simulation: unique for each node, all in one subnet."""
     lan_gateway: str = "192.168.65.1"
     """The default gateway of the host inside the simulation."""
     neighbors: dict[str, Neighbor] = {}
@@ -94,17 +94,17 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     control_port: int = CONTROL_PORT
     """Calls between nodes (TCP)."""
     join_port: int = JOIN_PORT
-    """New nodes join here, if this node has an authority (TCP)."""
+    """The port at which new nodes join, if this node has a certificate authority (TCP)."""
     store: tuple[str, ...] = ()
     """host:port of the members of etcd; empty: the node belongs to no swarm."""
     store_starter: Path | None = None
     """The socket of the program that starts etcd for `docker swarm init`; by default none."""
     certificates: Path | None = None
-    """A directory with ca.pem, cert.pem and key.pem: all calls are encrypted, and both sides verified."""
+    """A directory with ca.pem, cert.pem and key.pem; with it, all calls use mutual TLS."""
     authority: Path | None = None
-    """The directory with an authority's ca.pem and ca-key.pem, on a manager that lets new nodes join."""
+    """The directory with the CA's ca.pem and ca-key.pem, on a manager that lets new nodes join."""
     join: str = ""
-    """host:port (join_port) of a manager, which gives the node certificate, role and store once."""
+    """host:port (join_port) of a manager, from which the node gets its certificate, role and store once."""
     join_token: str = ""
     """The token that `docker swarm join-token` shows on the manager."""
     broker: str = ""
@@ -112,7 +112,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     metrics_port: int = METRICS_PORT
     """The port of http://UNDERLAY_ADDRESS:PORT/metrics; 0: none."""
     metrics_password_file: Path | None = None
-    """Its first line is the password for metrics, with any user name; by default there is none."""
+    """A file whose first line is the password for metrics, with any user name; by default none."""
     role: str = "manager"
     """manager or worker."""
     lease_s: float = 3.0
@@ -139,7 +139,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """
     # cluster.json keeps the old key, so that its format stays the same.
     plugin_timeout_s: float = msgspec.field(default=30.0, name="plugin_patience_s")
-    """How long calls to a plugin that does not answer are retried."""
+    """How long calls to an unresponsive plugin are retried."""
     python: Path | None = None
     """The interpreter of the image python, with its packages; by default the one that runs the node."""
     internet: bool = True
@@ -147,7 +147,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     host_ports: tuple[int, ...] = ()
     """Ports at localhost of the real machine that containers reach as host.docker.internal."""
     registry_mirror: str = ""
-    """The URL of a registry that is asked in place of Docker Hub."""
+    """The URL of a registry to pull from in place of Docker Hub."""
     insecure_registries: tuple[str, ...] = ()
     """host:port of registries that may use plain HTTP, as those at localhost may (dockerd's option)."""
     layer_store: Path | None = None
@@ -190,7 +190,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
         return self.log_file if self.log_file is not None else self.directory / "node.log"
 
     def changed(self, settings: Mapping[str, object], spell: Callable[[str], str] = str) -> NodeConfig:
-        """Return a copy with other settings, perhaps as text; ``spell`` as for Source. Raises ConfigError."""
+        """Return a copy with ``settings`` overridden; values may be text. Raises ConfigError."""
         return merged([Source(msgspec.structs.asdict(self)), Source(settings, spell)])
 
     @property
@@ -216,7 +216,7 @@ Complete = Callable[[dict[str, Any]], dict[str, Any]]
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """Settings from one place. ``spell`` turns a setting's name into the spelling of that place."""
+    """Settings from one source. ``spell`` formats a setting's name for errors, as a flag or variable."""
 
     settings: Mapping[str, Any]
     spell: Callable[[str], str] = str
@@ -275,7 +275,7 @@ def _read(file: Path) -> dict[str, Any]:
 
 
 def merged(sources: Sequence[Source], complete: Complete = dict) -> NodeConfig:
-    """Merge several sources; the later ones win. Raises ConfigError with everything that is wrong."""
+    """Merge and validate sources; the later ones win. Raises ConfigError listing every invalid setting."""
     known = {field.name: field for field in msgspec.structs.fields(NodeConfig)}
     newest = {ALIASES.get(name, name): (source, name) for source in sources for name in source.settings}
     written = {key: f"{source.place}{source.spell(name)}" for key, (source, name) in newest.items()}

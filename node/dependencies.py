@@ -1,4 +1,4 @@
-"""All seams of one node together: its whole contact with the world."""
+"""Bundles the interfaces through which a node does all its I/O, for dependency injection."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from .state.store_cache import Fold, fold_in_place
 
 @dataclass(frozen=True, slots=True)
 class Interceptors:
-    """Wraps the stores and calls of a node. A simulated world watches its nodes in this way."""
+    """Hooks that wrap a node's stores and calls. The simulator uses them to observe its nodes."""
 
     own: Callable[[Store], Store] = lambda store: store
     swarm: Callable[[Store], Store] = lambda store: store
@@ -50,7 +50,7 @@ NewSimulatedRuntime = Callable[
 
 @dataclass(frozen=True, slots=True)
 class Dependencies:
-    """A node's whole contact with the world. ``store`` is that of the swarm which its settings name."""
+    """Everything that a node needs from outside. ``store`` is the configured swarm's, ``own`` its own."""
 
     clock: Clock
     underlay: Underlay
@@ -65,7 +65,7 @@ class Dependencies:
     new_simulated_runtime: NewSimulatedRuntime = SimulatedRuntime
     """Makes the runtime for simulated programs. A simulated world has one that also runs users' programs."""
     key_rng: random.Random = random.SystemRandom()  # noqa: RUF009 - it has no state
-    """Makes keys: nobody can guess what it gives."""
+    """The rng for keys; by default cryptographically secure."""
     swarm_stores: SwarmStores = NoSwarmStores()  # noqa: RUF009 - it has no state
     content: Content = NoContent()  # noqa: RUF009 - it has no state
     internet: Internet | None = None

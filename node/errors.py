@@ -1,17 +1,17 @@
-"""All errors that a user may see. Nothing else may be raised to a user.
+"""The errors that users may see. No other exception may reach a user.
 
     NodeError
-    ├── InvalidParameter   the request is wrong
+    ├── InvalidParameter   the request is invalid
     ├── NotFound           the request names something that does not exist
-    ├── Conflict           the request does not fit the present state
+    ├── Conflict           the request conflicts with the current state
     ├── Unauthorized       a registry does not accept the credentials
     ├── Forbidden          the request is never allowed
     ├── Unavailable        something that the request needs is not available now
-    ├── NotModified        the state is already as the request asks
-    ├── NotImplemented     this node has no such function
+    ├── NotModified        the requested state already holds
+    ├── NotImplemented     this node does not implement the feature
     └── Failed             the request failed inside the node (the engine answers 500)
 
-The kinds are the engine's (moby: errdefs/defs.go); api/status.py maps them to HTTP, once.
+The kinds are the engine's (moby: errdefs/defs.go); api/app.py maps them to HTTP statuses.
 Bad packets are counted drops, never errors; bugs are assertions.
 """
 
@@ -21,11 +21,11 @@ from collections.abc import Sequence
 
 
 class NodeError(Exception):
-    """The base class. The text is a sentence for the user; the subclass says what kind of error it is."""
+    """Base class of user-facing errors. The text is the message for the user, the subclass its kind."""
 
 
 class InvalidParameter(NodeError):
-    """The request is wrong."""
+    """The request is invalid."""
 
 
 class NotFound(NodeError):
@@ -33,7 +33,7 @@ class NotFound(NodeError):
 
 
 class Conflict(NodeError):
-    """The request does not fit the present state of what it names."""
+    """The request conflicts with the current state of the object that it names."""
 
 
 class Unauthorized(NodeError):
@@ -49,11 +49,11 @@ class Unavailable(NodeError):
 
 
 class NotModified(NodeError):
-    """The state is already as the request asks."""
+    """The requested state already holds, so nothing was done."""
 
 
 class NotImplemented(NodeError):  # noqa: A001 - the engine's own word for this kind
-    """This node has no such function."""
+    """This node does not implement the requested feature."""
 
 
 class Failed(NodeError):
@@ -61,7 +61,7 @@ class Failed(NodeError):
 
 
 def combined(problems: Sequence[str]) -> str:
-    """One message for several problems, laid out as the engine does (moby: internal/multierror).
+    """Join several error messages into one, formatted as the engine does (moby: internal/multierror).
 
     A single problem stays as it is; several become a list. There must be at least one.
     """

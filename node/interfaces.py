@@ -1,15 +1,15 @@
-"""The interfaces ("seams") between a node and the world.
+"""The interfaces through which a node does all its I/O.
 
                      +--------------------------------------+
       Clock   <------|                                      |------>  Store      (kvstore/store.py)
       Underlay <-----|                node                  |------>  Control    (other nodes)
-      Outside <------|                                      |------>  Telemetry  (whoever watches)
+      Outside <------|                                      |------>  Telemetry  (logs, MQTT)
       Plugins <------|                                      |------>  SwarmStores (new swarms)
       Internet <-----|                                      |------>  Content    (images/content.py)
                      +--------------------------------------+
 
-Each has two complete implementations that do not know each other: node/edge/ (sockets, clocks, gRPC) and
-shoal/simulator/ (virtual time, a network in memory). Faults are wrappers around these seams (node/chaos/).
+Each has two complete, independent implementations: node/edge/ (sockets, clocks, gRPC) and shoal/simulator/
+(virtual time, an in-memory network). Faults are wrappers around these interfaces (node/chaos/).
 """
 
 from __future__ import annotations
@@ -37,20 +37,20 @@ class Timer(Protocol):
     """A scheduled call."""
 
     def cancel(self) -> None:
-        """Cancel the call; harmless if it was made already."""
+        """Cancel the call; does nothing if it has already run."""
 
 
 class Clock(Protocol):
-    """Tells the time in seconds. Nothing in a node reads a clock in another way."""
+    """The node's source of time, in seconds. No code in a node reads the time in any other way."""
 
     def now(self) -> float:
-        """Monotonic seconds, for durations and deadlines."""
+        """Return monotonic seconds, for durations and deadlines."""
 
     def wall(self) -> float:
-        """Seconds since 1970 UTC, for people."""
+        """Return the wall-clock time in seconds since the epoch, for timestamps."""
 
     async def sleep(self, seconds: float) -> None:
-        """Wait so many seconds."""
+        """Sleep for ``seconds``."""
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
         """Call ``callback`` when now() reaches ``when``."""
@@ -71,16 +71,16 @@ class Underlay(Protocol):
 
 
 class Control(Protocol):
-    """Calls other nodes, and answers their calls."""
+    """The RPC transport between nodes: calls other nodes, and serves their calls."""
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """Ask the node at ``address`` (host:port) for an answer; return the round-trip time in seconds.
+        """Health-check the node at ``address`` (host:port); return the round-trip time in seconds.
 
         Raises Unreachable.
         """
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """Tell a node the newest revision that this node has committed; return the revision of its view.
+        """Send a node the newest revision that this node has committed; return the revision of its view.
 
         Raises Unreachable.
         """
@@ -88,27 +88,27 @@ class Control(Protocol):
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """Read the log of a task's container on the node at ``address``, piece by piece.
+        """Stream the log of a task's container from the node at ``address``, in chunks.
 
-        ``wanted`` and the pieces: see node/services/task_logs.py. ``timeout_s`` is the time until the node
-        answers; the log may last longer. Raises Unreachable, also when the node is lost meanwhile.
+        node/services/task_logs.py defines ``wanted`` and the chunks. ``timeout_s`` limits only the wait for
+        the first response. Raises Unreachable, also if the node is lost mid-stream.
         """
 
     def serve(self, answers: ControlHandler) -> None:
-        """Answer the calls of other nodes from now on."""
+        """Start serving the calls of other nodes with this handler."""
 
 
 class ControlHandler(Protocol):
-    """Answers the calls of other nodes."""
+    """The server side of Control: handles the calls of other nodes."""
 
     def probed(self, sender: str) -> None:
-        """Another node asks whether this node answers."""
+        """Handle a health probe from the node ``sender``."""
 
     def announced(self, sender: str, revision: int) -> int:
-        """Another node has committed ``revision``; return the revision of the own view."""
+        """Handle the notice that ``sender`` has committed ``revision``; return the local view's revision."""
 
     def log_asked(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """Another node reads the log of a task's container: see Control. Raises Unreachable."""
+        """Handle Control.read_log: stream the log of a task's container. Raises Unreachable."""
 
 
 class Telemetry(Protocol):
@@ -119,17 +119,17 @@ class Telemetry(Protocol):
 
 
 class Closable(Protocol):
-    """Something that is open until it is closed."""
+    """A resource with a close() method, such as a listening port."""
 
     def close(self) -> None:
-        """Close it, so that nobody new can connect."""
+        """Close it; it accepts no new connections."""
 
 
 class Conversation(Protocol):
-    """Exchanges bytes with a program inside the simulation: as a stream, or one datagram at a time."""
+    """A connection to a program inside the simulation: a byte stream, or one datagram per call."""
 
     async def read(self) -> bytes:
-        """Wait for data and return it; empty at the end. Raises OSError."""
+        """Wait for data and return it; empty at EOF. Raises OSError."""
 
     async def write(self, data: bytes) -> None:
         """Send data. Raises OSError."""
@@ -138,21 +138,21 @@ class Conversation(Protocol):
         """Close the sending side."""
 
     def close(self) -> None:
-        """Close it."""
+        """Close the connection."""
 
 
 class Stream(Conversation, Protocol):
-    """A conversation that can be broken off."""
+    """A Conversation that can also be aborted."""
 
     def abort(self) -> None:
-        """Close it, and let the other side know that this is an error."""
+        """Close the connection with an error that the peer sees, such as a TCP reset."""
 
 
 class Internet(Protocol):
     """Connects to the real world. ``protocol`` is "tcp", "udp", or "icmp" for pings. All raise OSError."""
 
     async def connect(self, protocol: str, address: str, port: int) -> Stream:
-        """Connect to another machine. The error for an address of this one is EACCES."""
+        """Connect to a remote address. An address of the real machine itself raises EACCES."""
 
     async def connect_to_machine(self, protocol: str, port: int) -> Stream:
         """Connect to a port at localhost."""
@@ -175,7 +175,7 @@ class HostPort:
     is_published: bool = True
     """Whether `-p` has published a container's port here."""
     service: str = ""
-    """The name of the service that all hosts publish here; then there is no container."""
+    """For a port of the routing mesh: the name of its service; ``container`` is then empty."""
 
 
 class RealPort(Closable, Protocol):
@@ -183,7 +183,7 @@ class RealPort(Closable, Protocol):
 
     @property
     def is_shared(self) -> bool:
-        """Whether it waits for an address of the real machine where another program has the port."""
+        """Whether it is waiting for an address of the real machine on which the port is in use."""
 
 
 class Outside(Protocol):
@@ -193,47 +193,44 @@ class Outside(Protocol):
         """Open a port wherever it is free on the real machine; ``connect`` is called for each client."""
 
     def unavailable_reason(self, port: HostPort) -> str:
-        """What would not work if the port were opened now, as a sentence; "" if everything would."""
+        """Return a message on what would not work if the port were opened now; "" if all would."""
 
     def listing(self) -> tuple[HostPort, ...]:
         """All open ports with their real addresses, the best address of each port first."""
 
 
 class NoOutside:
-    """Opens nothing: ports exist only inside the simulation."""
+    """An Outside that opens nothing: ports exist only inside the simulation."""
 
     is_shared = False
 
     def open(self, port: HostPort, connect: Callable[[], Awaitable[Conversation]]) -> RealPort:
-        """See Outside."""
         return self
 
     def close(self) -> None:
-        """See Closable."""
+        """Do nothing: no port was opened."""
 
     def unavailable_reason(self, port: HostPort) -> str:
-        """See Outside."""
         return ""
 
     def listing(self) -> tuple[HostPort, ...]:
-        """See Outside."""
         return ()
 
 
 ANSWER_BYTES_MAX = 1 << 20
-"""The longest answer of a plugin."""
+"""The size limit of a plugin's response."""
 
 
 @dataclass(frozen=True, slots=True)
 class PluginResponse:
-    """A plugin's answer: the HTTP status and the body."""
+    """A plugin's response: the HTTP status and the body."""
 
     status: int
     body: bytes
 
 
 class PluginUnavailable(Exception):
-    """The plugin did not answer; the text says why."""
+    """The plugin did not respond; the message gives the reason."""
 
 
 class Plugins(Protocol):
@@ -243,18 +240,16 @@ class Plugins(Protocol):
         """The address of a plugin, "unix:///..." or "tcp://..."; "" if there is none of that name."""
 
     async def post(self, address: str, method: str, body: bytes, timeout_s: float) -> PluginResponse:
-        """Make one call, once; of the answer at most ANSWER_BYTES_MAX + 1 bytes. Raises PluginUnavailable."""
+        """POST once, reading at most ANSWER_BYTES_MAX + 1 bytes of response. Raises PluginUnavailable."""
 
 
 class NoPlugins:
-    """Finds no plugins."""
+    """A Plugins implementation that finds none."""
 
     def find(self, name: str) -> str:
-        """See Plugins."""
         return ""
 
     async def post(self, address: str, method: str, body: bytes, timeout_s: float) -> PluginResponse:
-        """See Plugins."""
         raise PluginUnavailable("there are no plugins here")
 
 
@@ -265,41 +260,37 @@ class SwarmStores(Protocol):
         """Start an empty store that outlives this node; return its addresses. Raises Unavailable."""
 
     def open(self, addresses: tuple[str, ...]) -> Store:
-        """Connect to a store. If it is away, its operations say so."""
+        """Return a client for a store. If the store is unreachable, its operations raise, not this call."""
 
     async def remove(self, addresses: tuple[str, ...]) -> None:
-        """End a store that nobody needs any more, with all its data."""
+        """Stop a store that is no longer needed, and delete its data."""
 
     def authority(self, name: str) -> str:
-        """Make an authority for a swarm; return its certificate (PEM)."""
+        """Create a certificate authority for a swarm; return its certificate (PEM)."""
 
     def given_authority(self) -> str:
-        """Return the certificate of the authority that the node's settings name; "" if they name none."""
+        """Return the certificate of the CA that the node's settings name; "" if they name none."""
 
 
 class NoSwarmStores:
-    """Starts no stores."""
+    """A SwarmStores that cannot start or open any store; trying raises Unavailable."""
 
     async def start(self) -> tuple[str, ...]:
-        """See SwarmStores."""
         raise Unavailable(
             "nothing here can start a store for a new swarm: use hosts of `shoal up --no-swarm`, "
             "or start this node with --store (docs/machines.md)"
         )
 
     def open(self, addresses: tuple[str, ...]) -> Store:
-        """See SwarmStores."""
         raise Unavailable(f"no store can be opened here, so not {', '.join(addresses)} either")
 
     async def remove(self, addresses: tuple[str, ...]) -> None:
-        """See SwarmStores."""
+        """Do nothing: there are no stores."""
 
     def authority(self, name: str) -> str:
-        """See SwarmStores."""
         return ""
 
     def given_authority(self) -> str:
-        """See SwarmStores."""
         return ""
 
 

@@ -1,4 +1,4 @@
-"""The allowed values of a node's settings, and the error messages for others.
+"""Validation of a node's settings: allowed values, type conversion and error messages.
 
 lease_s  "soon"  -->  expected a number between 0.5 and 600 seconds, got "soon"
 leese_s          -->  there is no such setting; did you mean lease_s?
@@ -22,7 +22,7 @@ import msgspec
 AUTO = "auto"
 """Stands for a value that depends on where the node runs (node/edge/sockets/address_discovery.py)."""
 VALUE_LENGTH_MAX = 60
-"""The longest part of a wrong value that is shown."""
+"""Error messages truncate an invalid value to this length."""
 
 NODE_NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}")
 LOG_LEVELS = ("debug", "info", "warning", "error")
@@ -33,7 +33,7 @@ _PLACE = re.compile(r"([\w-]{1,63}\.)*[\w-]{1,63}:[0-9]{1,5}", re.ASCII)
 
 @dataclass(frozen=True, slots=True)
 class Expected:
-    """What a setting's value must be: in words, and as a test of values that have the right type."""
+    """A constraint on a setting: its description for error messages, and a predicate on typed values."""
 
     words: str
     holds: Callable[[Any], bool] = lambda _: True
@@ -49,7 +49,7 @@ def _one_of(*choices: str) -> Expected:
 
 
 def _read_by(reader: Callable[[str], object], words: str) -> Expected:
-    """Allow what a class of the standard library accepts."""
+    """Allow the values that ``reader`` parses without a ValueError."""
 
     def holds(value: str) -> bool:
         try:
@@ -118,7 +118,7 @@ EXPECTED: Mapping[str, Expected] = {
     "log_format": _one_of("text", "json"),
     "log_level": _one_of(*LOG_LEVELS),
 }
-"""By setting. For the others the type says enough."""
+"""The constraint of each setting; those not listed are checked only by type."""
 
 _BY_TYPE = {bool: "true or false", int: "a whole number", float: "a number", str: "text", Path: "a path"}
 
@@ -130,7 +130,7 @@ def error_message(key: str, kind: Any, value: object) -> str:
 
 
 def _words(kind: Any) -> str:
-    if get_origin(kind) is UnionType:  # "... | None": what may be left out
+    if get_origin(kind) is UnionType:  # "... | None": an optional setting
         kind = get_args(kind)[0]
     return _BY_TYPE.get(kind, "a list")
 
@@ -163,6 +163,6 @@ def _path(kind: type[Any], value: object) -> Path:
 
 
 def unknown(key: str, known: Iterable[str], spell: Callable[[str], str]) -> str:
-    """Say that there is no such setting, and suggest a similar one in the user's spelling."""
+    """Return the error message for an unknown setting, suggesting a similar name if there is one."""
     near = difflib.get_close_matches(key.lower(), list(known), n=1)
     return "there is no such setting" + (f"; did you mean {spell(near[0])}?" if near else "")

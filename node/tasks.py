@@ -1,10 +1,10 @@
-"""Groups the background tasks of one owner, and ends them in order: the newest first.
+"""Groups the background tasks of one owner, and cancels them in a fixed order: newest first.
 
-asyncio.TaskGroup keeps its tasks in a set, and cancels them in the order of addresses. That differs from
-run to run, and a simulated world must replay exactly.
+asyncio.TaskGroup keeps its tasks in a set, and cancels them in the order of their memory addresses. That
+differs from run to run, and a simulated world must replay exactly.
 
-A bare task can lose its exception: asyncio reports it only when the task is collected, and never if somebody
-has called ``cancel`` on it. Tasks that start here report it when they end.
+A bare task can lose its exception: asyncio reports it only when the task is garbage-collected, and never if
+``cancel`` was called on it. Tasks started here report it as soon as they finish.
 """
 
 from __future__ import annotations
@@ -19,21 +19,21 @@ from typing import Any, TypeVar
 from .interfaces import Clock
 
 AGAIN_S = 5.0
-"""Until something that a bug has ended begins anew."""
+"""The delay before keep_running() restarts a coroutine that crashed."""
 ADDRESSES = re.compile(r" at 0x[0-9a-f]+")
-"""Of objects, in asyncio's messages. They differ from run to run."""
+"""Matches object addresses in asyncio's messages, which differ from run to run."""
 
 Result = TypeVar("Result")
 Errors = tuple[type[BaseException], ...]
 
 
 def report_bug(name: str, error: BaseException) -> None:
-    """Give an unexpected exception to the loop's handler, which logs the event node.bug in both worlds."""
+    """Pass an unexpected exception to the loop's exception handler, which logs the event node.bug."""
     asyncio.get_running_loop().call_exception_handler({"message": name, "exception": error})
 
 
 def bug_fields(context: Mapping[str, Any]) -> dict[str, object]:
-    """Return the fields of the event node.bug for what an exception handler of asyncio gets."""
+    """Return the fields of the event node.bug for the ``context`` of an asyncio exception handler."""
     error = context.get("exception")
     return {
         "task": ADDRESSES.sub("", context["message"]),
@@ -43,7 +43,7 @@ def bug_fields(context: Mapping[str, Any]) -> dict[str, object]:
 
 
 def start_task(work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = ()) -> asyncio.Task[Result]:
-    """Start one task that the caller awaits or cancels. See TaskScope.start."""
+    """Start a task that the caller awaits or cancels. Exceptions not in ``raises`` are reported as bugs."""
     return TaskScope(report_bug).start(work, name, raises=raises)
 
 
@@ -63,12 +63,12 @@ class TaskScope:
 
     @property
     def count(self) -> int:
-        """How many tasks run."""
+        """The number of running tasks."""
         return len(self._tasks)
 
     @property
     def is_closed(self) -> bool:
-        """Whether it starts no more tasks."""
+        """Whether close() was called, so that no more tasks can start."""
         return self._closed
 
     def start(
@@ -76,8 +76,8 @@ class TaskScope:
     ) -> asyncio.Task[Result]:
         """Run a coroutine as a task, until it ends or the scope closes.
 
-        Exceptions in ``raises`` are no failures: they are for whoever awaits the task.
-        A task of a scope that is closing cannot start others any more: it ends at once.
+        Exceptions in ``raises`` are not reported as failures; they are left to whoever awaits the task.
+        If a task of a closing scope calls this, it gets CancelledError instead.
         """
         if self._closed:
             work.close()
@@ -89,7 +89,7 @@ class TaskScope:
         return task
 
     def keep_running(self, run: Callable[[], Awaitable[None]], name: str, clock: Clock) -> None:
-        """Run something on which others rely. If a bug ends it, this is reported, and it begins anew."""
+        """Run ``run()`` as a supervised task: if it raises, report that, and restart it after AGAIN_S."""
 
         async def again() -> None:
             while True:

@@ -1,4 +1,4 @@
-"""Reports which faults have begun or ended, and waits for the next change."""
+"""Reports which faults have started or ended, and waits for the next change."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ..interfaces import Clock
 from .table import ActiveFault, FaultTable
 
 CHANGE_S_MIN = 0.001
-"""The shortest wait for a change: rounding may give the present moment again."""
+"""The minimum wait for a change: rounding could otherwise yield the current time again."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,10 +1,10 @@
-"""Wraps a Clock, so that faults can make it fast, slow or wrong.
+"""Wraps a Clock, so that faults can change its rate or offset.
 
-    true clock ----x rate----> the node's own     what was asked for in own seconds
-                               leases, timers      is waited for in true seconds
+    true clock ----x rate----> the node's clock   durations in the node's seconds
+                               leases, timers     are converted to true seconds
 
-Faults themselves and the underlay use the true clock, so every fault ends on time. A container begins with
-the time of its node. Its clock has the faults of the node, and those that name the container.
+Faults themselves and the underlay use the true clock, so every fault ends on time. A container's clock starts
+at its node's time, and is subject to the node's faults and to those that name the container.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ SKEWED_MAX = 4096
 
 
 class FaultyClock:
-    """See node/interfaces.py. now() never goes backwards; wall(), the calendar time, may."""
+    """A Clock that ClockSkew faults apply to. now() never goes backwards; wall() may."""
 
     def __init__(self, inner: Clock, table: FaultTable) -> None:
         self._inner = inner
         self._table = table
         self._base_true = self._base_own = inner.now()
         self._reached = 0.0
-        """The latest time for which a timer has fired. now() is never before it, in spite of rounding."""
+        """The latest deadline whose timer has fired. now() is never earlier, despite rounding."""
         self._pace: ClockPace = table.pace(self._base_true)
         self._container = ""
         self._family = WeakValueDictionary({"": self})
-        """The clocks of the node and its containers. All change their pace at the same moments."""
+        """The clocks of the node and its containers. All update their rate at the same moments."""
         self._skewed: dict[str, FaultyClock] = {}
-        """Holds those of containers that have had a fault of their own. A restart must not turn them back."""
+        """Keeps alive the clocks of containers that had their own fault, so a restart cannot rewind them."""
         table.listeners.append(self._repace)
 
     def of_container(self, name: str) -> FaultyClock:
@@ -53,22 +53,22 @@ class FaultyClock:
         return self._read(self._inner.now())
 
     def wall(self) -> float:
-        """Return the node's own calendar time, in seconds since 1970."""
+        """Return the skewed wall-clock time, in seconds since the epoch."""
         ahead = self.now() - self._inner.now()
         return self._inner.wall() + ahead + self._pace.offset_s
 
     def lead(self) -> float:
-        """Return how many seconds it is ahead of the true clock; exactly 0 if no fault ever changed it."""
+        """Return how many seconds this clock is ahead of the true one; exactly 0 if it was never skewed."""
         true = self._inner.now()
         return self._own_at(true) - true
 
     async def sleep(self, seconds: float) -> None:
-        """Wait for this many seconds of the node's time. If the rate changes meanwhile, the wait does not."""
+        """Sleep for ``seconds`` of this clock. A later change of rate does not affect the sleep."""
         self.now()
         await self._inner.sleep(seconds / self._pace.rate)
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
-        """Call ``callback`` when now() reaches ``when``. If the rate changes meanwhile, the timer stays."""
+        """Call ``callback`` when now() reaches ``when``. A later change of rate does not move the timer."""
         true = self._inner.now()
         own = self._read(true)
         if own == true and self._pace.rate == 1.0:

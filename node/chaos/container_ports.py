@@ -1,14 +1,14 @@
-"""Applies faults of containers to each frame, at the port that sends it and at the port that gets it.
+"""Applies container faults to each frame, at its sending port and at its receiving port.
 
-    container -- OUTGOING --> port --> judge --+--> bridge or tunnel    now, later, twice, or with a wrong bit
-    container <-- INCOMING -- port <-- judge --'--> container_fault     dropped and counted
+    container -- OUTGOING --> port --> apply --+--> bridge or tunnel    now, delayed, duplicated or corrupted
+    container <-- INCOMING -- port <-- apply --'--> container_fault     dropped and counted
 
 So they also apply between two containers of one host, and to real programs: each interface has a port. The
 name server of a container, 127.0.0.11, is not behind a port, and still answers.
 
-A fault between containers must know both ends. The sender's port knows the receiver only if the frame has its
-own address, and not that of a service, a host or a group. The receiver's port always knows the sender
-(senders.py, transit.py). So it applies each such fault that the sender's port could not apply.
+A fault between containers must know both ends. The sending port knows the receiver only if the frame is
+addressed to the container itself, not to a service, a host or a multicast group. The receiving port always
+knows the sender (senders.py, transit.py), so it applies each such fault that the sending port could not.
 """
 
 from __future__ import annotations
@@ -44,9 +44,9 @@ _PROTOCOLS = {
 
 
 class ContainerFaults:
-    """Intercepts the frames of a switchboard while a fault of containers is in force.
+    """Intercepts the frames of a switchboard while a container fault is active.
 
-    ``clock`` is the true one, as in the table. ``now()`` is the time of the node's own clock.
+    ``clock`` is the true clock, as in the fault table. ``now()`` reads the node's possibly skewed clock.
     """
 
     def __init__(
@@ -73,7 +73,7 @@ class ContainerFaults:
         table.listeners.append(self._update)
 
     def _update(self) -> None:
-        """Begin or end to intercept: after every injection and healing, and when a fault ends."""
+        """Install or remove the intercept hook. Runs on every injection, healing and expiry of a fault."""
         if self._end is not None:
             self._end.cancel()
         faults = self._faults()
@@ -90,7 +90,7 @@ class ContainerFaults:
         return [fault for fault in in_force if Plane.CONTAINERS in fault.scope.planes]
 
     def disturbed_ports(self) -> frozenset[str]:
-        """Return the ports whose frames must all pass the switchboard, because a fault may touch them."""
+        """Return the ports that must stay off the fast path, because a fault may apply to their frames."""
         named = [set(fault.scope.containers) for fault in self._faults()]
         ports = self._places.names_by_port() if named else {}
         self._disturbed = frozenset(
@@ -99,16 +99,16 @@ class ContainerFaults:
         return self._disturbed
 
     def containers_changed(self) -> None:
-        """Tell the listeners if a container has got a name that a fault names, or has lost it."""
+        """Notify the listeners if a change of containers has changed disturbed_ports()."""
         before = self._disturbed
         if self.listeners and self._board.intercept is not None and self.disturbed_ports() != before:
             for listener in self.listeners:
                 listener()
 
-    # -- whose frame it is, and which faults it meets ---------------------------------------------
+    # -- finding a frame's containers and faults --------------------------------------------------
 
     def _intercept(self, port: Port, frame: bytes, _now: float, is_outgoing: bool) -> bool:
-        """See Intercept in node/datapath/switchboard.py."""
+        """Apply faults to a frame at a port; return True if it was taken over (the Intercept hook)."""
         place = self._places.at_port(port.name)
         if place is None:
             place = self._leaves_router(port, frame) if is_outgoing else self._enters_router(port, frame)
@@ -151,10 +151,10 @@ class ContainerFaults:
     def _senders_of(
         self, addressed: Place, receiver: Place, port: Port, frame: bytes
     ) -> tuple[Sequence[Traffic], Sequence[Traffic]]:
-        """Return how the ports of its senders have judged a frame, and its senders.
+        """Return a frame's senders: those whose ports have already applied faults to it, and all of them.
 
-        ``addressed`` has the frame's source address. It is a second sender if a container has routed the
-        frame, or if the switchboard answers ARP in its place.
+        ``addressed`` is the owner of the frame's source address. It counts as a second sender if a container
+        has routed the frame, or if the switchboard answers ARP on its behalf.
         """
         current = self._senders.current
         if not self._senders.are_followed or (current is not None and not current.names):
@@ -167,7 +167,7 @@ class ContainerFaults:
         return (() if current is None else others), others
 
     def _enters_router(self, port: Port, frame: bytes) -> Place:
-        """Keep the sender of a frame for later. Return the containers that get it in the host network."""
+        """Record the sender of a frame entering a router. Return the host-network containers it is for."""
         transit, router = self._transit, self._transit.router_at(port.name)
         if router is None or (piece := transit.read(frame)) is None:
             return NO_PLACE
@@ -176,7 +176,7 @@ class ContainerFaults:
         return place if place.names and transit.ends_at_host(piece.flow) else NO_PLACE
 
     def _leaves_router(self, port: Port, frame: bytes) -> Place:
-        """Find the sender of a frame again. Return the containers that send it in the host network."""
+        """Restore the sender of a frame leaving a router. Return host-network containers that sent it."""
         transit, router = self._transit, self._transit.router_at(port.name)
         self._senders.current = None
         if router is None or (piece := transit.read(frame)) is None:
@@ -194,7 +194,7 @@ class ContainerFaults:
                 self._senders.current = replace(self._sent(first, port, frame), peer="", to=())
         return NO_PLACE
 
-    # -- what happens to it -----------------------------------------------------------------------
+    # -- applying the verdict ---------------------------------------------------------------------
 
     def _apply(self, verdict: Verdict, port: Port, frame: bytes, *, is_outgoing: bool) -> None:
         counters = self._board.counters
@@ -264,7 +264,7 @@ def read_ends(frame: bytes) -> tuple[bytes, bytes, IpProtocol | None, tuple[int,
 
 
 def refusal(frame: bytes) -> bytes | None:
-    """Return the ICMP error "port unreachable" for a frame, as a firewall does; None if none may be sent."""
+    """Return the ICMP "port unreachable" frame that rejects a frame; None if no error may be sent."""
     if frame[0] & 1 or frame[12:14] != ethernet.IPV4:
         return None
     data = frame[ETHERNET_BYTES:]
@@ -275,14 +275,14 @@ def refusal(frame: bytes) -> bytes | None:
     if packet.fragment_offset or (
         packet.protocol == ipv4.PROTOCOL_ICMP and packet.payload[:1] != bytes([icmp.ECHO_REQUEST])
     ):
-        return None  # RFC 1122, section 3.2.2: no error about an error, and one for each packet
+        return None  # RFC 1122 section 3.2.2: no errors about errors or non-first fragments
     error = icmp.Error(icmp.UNREACHABLE, icmp.PORT_UNREACHABLE, data[: icmp.QUOTED_BYTES_MAX])
     answer = ipv4.Packet(packet.destination, packet.source, ipv4.PROTOCOL_ICMP, error.emit())
     return ethernet.emit(frame[6:12], frame[0:6], ethernet.TYPE_IPV4, answer.emit())
 
 
 def unreached(fault: Fault, containers: Iterable[ContainerRecord]) -> str:
-    """Return a message about the running containers of a node that a fault cannot reach, or ""."""
+    """Return a warning about a node's running containers that a fault cannot affect, or ""."""
     known = {one.id: one for one in containers}
     running = [one for one in known.values() if one.state.status == "running"]
 

@@ -1,11 +1,11 @@
-"""Wraps a Control, and applies faults to each request and each answer.
+"""Wraps a Control, and applies faults to each request and each response.
 
-         caller                     called
+         caller                     callee
     OUTGOING request  ------->  INCOMING request
-                                     | acted upon
-    INCOMING answer   <-------  OUTGOING answer
+                                     | handled
+    INCOMING response <-------  OUTGOING response
 
-So a call whose answer is lost has still had its effect, as on a real network.
+So a call whose response is lost has still had its effect, as on a real network.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ Answer = TypeVar("Answer")
 
 
 class Unanswered(Unreachable):
-    """A fault drops a call: the server sends no answer, and the caller waits until its timeout."""
+    """A fault dropped a call: the server sends no response, and the caller waits until its timeout."""
 
 
 class FaultyControl:
@@ -38,19 +38,17 @@ class FaultyControl:
         self._name_of = name_of
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/interfaces.py."""
         call = self._inner.probe(address, sender=sender, timeout_s=timeout_s)
         return await self._with_faults(address, timeout_s, call)
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/interfaces.py."""
         call = self._inner.announce(address, sender=sender, revision=revision, timeout_s=timeout_s)
         return await self._with_faults(address, timeout_s, call)
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/interfaces.py. Each piece is judged, too."""
+        """Stream another node's log, applying faults to the request and to each chunk."""
         await self._cross(Direction.OUTGOING, address, self._clock.now() + timeout_s)
         pieces = self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)
         async with aclosing(pieces):
@@ -90,7 +88,7 @@ class FaultyControl:
 
 
 class FaultyAnswers:
-    """Answers the calls of other nodes, except those that a fault drops or rejects."""
+    """Wraps a ControlHandler: a call raises Unanswered if a fault drops it, Unreachable if it rejects it."""
 
     def __init__(self, inner: ControlHandler, table: FaultTable, clock: Clock) -> None:
         self._inner = inner
@@ -98,20 +96,17 @@ class FaultyAnswers:
         self._clock = clock
 
     def probed(self, sender: str) -> None:
-        """See node/interfaces.py. Raises Unreachable or Unanswered."""
         self._cross(Direction.INCOMING, sender)
         self._inner.probed(sender)
         self._cross(Direction.OUTGOING, sender)
 
     def announced(self, sender: str, revision: int) -> int:
-        """See node/interfaces.py. Raises Unreachable or Unanswered."""
         self._cross(Direction.INCOMING, sender)
         own_revision = self._inner.announced(sender, revision)
         self._cross(Direction.OUTGOING, sender)
         return own_revision
 
     def log_asked(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """See node/interfaces.py. Raises Unreachable or Unanswered."""
         self._cross(Direction.INCOMING, sender)
         return self._inner.log_asked(sender, wanted)
 
@@ -119,7 +114,7 @@ class FaultyAnswers:
         if self._table.empty:
             return
         traffic = Traffic(Plane.CONTROL, direction, peer)
-        mode = self._table.apply(traffic, self._clock.now(), can_wait=False).mode  # only callers wait
+        mode = self._table.apply(traffic, self._clock.now(), can_wait=False).mode  # only callers delay
         if mode is not None:
             refusal = Unanswered if mode is Mode.DROP else Unreachable
             raise refusal(f"a fault cuts {peer} off")

@@ -11,8 +11,8 @@ from ..interfaces import Clock
 class DelayLine:
     """Runs callbacks at their due times; those with the same time in the order in which they were added.
 
-    Timers alone do not: an event loop rounds their times, and fires equal ones in any order. So each entry
-    has a timer, but a timer runs the earliest entry, whichever that is. Callers limit the length.
+    Timers alone cannot guarantee that: an event loop rounds their times, and fires equal ones in any order.
+    So each entry has a timer, but a timer runs whichever entry is earliest. Callers must bound the length.
     """
 
     def __init__(self, clock: Clock) -> None:

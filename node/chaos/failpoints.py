@@ -23,7 +23,7 @@ REFUSED = Disruption(refused=True)
 
 
 class NameServerFailpoint:
-    """Applies faults to a query and its answer. ``lost`` is called for every query that gets no answer."""
+    """Applies faults to a DNS query and its response. ``lost`` is called for each one that is dropped."""
 
     def __init__(self, table: FaultTable, clock: Clock, lost: Callable[[], None]) -> None:
         self._table = table
@@ -31,7 +31,7 @@ class NameServerFailpoint:
         self._lost = lost
 
     def __call__(self) -> Disruption:
-        """See Failpoint in node/model/failpoint.py."""
+        """Return whether a query is lost, refused or delayed."""
         if self._table.empty:
             return OPEN
         now = self._clock.now()
@@ -57,7 +57,7 @@ class PublishedPortFailpoint:
         self._node_on_lan = node_on_lan
 
     def __call__(self, source: bytes, is_established: bool) -> Disruption:
-        """See PortFailpoint in node/model/failpoint.py."""
+        """Return whether a packet from the IPv4 address ``source`` is lost or refused."""
         if self._table.empty:
             return OPEN
         peer = self._node_on_lan(format_ipv4(source))
@@ -68,7 +68,7 @@ class PublishedPortFailpoint:
 
 
 class UpdateFailpoint:
-    """Decides whether a table of the host learns that something has ended.
+    """Decides whether a fault loses the update that removes an entry from a table of the host.
 
     ``plane`` is TRACKING for connections, and BALANCERS for tasks.
     """
@@ -79,7 +79,7 @@ class UpdateFailpoint:
         self._plane = plane
 
     def __call__(self) -> Disruption:
-        """See Failpoint in node/model/failpoint.py."""
+        """Return whether an update is lost."""
         if self._table.empty:
             return OPEN
         verdict = self._table.apply(Traffic(self._plane, Direction.OUTGOING), self._clock.now())

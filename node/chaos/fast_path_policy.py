@@ -1,12 +1,12 @@
-"""Says which containers may exchange frames past the switchboard: nobody looks on, and nothing is broken.
+"""Decides which containers may use the kernel's fast path: those that no observer or fault applies to.
 
     an observer -----------------------------------> no container of this node
-    a fault of containers -------------------------> none that has it
-    a fault between this node and another one -----> none with containers of that node
-    else: all on the same segment
+    a container fault -----------------------------> no container that it applies to
+    a fault between this node and another one -----> no traffic to that node's containers
+    otherwise: all containers on the same segment
 
-The answer depends only on what the node knows at this moment. Listeners hear of observers and faults, but not
-of nodes that come.
+The result depends only on the node's current state. Listeners are notified when observers or faults change,
+but not when nodes join.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from .underlay import Names
 
 @dataclass(frozen=True, slots=True)
 class Permission:
-    """What a node permits. A node is named by its underlay address."""
+    """The ports and peers that a node allows on the fast path. Nodes are named by underlay address."""
 
     ports: Mapping[str, tuple[str, bytes]] = field(default_factory=dict)
     """Segment and hardware address of each port. The name of a segment is the same on all nodes."""
@@ -35,7 +35,7 @@ class Permission:
     """By segment: the nodes with which its ports may exchange frames."""
 
     def exceeds(self, earlier: Permission) -> bool:
-        """Whether a segment has a node that it did not have earlier."""
+        """Whether any segment allows a node that it did not allow in ``earlier``."""
         return any(set(now) - set(earlier.nodes.get(segment, ())) for segment, now in self.nodes.items())
 
 
@@ -43,7 +43,7 @@ NONE = Permission()
 
 
 class FastPathPolicy:
-    """Watches the observers and faults of a node. ``address`` is the node's own underlay address."""
+    """Computes a node's Permission from its observers and faults. ``address`` is its underlay address."""
 
     def __init__(
         self,
@@ -67,11 +67,11 @@ class FastPathPolicy:
         board.observers.listeners.append(self._notify)
 
     def _change(self) -> None:
-        """Faults have begun or ended. Those that end by themselves tell nobody, so wait for them."""
+        """Notify the listeners, and set a timer for the next change: the table does not report expiry."""
         if self._end is not None:
             self._end.cancel()
             self._end = None
-        # Listeners may wait long for the kernel. A fault that ends meanwhile must not be forgotten.
+        # Arm the timer first: listeners may block on the kernel, and a fault may expire meanwhile.
         end = self._faults.next_change(self._clock.now())
         if end < math.inf:
             self._end = self._clock.call_at(end, self._change)
@@ -82,17 +82,17 @@ class FastPathPolicy:
             listener()
 
     def set_bypassed(self, is_bypassed: bool) -> None:
-        """Say whether the kernel may still follow an earlier permission."""
+        """Record whether the kernel may still be forwarding under an outdated Permission."""
         self._faults.is_bypassed = is_bypassed
 
     def permission(self) -> Permission:
-        """What the node permits now."""
+        """Return the ports and peers that may use the fast path now."""
         if self._board.observers.emit is not None:
             return NONE
         ports, nodes, disturbed = {}, {}, self._of_containers.disturbed_ports()
         for segment in self._board.segments.values():
             if segment.vtep is not None and segment.vtep.flood:
-                continue  # the LAN between the hosts: who is where is learned from frames
+                continue  # the hosts' LAN, where the switchboard must see frames to learn addresses
             name = self._name(segment)
             for port in segment.bridge.ports.values():
                 if port.up and not port.isolated and port.macvlan is None and port.name not in disturbed:
@@ -102,7 +102,7 @@ class FastPathPolicy:
         return Permission(ports, nodes)
 
     def destination(self, port_name: str, mac: bytes) -> str:
-        """The node to which the switchboard sends frames of a port for a hardware address; "" if to none."""
+        """Return the underlay address of the node to which a port's frames for ``mac`` go; "" if none."""
         for segment in self._board.segments.values():
             if port_name in segment.bridge.ports:
                 if mac in segment.bridge.static:
@@ -114,7 +114,7 @@ class FastPathPolicy:
         return f"{self.address} {segment.id}" if segment.vtep is None else f"vni {segment.vtep.vni}"
 
     def _is_disturbed(self, segment: Segment, address: str) -> bool:
-        """Whether a fault can touch frames between this node and another one."""
+        """Whether a fault may apply to a segment's frames between this node and the one at ``address``."""
         if self._faults.empty:
             return False
         assert segment.vtep is not None, "it has peers"

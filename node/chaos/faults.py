@@ -44,7 +44,7 @@ class IpProtocol(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Traffic:
-    """Describes one datagram, call, operation, query or connection, as far as faults need it."""
+    """The attributes of one datagram, call, operation, query or connection that faults match on."""
 
     plane: Plane
     direction: Direction
@@ -56,13 +56,13 @@ class Traffic:
     """The name of its network, if that is known."""
     vni: int = 0
     established: bool | None = None
-    """Whether its connection has sent something before; None if that is unknown."""
+    """Whether its connection has carried traffic before; None if unknown."""
     node: str = ""
-    """The node of the container that sends or gets a frame. This and the following are of that plane only."""
+    """The node of the container that sends or receives a frame. From here on: containers plane only."""
     names: tuple[str, ...] = ()
     """All names of that container, and of those that share its network namespace."""
     to: tuple[str, ...] = ()
-    """The same for the other end; none if that is no container."""
+    """The names of the container at the other end; empty if that is not a container."""
     protocol: IpProtocol | None = None
     ports: tuple[int, ...] = ()
     """Source and destination port of TCP or UDP."""
@@ -80,12 +80,12 @@ class Scope:
     containers: tuple[str, ...] = ()
     """Names of containers, tasks or services; none means all. It needs the containers or the clock plane."""
     to: tuple[str, ...] = ()
-    """Names of containers at the other end, on any node; none means everybody."""
+    """Names of containers at the other end, on any node; none means any peer."""
     protocols: tuple[IpProtocol, ...] = ()
     ports: tuple[int, ...] = ()
     """Ports of TCP or UDP, at either end."""
     hosts: tuple[str, ...] = ()
-    """The nodes on which ``containers`` are meant; none means all. See ``is_between``."""
+    """Restricts ``containers`` to those on these nodes; none means all. See ``is_between``."""
 
     def __post_init__(self) -> None:
         if (nodes := max(len(self.peers), len(self.hosts))) > PEERS_MAX:
@@ -122,9 +122,9 @@ class Scope:
 
     @property
     def is_between(self) -> bool:
-        """Return whether it is a fault of containers that names their other end.
+        """Return whether this is a container fault that also names the other end.
 
-        All nodes need such a fault: any of them may get or pass on a packet whose addresses were translated.
+        Every node needs such a fault: any of them may receive or forward a packet after NAT.
         """
         return Plane.CONTAINERS in self.planes and bool(self.to or self.peers)
 
@@ -145,7 +145,7 @@ class Scope:
 
 @dataclass(frozen=True, slots=True)
 class Injection:
-    """Requests a fault. Without an id the table chooses one. Raises InvalidParameter."""
+    """A request to start a fault. Without an id, the table generates one. Raises InvalidParameter."""
 
     kind: Kind
     scope: Scope
@@ -173,7 +173,7 @@ class Injection:
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """Describes a fault in force from ``start`` until just before ``end`` (seconds of the true clock)."""
+    """A fault that is active from ``start`` until just before ``end`` (seconds of the true clock)."""
 
     id: str
     kind: Kind
@@ -183,7 +183,7 @@ class Fault:
 
     @property
     def is_hidden(self) -> bool:
-        """Whether users have to find it: no list, log or capture names it, and only its id heals it."""
+        """Whether users must find it themselves: no list, log or capture names it; only its id heals it."""
         return is_hidden(self.id)
 
 

@@ -14,7 +14,7 @@ from .kinds import OWN_PLANES, Flows, Mode
 
 ORDER = get_args(kinds.Kind)
 LINKS_MAX = 4096
-"""Links for which one fault keeps state. Beyond this number, the oldest is forgotten."""
+"""The most links for which one fault keeps state; the oldest is evicted."""
 
 LinkKey = tuple[str, str, tuple[str, ...]]
 """Plane, direction, and peer or containers: they identify one direction of one link."""
@@ -22,23 +22,23 @@ LinkKey = tuple[str, str, tuple[str, ...]]
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Says what happens to one packet, call or operation."""
+    """The combined effect of all faults on one packet, call or operation."""
 
     mode: Mode | None = None
-    """How it fails; None: it gets through."""
+    """Whether it is dropped or rejected; None if it is delivered."""
     delay_s: float = 0.0
     copies: int = 1
     flipped_bit: int | None = None
     """The number of the bit to flip in the carried frame, modulo the frame's length in bits."""
     due: float = field(default=0.0, compare=False)
-    """When the delay ends. Packets are sorted by it, because now + delay_s is rounded anew for each."""
+    """When the delay ends. Packets are ordered by this, because now + delay_s has rounding errors."""
 
     def until(self, due: float, now: float) -> Verdict:
         """Return the same verdict with a delay that ends at ``due``."""
         return replace(self, delay_s=due - now, due=due)
 
     def corrupt(self, data: bytes, header_bytes: int = 0) -> bytes:
-        """Return the data with one bit flipped, if there is one to flip, behind ``header_bytes``."""
+        """Return the data with ``flipped_bit``, if set, flipped in the part after ``header_bytes``."""
         if self.flipped_bit is None or len(data) <= header_bytes:
             return data
         bit = self.flipped_bit % (8 * (len(data) - header_bytes))
@@ -59,10 +59,10 @@ class Impairment:
         self.hits = self.own_hits = 0
         self.matched = self.own_matched = 0
         self._links: dict[LinkKey, float] = {}
-        """For each link: a time, or whether a burst of losses goes on."""
+        """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
 
     def count_hit(self, *, is_own: bool) -> None:
-        """Count something that the fault has changed without ``apply``."""
+        """Count a hit that did not go through ``apply``, such as a skewed clock reading."""
         self.hits += 1
         self.matched += 1
         self.own_hits += is_own
@@ -97,14 +97,14 @@ class Impairment:
                 return verdict.until(leaves, now)
             case kinds.Delay(delay_s, jitter_s):
                 wait = delay_s + (rng.uniform(-jitter_s, jitter_s) if jitter_s else 0.0)
-                due = max(comes + wait, self._known(traffic))  # the order stays
+                due = max(comes + wait, self._known(traffic))  # jitter must not reorder
                 self._remember(traffic, due)
                 return verdict.until(due, now)
             case kinds.Reorder(rate, hold_s):
                 if rng.random() < rate:
                     return verdict.until(comes + hold_s, now)
             case kinds.StalledWatch() | kinds.ClockSkew():
-                pass  # watches and clocks ask the table for their faults themselves
+                pass  # watches and clocks query the fault table themselves
             case unknown:
                 assert_never(unknown)
         return verdict
@@ -112,7 +112,7 @@ class Impairment:
     def _loses(self, rate: float, burst: float, traffic: Traffic, rng: random.Random) -> bool:
         if burst == 1:
             return rng.random() < rate
-        # Gilbert (1960): a burst ends with probability 1/burst, and begins so often that `rate` is lost.
+        # Gilbert (1960): a burst ends with probability 1/burst, and starts often enough to lose `rate`.
         bad = bool(self._known(traffic))
         leave = 1 / burst if bad else rate / ((1 - rate) * burst)
         bad = bad is not (rng.random() < leave)
@@ -137,12 +137,12 @@ class Impairment:
     # -- flapping partitions ----------------------------------------------------------------------
 
     def next_change(self, now: float) -> float:
-        """Return when a flapping partition cuts or heals next; inf if the fault is none."""
+        """Return when a flapping partition next cuts or heals; inf for any other fault."""
         period_s = getattr(self.fault.kind, "period_s", 0.0)
         return self._turn(now, period_s) if period_s else math.inf
 
     def next_cut(self, now: float) -> float:
-        """Return when a partition cuts next; ``now`` if it does already, and inf if the fault is none."""
+        """Return when a partition next cuts: ``now`` if it is cutting, inf for any other kind of fault."""
         if not isinstance(self.fault.kind, kinds.Partition):
             return math.inf
         period_s = self.fault.kind.period_s
@@ -172,7 +172,7 @@ def apply_all(
             continue
         before, verdict = verdict, active.apply(verdict, traffic, now, rng)
         if verdict.mode is not before.mode:
-            changing = [active]  # nobody notices what the others did to a packet that is lost
+            changing = [active]  # the other faults' effects on a lost packet do not count as hits
         elif counts and verdict is not before and verdict.mode is None:
             changing.append(active)
     for active in changing:

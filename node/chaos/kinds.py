@@ -1,6 +1,6 @@
 """Defines the effects that a node can apply to traffic: their parameters, limits, planes and descriptions.
 
-impairments.py applies them. Users ask for them with the steps of shoal/scenario/fault_steps.py.
+impairments.py applies them. Users request them with the steps of shoal/scenario/fault_steps.py.
 The names are those of Linux netem, if it has one (tc-netem(8)).
 """
 
@@ -40,15 +40,15 @@ class Plane(StrEnum):
     STORE = "store"
     """Operations on the swarm's store. The store is not a node, so it has no name as a peer."""
     TELEMETRY = "telemetry"
-    """Events that a node sends to those who watch it."""
+    """Telemetry events that a node exports."""
     NAMES = "names"
     """Queries of containers to their name server."""
     PORTS = "ports"
     """Traffic to the published ports of a node. Its direction is always incoming."""
     TRACKING = "tracking"
-    """Messages to the host's connection tracking that the connections of a container have ended."""
+    """Updates that remove a container's connections from the host's connection tracking."""
     BALANCERS = "balancers"
-    """Messages to the balancers of a node that a task of a service stops, or has stopped."""
+    """Updates to a node's load balancers that a service's task is draining or gone."""
     CONTAINERS = "containers"
     """Frames of containers, at the ports that send and receive them: also between two of one host."""
     CLOCK = "clock"
@@ -65,7 +65,7 @@ _TRAFFIC = (*BETWEEN_NODES, Plane.STORE, Plane.TELEMETRY, Plane.NAMES, Plane.CON
 
 
 class Mode(StrEnum):
-    """Says whether the sender learns that its traffic does not get through."""
+    """How a partition blocks traffic: silently, or with an error."""
 
     DROP = "drop"
     """The sender learns nothing."""
@@ -74,13 +74,13 @@ class Mode(StrEnum):
 
 
 class Flows(StrEnum):
-    """Names the connections that a partition cuts, of those on which this node sends."""
+    """Which of the connections that this node sends on are cut by a partition."""
 
     ALL = "all"
     ESTABLISHED = "established"
-    """Those that sent something before the fault began. New ones work, as with a stale table."""
+    """Those that carried traffic before the fault began. New ones work, as with a stale table."""
     NEW = "new"
-    """The others. Established ones go on, as when a firewall is closed for new connections."""
+    """New connections. Established ones continue, as behind a stateful firewall."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +105,7 @@ class Partition:
         return cut if self.flows is Flows.ALL else f"{cut} for {self.flows} connections"
 
     def manner(self) -> str:
-        """Say whether it rejects and flaps; "" if it does neither."""
+        """Return the description's suffix for rejecting and flapping; "" if it does neither."""
         rejects = ", refused at once" if self.mode is Mode.REJECT else ""
         return rejects + (f", flapping every {span(self.period_s)}" if self.period_s else "")
 
@@ -199,7 +199,7 @@ class Corrupt:
 
 @dataclass(frozen=True, slots=True)
 class Bandwidth:
-    """Limits traffic to each peer to ``bits_per_s``. Up to ``queue_bytes`` wait, and the rest is lost."""
+    """Limits traffic to each peer to ``bits_per_s``. Up to ``queue_bytes`` are queued, the rest dropped."""
 
     planes: ClassVar[tuple[Plane, ...]] = _DATAGRAMS
     bits_per_s: float
@@ -247,7 +247,7 @@ class StalledWatch:
 
 @dataclass(frozen=True, slots=True)
 class ClockSkew:
-    """Makes the node's clock run ``rate`` times as fast, and its calendar time ``offset_s`` ahead."""
+    """Makes the node's clock run ``rate`` times as fast, and its wall-clock time ``offset_s`` ahead."""
 
     planes: ClassVar[tuple[Plane, ...]] = (Plane.CLOCK,)
     rate: float = 1.0

@@ -1,7 +1,7 @@
 """Applies faults of the hosts' LAN to traffic between a host and programs of the real machine.
 
-The bytes of a program travel in real sockets, where nothing is lost or late. So faults are applied
-here, as if the bytes came in packets. What a stream loses is sent again, as TCP does.
+Such traffic uses real sockets, which lose and delay nothing. So faults are applied here, as if the bytes were
+split into packets. A stream's losses become retransmission delays, as with TCP.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ STREAM_HEADERS_BYTES = 90
 DATAGRAM_HEADERS_BYTES = 78
 FRAME_HEADERS_BYTES = 36
 AGAIN_S, AGAIN_S_MAX = 0.2, 5.0
-"""Time until lost data is sent again: at first (Linux's TCP_RTO_MIN), and at most."""
+"""The initial retransmission timeout (Linux's TCP_RTO_MIN), and its maximum."""
 WAITING_MAX = 1024
 """Datagrams that can wait in each direction; more are lost, as in a full queue."""
 
@@ -52,7 +52,7 @@ class LanLink:
     def carry(
         self, direction: Direction, frame: bytes, deliver: Callable[[bytes], None], lost: Callable[[], None]
     ) -> None:
-        """Deliver a frame between the host and its gateway: now, later, twice, with a wrong bit, or never."""
+        """Pass a frame between host and gateway, subject to delay, duplication, corruption and loss."""
         verdict = self.apply(direction, len(frame) + FRAME_HEADERS_BYTES)
         if verdict.mode is not None or self._held >= HELD_MAX:
             lost()
@@ -70,7 +70,7 @@ class LanLink:
             release()
 
     async def cross(self, direction: Direction, count: int) -> None:
-        """Wait until ``count`` bytes of a stream have got through; 0 stands for a packet without data."""
+        """Sleep for as long as ``count`` stream bytes take, with retransmissions; 0 is an empty segment."""
         if self._table.empty:
             return
         full, rest = divmod(count, SEGMENT_BYTES)
@@ -97,7 +97,7 @@ PassPort = Callable[[], Awaitable[None]]
 
 
 class FaultyStream:
-    """Applies faults of the LAN to a stream. Delayed data holds up the data behind it."""
+    """A Conversation that applies LAN faults to a stream. Delayed data blocks the data behind it."""
 
     def __init__(self, inner: Conversation, link: LanLink, pass_port: PassPort) -> None:
         self._inner = inner
@@ -105,28 +105,24 @@ class FaultyStream:
         self._pass_port = pass_port
 
     async def read(self) -> bytes:
-        """See Conversation."""
         if data := await self._inner.read():
             await self._link.cross(Direction.OUTGOING, len(data))
         return data
 
     async def write(self, data: bytes) -> None:
-        """See Conversation."""
         await self._link.cross(Direction.INCOMING, len(data))
         await self._pass_port()
         await self._inner.write(data)
 
     def finish(self) -> None:
-        """See Conversation."""
         self._inner.finish()
 
     def close(self) -> None:
-        """See Conversation."""
         self._inner.close()
 
 
 class FaultyDatagrams:
-    """Applies faults of the LAN to datagrams. A delayed datagram holds up no other."""
+    """A Conversation that applies LAN faults to datagrams. A delayed datagram blocks no other."""
 
     def __init__(self, inner: Conversation, link: LanLink, pass_port: PassPort) -> None:
         self._inner = inner
@@ -167,19 +163,15 @@ class FaultyDatagrams:
             arrive()
 
     async def read(self) -> bytes:
-        """See Conversation."""
         return await self._leaving.get()
 
     async def write(self, data: bytes) -> None:
-        """See Conversation."""
         self._send(Direction.INCOMING, data, self._arriving)
 
     def finish(self) -> None:
-        """See Conversation."""
         self._inner.finish()
 
     def close(self) -> None:
-        """See Conversation."""
         for task in self._work:
             task.cancel()
         self._inner.close()

@@ -1,11 +1,11 @@
 """Applies the faults of a host to its telemetry, and to real programs that connect to its ports.
 
-    real program ---> socket of this machine ---> wire ---> published port ---> conversation in the simulation
+    real program ---> socket of this machine ---> wire ---> published port ---> connection in the simulation
                                                    |            '--> closed: refused, or no answer
-                                                   '--> late, lost and sent again: as on the hosts' LAN
+                                                   '--> delayed, lost and retransmitted: as on the hosts' LAN
 
-The socket itself stays open, because it belongs to the real machine. If a fault rejects a program, its
-connection is reset. If a fault drops its traffic, the connection stays open and nothing comes.
+The listening socket stays open, because it belongs to the real machine. If a fault rejects a client, its
+connection is reset. If a fault drops its traffic, the connection stays open but hangs.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ OUTWARD = Traffic(Plane.TELEMETRY, Direction.OUTGOING)
 
 
 class FaultyOutside:
-    """See node/interfaces.py."""
+    """Wraps an Outside, and applies LAN and port faults to connections from the real machine."""
 
     def __init__(self, inner: Outside, table: FaultTable, clock: Clock) -> None:
         self._inner = inner
@@ -37,7 +37,6 @@ class FaultyOutside:
         self._link = LanLink(table, clock)
 
     def open(self, port: HostPort, connect: Callable[[], Awaitable[Conversation]]) -> RealPort:
-        """See Outside."""
 
         async def pass_port(*, is_established: bool) -> None:
             if port.is_published:
@@ -56,11 +55,9 @@ class FaultyOutside:
         return self._inner.open(port, connect_stream if port.protocol == "tcp" else connect_datagrams)
 
     def unavailable_reason(self, port: HostPort) -> str:
-        """See Outside."""
         return self._inner.unavailable_reason(port)
 
     def listing(self) -> tuple[HostPort, ...]:
-        """See Outside."""
         return self._inner.listing()
 
     async def pass_through(self, *, is_established: bool) -> None:
@@ -75,7 +72,7 @@ class FaultyOutside:
 
 
 class FaultyTelemetry:
-    """Loses or delays events. See node/interfaces.py."""
+    """Wraps a Telemetry, so that faults can drop or delay its events."""
 
     def __init__(self, inner: Telemetry, table: FaultTable, clock: Clock) -> None:
         self._inner = inner
@@ -85,7 +82,6 @@ class FaultyTelemetry:
         self._held = 0
 
     def emit(self, event: str, **fields: object) -> None:
-        """See node/interfaces.py."""
         verdict = self._table.apply(OUTWARD, self._clock.now())
         if verdict.mode is not None:
             return

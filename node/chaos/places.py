@@ -18,7 +18,7 @@ JOINED = "container:"
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Describes a network interface: who uses it, on which node, in which network."""
+    """A container's network interface, as faults see it: container names, node and network."""
 
     names: tuple[str, ...]
     """All names of its containers. There are several if they share a network namespace."""
@@ -33,7 +33,7 @@ NO_PLACE = Place((), "")
 
 
 def names_of(container: str, *, is_task: bool) -> tuple[str, ...]:
-    """Return what a fault may call a container: web.1.ID is also the task web.1, and of the service web."""
+    """Return the names by which a fault can select a container: web.1.ID also matches web.1 and web."""
     if not is_task:
         return (container,)
     service, _, rest = container.partition(".")
@@ -43,7 +43,7 @@ def names_of(container: str, *, is_task: bool) -> tuple[str, ...]:
 
 def namespace_owner(container: ContainerRecord, containers: Mapping[str, ContainerRecord]) -> str:
     """Return the id of the container whose network namespace a container uses, or HOST."""
-    for _ in containers:  # containers that name each other never start, but they can be created
+    for _ in containers:  # bounded: containers can be created with a cycle, though they never start
         mode = container.spec.network_mode
         if not mode.startswith(JOINED):
             break
@@ -55,7 +55,7 @@ def namespace_owner(container: ContainerRecord, containers: Mapping[str, Contain
 
 
 class Places:
-    """Follows the endpoints of containers, also through restarts and changes of address.
+    """An index of containers by port and by address, kept current with the store caches.
 
     ``is_up`` says whether a container of this node has its network namespace now.
     """
@@ -72,16 +72,16 @@ class Places:
         """By address, then by the id of the network: two networks may have the same subnet."""
         self._networks: dict[str, NetworkRecord] = {}
         self._guests: dict[str, list[ContainerRecord]] = {}
-        """The containers that use the namespace of another one, by its owner."""
+        """The containers that share another's network namespace, keyed by its owner."""
 
     def at_port(self, port: str) -> Place | None:
-        """Return the containers of this node that have a port; None if it is no container's."""
+        """Return the local containers behind a switchboard port; None if it is not a container's port."""
         self._refresh()
         place = self._ports.get(port)
         return None if place is None else self._with_guests(place)
 
     def in_host_network(self) -> Place:
-        """Return the containers that use the network namespace of this host; they may be none."""
+        """Return the containers that use this host's network namespace; ``names`` is empty if none do."""
         self._refresh()
         return self._with_guests(Place((), self._node, HOST, owner=HOST))
 
@@ -93,7 +93,7 @@ class Places:
             return NO_PLACE
         place = holders.get(seen_from.network_id)
         if place is None and not _has(self._networks.get(seen_from.network_id), address):
-            place = next(iter(holders.values()))  # a router leads there
+            place = next(iter(holders.values()))  # outside the own subnet, so reached through a router
         return NO_PLACE if place is None else self._with_guests(place)
 
     def names_by_port(self) -> dict[str, tuple[str, ...]]:

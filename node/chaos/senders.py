@@ -1,13 +1,13 @@
 """Carries the sender of a frame along with it, from port to port and from node to node.
 
-Behind a balancer or a published port, the addresses of a packet name neither of its containers. So while a
-fault between containers is in force, nodes tell each other who has sent a frame, in a trailer:
+Behind a balancer or a published port, a packet's addresses identify neither of its containers. So while a
+fault between containers is active, nodes append the sender of each frame to it, in a trailer:
 
     VXLAN header | frame | trailer           the last byte of the header is MARK, bytes 2 and 3 the length
                                              of the trailer; RFC 7348 reserves all three
 
-The trailer is added after faults of the wire have judged a datagram, and removed before they do. So they,
-the switchboard and captures never see it.
+The trailer is added after underlay faults are applied on sending, and removed before they are applied on
+arrival. So those faults, the switchboard and captures never see it.
 """
 
 from __future__ import annotations
@@ -31,13 +31,13 @@ _decode = msgspec.msgpack.Decoder(_Trailer).decode
 
 
 class Senders:
-    """Holds the sender of the frame that the node forwards at this moment."""
+    """Holds the sender of the frame that the node is currently forwarding."""
 
     def __init__(self) -> None:
         self.are_followed = False
         """Whether a fault between containers is in force."""
         self.current: Traffic | None = None
-        """The frame as faults have judged it at the port of its container; None if none has sent it."""
+        """The Traffic that faults were matched against at the sending port; None if no container sent it."""
 
     def trailer(self) -> bytes:
         """Return the trailer for the frame that leaves the node now; empty if it needs none."""
@@ -49,7 +49,7 @@ class Senders:
         )
 
     def take(self, trailer: bytes) -> None:
-        """Read the trailer of the frame that arrives now. Without a valid one, only its address counts."""
+        """Set ``current`` from an arriving frame's trailer; to None if that is missing or invalid."""
         self.current = None
         if not trailer or not self.are_followed:
             return

@@ -1,11 +1,11 @@
 """Wraps a Store, so that faults can cut a node off from it.
 
-    request lost (OUTGOING)  ->  StoreUnavailable: nothing was changed
-    answer lost (INCOMING)   ->  OutcomeUnknown: a change was made, but the node does not know
-    either                   ->  open watches break
+    request lost (OUTGOING)   ->  StoreUnavailable: nothing was changed
+    response lost (INCOMING)  ->  OutcomeUnknown: a change was made, but the node does not know
+    either                    ->  open watches break
 
-Both modes of a partition fail at once, because a client of etcd gives up soon, too.
-A delay applies before the operation and before its answer. A stalled watch holds its events back.
+In both modes a partition fails calls at once, because an etcd client gives up quickly, too.
+A delay applies to both the request and the response. A stalled watch holds its events back.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from .kinds import Plane
 from .table import FaultTable
 
 CHANGES = ("commit", "grant", "revoke")
-"""If the answer to one of these is lost, nobody knows whether it was done."""
+"""The mutating operations: if the response is lost, the outcome is unknown."""
 CUT_OFF = "a fault cuts this node off from the store"
 
 
 class FaultyStore(StoreWrapper):
-    """Applies faults to the requests and answers of a Store (kvstore/store.py)."""
+    """Applies faults to the requests and responses of a Store (kvstore/store.py)."""
 
     def __init__(self, inner: Store, table: FaultTable, clock: Clock) -> None:
         super().__init__(inner)
@@ -51,7 +51,7 @@ class FaultyStore(StoreWrapper):
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
-        """See Store.watch."""
+        """Open a watch that partitions can break and StalledWatch faults can stall."""
         async with AsyncExitStack() as stack:
             watching = self._inner.watch(prefix, revision)
             batches = await self._call(stack.enter_async_context, watching)
@@ -62,7 +62,7 @@ class FaultyStore(StoreWrapper):
             yield watch
 
     async def close(self) -> None:
-        """See Store.close."""
+        """Stop following the fault table, and close the wrapped store."""
         self._table.listeners.remove(self._break_watches)
         if self._next is not None:
             self._next.cancel()
@@ -102,7 +102,7 @@ class FaultyStore(StoreWrapper):
 
 
 class BreakableWatch:
-    """Wraps a watch, so that it can be ended from outside, even while its reader waits."""
+    """Wraps a watch, so that it can be broken from outside, even while its reader is waiting."""
 
     def __init__(self, batches: AsyncIterator[Batch], may_come: Callable[[], Awaitable[None]]) -> None:
         self._batches = batches
@@ -111,7 +111,7 @@ class BreakableWatch:
         self.is_broken = False
 
     def break_off(self) -> None:
-        """End the watch: the reader's present wait and all later ones raise StoreUnavailable."""
+        """Break the watch: the reader's current wait and all later ones raise StoreUnavailable."""
         if self._waiting is not None and not self.is_broken:
             self._waiting.reschedule(asyncio.get_running_loop().time())
         self.is_broken = True

@@ -1,7 +1,7 @@
-"""Keeps the faults of one node, and decides in one function what they do to its traffic.
+"""The fault table of one node: holds the active faults, and decides what they do to traffic.
 
 inject ---> [ fault, fault, ... ] ---> apply(traffic, now) ---> Verdict
-              each ends by itself
+              each expires by itself
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from .impairments import DELIVER, Impairment, Verdict, apply_all
 from .kinds import ClockSkew, Flows, Plane, StalledWatch
 
 FAULTS_MAX = 64
-"""Faults in force at one time. The number is limited because every datagram is checked against each."""
+"""The most active faults. It is limited because every datagram is checked against each."""
 ENDED_MAX = 4096
-"""Faults whose counts are kept after their end. Beyond this number, the oldest is forgotten."""
+"""The most ended faults whose counts are kept; the oldest is evicted."""
 ID_LENGTH = 4
 
 _DIGITS = "23456789abcdefghjkmnpqrstuvwxyz"
@@ -38,7 +38,7 @@ class ActiveFault:
 
 @dataclass(frozen=True, slots=True)
 class FaultCount:
-    """Says how much a fault has touched on one node: packets, calls, operations, or readings of a clock."""
+    """A fault's counters on one node, in packets, calls, operations or clock readings."""
 
     id: str
     hits: int
@@ -47,21 +47,21 @@ class FaultCount:
     """How many were in its scope, changed or not."""
     is_over: bool
     number: int
-    """Counts the injections of the node from 1. It tells two faults apart that had the same id."""
+    """The injection's sequence number on the node, from 1. It distinguishes faults that reused an id."""
     own_hits: int = 0
     own_matched: int = 0
-    """The parts of both that are no container's: the node's calls, store operations, events and clock."""
+    """The share of both that is the node's own, not a container's: calls, store operations, events, clock."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClockPace:
-    """Says how a node's clock runs until ``until`` (seconds of its true clock)."""
+    """The rate and offset of a node's clock, valid until ``until`` (seconds of the true clock)."""
 
     rate: float
     offset_s: float
     until: float
     causes: tuple[Impairment, ...] = field(default=(), compare=False)
-    """The faults that count the readings of this clock."""
+    """The ClockSkew faults in effect; each counts a reading of the clock as a hit."""
 
 
 def _count(active: Impairment, *, is_over: bool) -> FaultCount:
@@ -77,7 +77,7 @@ class FaultTable:
         self.listeners: list[Callable[[], None]] = []
         """Called after every injection and healing, so that open watches and clocks can react at once."""
         self.is_bypassed = False
-        """Whether the kernel may still forward frames past the newest faults (fast_path_policy.py)."""
+        """Whether the kernel's fast path may still bypass the newest faults (fast_path_policy.py)."""
         self._active: dict[str, Impairment] = {}
         self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
         self._injected = 0
@@ -136,7 +136,7 @@ class FaultTable:
     def apply(self, traffic: Traffic, now: float, *, can_wait: bool = True) -> Verdict:
         """Return what happens to one packet, call or operation. Faults apply in the order of ORDER.
 
-        ``can_wait`` is False if the caller cannot delay it: then no delay counts it.
+        ``can_wait`` is False if the caller cannot delay the traffic; Delay faults then do not count it.
         """
         if not self._active:
             return DELIVER

@@ -1,9 +1,9 @@
-"""Follows the sender of a packet through the host and the balancers of a node, which change its addresses.
+"""Tracks a packet's sending container through the host and the balancers of a node, which apply NAT.
 
-    frame + sender --> entered() --> NAT, balancer or docker-proxy --> leaving() --> new frame + sender
+    frame + sender --> entered() --> NAT, balancer or docker-proxy --> sender_of() --> new frame + sender
 
-A router may hold a packet back, for ARP or for further fragments, and a proxy sends packets of its own. So
-the sender is kept for the flow that came in, and the router's own tables say which flow that was.
+A router may queue a packet, for ARP or reassembly, and a proxy sends packets of its own. So the sender is
+stored per incoming flow, and the router's own tables map each outgoing flow back to that one.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from .faults import Traffic
 from .senders import Senders
 
 FLOWS_MAX = 16_384
-"""Then the flow that has been silent longest is forgotten. Its next packet enters it again."""
+"""A full table evicts the flow that has been idle longest. Its next packet adds it again."""
 FRAGMENTED_MAX = 256
 
 Key = TypeVar("Key")
@@ -29,16 +29,16 @@ Value = TypeVar("Value")
 
 
 class Piece(NamedTuple):
-    """Describes an IPv4 packet, or one of its fragments."""
+    """The flow of an IPv4 packet, or of one of its fragments."""
 
     flow: Flow
-    """Of an ICMP error: the direction opposite to the packet that it quotes."""
+    """For an ICMP error: the reverse of the quoted packet's flow."""
     is_error: bool
     is_first: bool
 
 
 class Transit:
-    """Knows the routers of one node. ``balancers()`` lists the sandboxes of its balancers."""
+    """Tracks senders across a node's routers: its host stack, and the sandboxes from ``balancers()``."""
 
     def __init__(
         self, host: Sandbox, firewall: Firewall, balancers: Callable[[], Iterable[Sandbox]], senders: Senders
@@ -56,12 +56,12 @@ class Transit:
         self._fragmented.clear()
 
     def router_at(self, port: str) -> Sandbox | None:
-        """Return the host or balancer that has a port; None if it is neither's."""
+        """Return the host or balancer that owns a switchboard port; None for any other port."""
         name = port.rpartition("/")[0]
         return next((one for one in (self.host, *self._balancers()) if one.name == name), None)
 
     def read(self, frame: bytes) -> Piece | None:
-        """Return the flow of a frame; None if it carries no IPv4, or a fragment before the first."""
+        """Return a frame's flow; None if it is not IPv4, or is a fragment that arrived before the first."""
         if frame[12:14] != ethernet.IPV4:
             return None
         try:
@@ -79,13 +79,13 @@ class Transit:
         return Piece(flow, bool(quoted), is_first=True)
 
     def entered(self, router: Sandbox, piece: Piece) -> None:
-        """Record the sender of the packet that a router gets now."""
+        """Record the current sender for a packet that enters a router."""
         if piece.is_first and self.senders.are_followed:
             key = _key(router, piece.flow, is_error=piece.is_error)
             _put(self._by_flow, key, self.senders.current, FLOWS_MAX)
 
     def original_flow(self, router: Sandbox, flow: Flow) -> Flow | None:
-        """Return the flow whose data a router sends as ``flow``; None if it is no container's."""
+        """Map a flow leaving a router back to the incoming flow; None if that is not from a container."""
         if isinstance(router, BalancingSandbox):
             return router.balancer.original_flow(flow)
         flow = self._firewall.translator.original_flow(flow)
@@ -104,7 +104,7 @@ class Transit:
         return self.host.stack.own.hold(flow.source[0])
 
     def ends_at_host(self, flow: Flow) -> bool:
-        """Return whether a packet that the host gets is for one of its programs, and goes no further."""
+        """Return whether a packet that the host receives is for a local program, and is not forwarded."""
         if self.host.stack.own.is_group(flow.destination[0]):
             return True
         if self._firewall.is_published(flow.protocol, flow.destination):
@@ -114,7 +114,7 @@ class Transit:
 
 
 def _key(router: Sandbox, flow: Flow, *, is_error: bool) -> tuple[str, int, End, int, bool]:
-    """It has no destination address: a UDP proxy does not know at which one a datagram has arrived."""
+    """Key a flow without its destination address: a UDP proxy does not know where a datagram arrived."""
     return router.name, flow.protocol, flow.source, flow.destination[1], is_error
 
 

@@ -1,9 +1,9 @@
 """Wraps an Underlay, and applies faults to datagrams when they are sent and when they arrive.
 
-send --> judge --+--> inner.send          now, later, twice, or with a wrong bit
-                 '--> lost                 counted; a rejected one is refused to its sender
+send --> apply --+--> inner.send          now, delayed, duplicated or corrupted
+                 '--> lost                 counted; send() returns False for a rejected one
 
-Both ways together:  taken + arrived + copied  =  sent on + handed on + lost + held
+Over both directions:  accepted + arrived + copied  =  sent + delivered + lost + held
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from .table import FaultTable
 HELD_MAX = 20_000
 """Datagrams that can be delayed at one time; more are lost, as in a full queue."""
 FLOWS_MAX = 16_384
-"""Flows that are remembered as established. When the table is full, all are forgotten."""
+"""The most flows remembered as established. A full table is cleared."""
 ENCAPSULATION_BYTES = 8
 """The VXLAN header in front of every carried frame."""
 HEADERS_BYTES = 28
@@ -34,7 +34,7 @@ LostArriving = Callable[[Channel, str, str, bytes, float], None]
 
 
 class Names(Protocol):
-    """Finds the names of nodes and networks; "" if unknown. Only faults that name none apply to those."""
+    """Looks up node and network names; "" if unknown, which only faults without such a filter match."""
 
     def node_at(self, underlay_address: str) -> str:
         """Return the node at an underlay address."""
@@ -44,10 +44,10 @@ class Names(Protocol):
 
 
 class FaultyUnderlay:
-    """See node/interfaces.py. ``lost`` is called for every outgoing datagram that a fault drops, and
-    ``lost_arriving`` for every incoming one.
+    """An Underlay that applies faults to datagrams in both directions.
 
-    ``copied`` counts the extra copies that faults made, ``held`` the datagrams that are delayed now.
+    ``lost`` is called for each outgoing datagram that a fault drops, ``lost_arriving`` for each incoming one.
+    ``copied`` counts the duplicates that faults made, ``held`` the datagrams that are currently delayed.
     """
 
     def __init__(
@@ -72,7 +72,7 @@ class FaultyUnderlay:
         self.held = 0
 
     def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
-        """See node/interfaces.py. Returns True for a dropped datagram, and False for a rejected one."""
+        """Send a datagram. Return False if it is refused or rejected; a silent drop returns True."""
         flow = channel, destination, flow_hash
         if self._table.empty:
             if flow not in self._established:
@@ -105,7 +105,7 @@ class FaultyUnderlay:
             self._lost()
 
     def listen(self, receive: Callable[[Channel, str, bytes], None]) -> None:
-        """See node/interfaces.py. UDP sends no errors back, so a rejected datagram is dropped here."""
+        """Register the receive callback. UDP has no way to reject, so rejected arrivals are dropped."""
 
         def hand_on(channel: Channel, source: str, datagram: bytes, trailer: bytes) -> None:
             self.senders.take(trailer)

@@ -1,1 +1,1 @@
-"""Forwards frames inside one node and into its tunnels. Begin with switchboard.py."""
+"""Forwards frames inside one node and into its tunnels. Start reading at switchboard.py."""

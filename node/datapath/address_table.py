@@ -1,6 +1,6 @@
-"""Remembers where each hardware address is reached (IEEE 802.1D-2004, section 7.9: the filtering database).
+"""The forwarding database: where each MAC address is reached (IEEE 802.1D-2004, section 7.9).
 
-static    written entries: they never age, and learning does not change them
+static    configured entries: they never age, and learning does not change them
 learned   source addresses of frames: they age, and move when they are seen elsewhere
 """
 
@@ -15,7 +15,7 @@ from ..wire import arp, ethernet
 AGEING_S = 300.0
 """The default ageing time of the standard, and of Linux."""
 LEARNED_MAX = 4096
-"""Learned addresses. When the table is full, the one that was not seen for the longest time is removed."""
+"""The most learned addresses. A full table evicts the least recently seen."""
 
 Destination = TypeVar("Destination")
 NEIGHBORS_MAX = 65_536
@@ -30,14 +30,14 @@ class LearnedAddress(Generic[Destination]):
 
 
 class AddressTable(Generic[Destination]):
-    """Finds the destination of a hardware address: a port of a bridge, or a tunnel endpoint of a vtep."""
+    """Maps MAC addresses to destinations: ports of a bridge, or remote tunnel endpoints of a VTEP."""
 
     def __init__(self) -> None:
         self.static: dict[bytes, Destination] = {}
         self.learned: dict[bytes, LearnedAddress[Destination]] = {}
 
     def learn(self, mac: bytes, destination: Destination, now: float) -> None:
-        """Remember where a frame with this source came from. Group addresses and zero are ignored."""
+        """Learn a frame's source address. Static, multicast and zero addresses are ignored."""
         if mac in self.static or mac[0] & 1 or mac == ZERO_MAC:
             return
         entry = self.learned.pop(mac, None)
@@ -46,7 +46,7 @@ class AddressTable(Generic[Destination]):
                 del self.learned[next(iter(self.learned))]
             entry = LearnedAddress(destination, now)
         entry.destination, entry.seen = destination, now
-        self.learned[mac] = entry  # last in the order: seen most recently
+        self.learned[mac] = entry  # reinserted, so the dict stays in LRU order
 
     def forget(self, destination: Destination) -> None:
         """Remove all addresses that were learned at this destination."""
@@ -88,7 +88,7 @@ class NeighborTable:
             del self.entries[address]
 
     def answer(self, frame: bytes) -> bytes | None:
-        """Return the answer to a frame with an ARP packet; None if no remote endpoint is asked for.
+        """Return the proxy ARP reply to an ARP frame; None unless it is a request for a remote endpoint.
 
         Raises Malformed.
         """

@@ -1,4 +1,4 @@
-"""Counts what happens to the frames of a node. Tests and checkers verify this equation:
+"""Frame counters of a node. Tests and invariants verify this conservation equation:
 
     transmitted + received + copies + passed_in
         =  delivered + encapsulated + answered + dropped on the way + held + passed_out
@@ -29,27 +29,27 @@ class Counters:
     """Datagrams from other nodes."""
     received_bytes: int = 0
     copies: int = 0
-    """Frames made here: all but one of each flood, answers to ARP, and copies that faults make."""
+    """Frames created here: the extra copies of a flood, proxy ARP replies, and duplicates from faults."""
     delivered: int = 0
     encapsulated: int = 0
     answered: int = 0
     """ARP requests that the segment answered itself."""
     passed_out: int = 0
-    """Frames that real containers sent past the switchboard. The kernel counts up to 64 KB as one."""
+    """Frames that real containers sent on the fast path. The kernel counts up to 64 KB as one."""
     passed_in: int = 0
-    """Frames that they got in this way. Both are among those transmitted and delivered."""
+    """Frames received on the fast path. Both are included in ``transmitted`` and ``delivered``."""
     held: int = 0
-    """Frames that a fault of a container delays now."""
+    """Frames that a container fault is currently delaying."""
     drops: dict[tuple[str, Drop], int] = field(default_factory=dict)
     first_drop_listeners: list[Callable[[Drop, str], None]] = field(
         default_factory=list, repr=False, compare=False
     )
     """Called with the reason and the segment when a reason is counted on a segment for the first time."""
     observers: Observers = field(default_factory=Observers, repr=False, compare=False)
-    """They see every hop of the frames that are counted here."""
+    """The observers that see every hop of these frames."""
 
     def count_bypassed(self, sent: int, sent_bytes: int, received: int) -> None:
-        """Count frames that went past the switchboard."""
+        """Count frames that bypassed the switchboard on the kernel's fast path."""
         self.transmitted += sent
         self.transmitted_bytes += sent_bytes
         self.passed_out += sent
@@ -57,7 +57,7 @@ class Counters:
         self.passed_in += received
 
     def drop(self, name: Drop) -> None:
-        """Count a frame that a stack or a fault drops after it was handed over, and tell the observers."""
+        """Count a frame that a stack or a fault drops after the switchboard, and notify the observers."""
         self.count(name)
         self.observers.dropped(name)
 
@@ -91,7 +91,7 @@ class Counters:
         return sum(count for (_, drop), count in self.drops.items() if drop is name)
 
     def unaccounted(self) -> int:
-        """Return how many frames are missing in the equation above: always 0, unless there is a bug."""
+        """Return the imbalance of the module docstring's equation: always 0, unless there is a bug."""
         dropped = sum(self.dropped(name) for name in SWITCHBOARD_DROPS)
         done = self.delivered + self.encapsulated + self.answered + dropped + self.held + self.passed_out
         return abs(self.transmitted + self.received + self.copies + self.passed_in - done)

@@ -82,7 +82,7 @@ SWITCHBOARD_DROPS: tuple[Drop, ...] = (
     Drop.CONTAINER_FAULT,
     Drop.UNDERLAY_REFUSED,
 )
-"""The reasons for which the switchboard drops frames: those of the equation in counters.py."""
+"""The drops that the switchboard makes: "dropped on the way" in the equation in counters.py."""
 
 EXPLANATIONS: dict[Drop, str] = {
     Drop.MALFORMED_VXLAN: "a datagram that is not VXLAN arrived on the data port",

@@ -1,7 +1,7 @@
-"""Describes one frame at one point of its way through a node.
+"""A hop: one frame at one observation point on its path through a node.
 
-Observers see every frame at every point. So the properties that all frames have in common at one
-point are in one object, which is made once.
+Observers see every frame at every point, so this is a hot path. What all frames at a point have in common is
+kept in one ObservationPoint, which is allocated once.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from .drops import Drop
 
 
 class ObservationPoint(msgspec.Struct, frozen=True, eq=False, gc=False):
-    """Describes a place in a node and what happens to frames there. Each object is equal only to itself."""
+    """A place in a node's datapath, and what happens to frames there. Compared by identity."""
 
     stage: str
     """transmit, answer, encapsulate, receive, deliver or drop."""
@@ -52,30 +52,30 @@ class Hop(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def stage(self) -> str:
-        """See ObservationPoint."""
+        """What happened to the frame: transmit, answer, encapsulate, receive, deliver or drop."""
         return self.point.stage
 
     @property
     def segment(self) -> str:
-        """See ObservationPoint."""
+        """The name of the frame's segment."""
         return self.point.segment
 
     @property
     def port(self) -> str:
-        """See ObservationPoint."""
+        """The name of the bridge port, if the frame is at one."""
         return self.point.port
 
     @property
     def peer(self) -> str:
-        """See ObservationPoint."""
+        """The other node's underlay address, if the frame is in a tunnel."""
         return self.point.peer
 
     @property
     def vni(self) -> int:
-        """See ObservationPoint."""
+        """The VXLAN network identifier, if the frame is in a tunnel."""
         return self.point.vni
 
     @property
     def drop(self) -> Drop | None:
-        """See ObservationPoint."""
+        """Why the frame was dropped, or None."""
         return self.point.drop

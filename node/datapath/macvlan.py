@@ -16,7 +16,7 @@ from .drops import Drop
 
 
 class Role(StrEnum):
-    """Names the host's own interface, or the mode of a container's."""
+    """The role of a port on a macvlan parent: the host's own interface, or a container's macvlan mode."""
 
     PARENT = "parent"
     BRIDGE = "bridge"
@@ -26,11 +26,11 @@ class Role(StrEnum):
 
 
 def drop_reason(source: Role, target: Role, *, hairpin: bool, to_all: bool = False) -> Drop | None:
-    """Return why a frame does not get from one to another on the same host; None if it does.
+    """Return why a frame cannot pass between two ports of one macvlan parent; None if it can.
 
-    With ``hairpin`` the switch outside sends it back, and the kernel treats it like any other frame. But
-    nobody here gets what a private one sends ``to_all``, and a private one gets nothing from its
-    siblings (macvlan_handle_frame). tests/e2e/test_kernel_macvlan.py compares this with the kernel.
+    With ``hairpin`` the external switch reflects the frame, and the kernel treats it like any other. But no
+    local port gets a private port's broadcast (``to_all``), and a private port gets nothing from its siblings
+    (macvlan_handle_frame). tests/e2e/test_kernel_macvlan.py compares this with the kernel.
     """
     if source is target is Role.BRIDGE:
         return None

@@ -1,6 +1,6 @@
-"""Shows frames to any number of observers as they move. Without observers it costs nothing.
+"""Reports each hop of each frame to any number of observers. Without observers it costs nothing.
 
-switchboard --- a hop ----------------------> tell ---> each in turn
+switchboard --- a hop ----------------------> emit ---> each observer
 a stack, a fault --- "dropped", with a name ---^
                      and the frame is the one that was just handed to it
 """
@@ -17,7 +17,7 @@ from .drops import Drop
 from .hop import ObservationPoint
 
 Observer = Callable[[float, ObservationPoint, bytes], None]
-"""Takes the three parts of a hop. To make an object for each hop would cost too much time (hop.py)."""
+"""Takes (time, point, frame). Allocating a Hop for each call would be too slow (hop.py)."""
 
 
 class Observers:
@@ -29,7 +29,7 @@ class Observers:
         self.current: tuple[float, ObservationPoint, bytes] | None = None
         """The frame that a stack or the underlay processes at this moment."""
         self.listeners: list[Callable[[], None]] = []
-        """Called when the first observer has come, and when the last one has gone."""
+        """Called when the first observer is added, and when the last one is removed."""
         self._observers: list[Observer] = []
 
     def add(self, observer: Observer) -> Callable[[], None]:
@@ -44,13 +44,13 @@ class Observers:
         return stop
 
     def hand_over(self, at: float, point: ObservationPoint, frame: bytes) -> None:
-        """Report a frame that a stack or the underlay gets now. Call it only if there are observers."""
+        """Report a frame as it is passed to a stack or the underlay. Call it only if there are observers."""
         assert self.emit is not None
         self.current = at, point, frame
         self.emit(at, point, frame)
 
     def dropped(self, name: Drop) -> None:
-        """Report that the stack or underlay drops the frame that it processes now."""
+        """Report that the stack or underlay has dropped the frame that it is processing."""
         if self.emit is not None and self.current is not None:
             at, point, frame = self.current
             self.emit(at, replace(point, stage="drop", drop=name, reached=point.stage), frame)

@@ -1,4 +1,4 @@
-"""Decides which IP packets may pass between isolated ports: those of legacy links, and their answers.
+"""Decides which IP packets may pass between isolated ports: those of legacy links, and their replies.
 
 The engine gives iptables the same rules for each exposed port (moby: libnetwork/drivers/bridge,
 link.go): packets to the linked container's port pass, and packets from that port back. ARP always

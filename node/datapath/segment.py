@@ -17,7 +17,7 @@ from .macvlan import Role
 from .vtep import Vtep
 
 POINTS_MAX = 8192
-"""Observation points that are kept for each direction. When the table is full, all are forgotten."""
+"""The size limit of each direction's cache of observation points. A full cache is cleared."""
 
 
 Deliver = Callable[[bytes, float], None]
@@ -40,7 +40,7 @@ class Port:
     openings: dict[bytes, frozenset[tuple[int, int]]] = field(default_factory=dict)
     """What it can reach at other isolated ports: hardware address -> IP protocols and destination ports."""
     macvlan: Role | None = None
-    """Its role on a host's interface with macvlan containers; None if there are none."""
+    """Its role on a macvlan parent; None if the host's interface has no macvlan containers."""
     up: bool = True
     segment: Segment | None = field(default=None, repr=False)
     """The segment that it is plugged into."""
@@ -84,7 +84,7 @@ class Bridge:
 
 
 class Segment:
-    """Joins a bridge, a neighbor table and a tunnel.
+    """One layer-2 domain on one node: a bridge, a proxy ARP table and, optionally, a VXLAN tunnel.
 
     ``name`` is shown to users; ``id`` is unique on the node. ``channel`` is the one that its tunnel uses.
     """
@@ -115,15 +115,15 @@ class Segment:
         self.networks: dict[str, None] = {}
         """Names of networks whose traffic is on this segment, if they differ from the segment's name."""
         self.hairpin = False
-        """The switch outside sends a frame back to the host that it came from (IEEE 802.1Qbg)."""
+        """Whether the external switch reflects frames back to the host they came from (IEEE 802.1Qbg)."""
         self.vlans: dict[int, Segment] | None = None
-        """Segments of the VLANs that share its tunnel, by number; None: tags mean nothing here."""
+        """The segments of the VLANs that share this tunnel, by VLAN ID; None: tags are not interpreted."""
         self.outward: dict[str, ObservationPoint] = {}
         self.inward: dict[str, ObservationPoint] = {}
         """The observation points of frames in its tunnel to, and from, each peer; see point()."""
 
     def point(self, stage: str, peer: str) -> ObservationPoint:
-        """Make the observation point for a peer, and keep it in ``outward`` or ``inward``."""
+        """Create the tunnel observation point for a peer, and cache it in ``outward`` or ``inward``."""
         assert self.vtep is not None, "a segment without a tunnel has no observation points in it"
         points = self.outward if stage == "encapsulate" else self.inward
         if len(points) >= POINTS_MAX:

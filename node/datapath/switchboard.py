@@ -13,9 +13,8 @@ All of this is plain calls: there is no queue and no await inside a node. If a s
 frame is delivered to it, the reply goes into a bounded work list. So two stacks that answer each
 other cannot fill the call stack or the memory.
 
-While a fault of containers is in force, ``intercept`` sees each frame at the port that sends it, and at
-the port that gets it. It can take the frame, and then calls lose() or pass_on(), now or later
-(node/chaos/container_ports.py).
+While a container fault is active, ``intercept`` sees each frame at its sending port and at its receiving
+port. It may take the frame, and then calls lose() or pass_on(), now or later (node/chaos/container_ports.py).
 """
 
 from __future__ import annotations
@@ -43,18 +42,18 @@ ETHERNET_BYTES = ethernet.HEADER_BYTES
 _SHORTEST_DATAGRAM = 8 + ETHERNET_BYTES
 
 Send = Callable[[Channel, str, int, bytes], bool]
-"""(channel, destination, flow hash, datagram) -> taken; see Underlay.send."""
+"""Sends (channel, destination, flow hash, datagram); returns whether it was accepted (Underlay.send)."""
 Outer = tuple[str, int, Channel, int]
 """Peer, VNI, channel and VLAN of a hop."""
 PLAIN: Outer = ("", 0, Channel.DATA, 0)
 Intercept = Callable[[Port, bytes, float, bool], bool]
-"""(port, frame, now, whether the sandbox sends it) -> taken: the frame does not go on by itself."""
+"""Takes (port, frame, now, is_outgoing); returns True if it takes over the frame."""
 
 
 class Switchboard:
     """Forwards frames between sandboxes and tunnels.
 
-    ``observers`` see every hop: packet walks, captures, checkers.
+    ``observers`` see every hop, for packet walks, captures and invariants.
     """
 
     def __init__(self, send: Send, counters: Counters) -> None:
@@ -62,13 +61,13 @@ class Switchboard:
         self.segments: dict[str, Segment] = {}
         self.observers = counters.observers
         self.intercept: Intercept | None = None
-        """See above."""
+        """The hook for container faults; None while there are none."""
         self._send = send
         self._tunnels = Tunnels()
         self._work: deque[tuple[Port, bytes]] = deque()
         self._moving = False
 
-    # -- what is plugged in -----------------------------------------------------------------------
+    # -- segments and ports -----------------------------------------------------------------------
 
     def add_segment(self, segment: Segment) -> None:
         """Add a segment, so that its frames can move."""
@@ -291,7 +290,7 @@ class Switchboard:
         port.deliver(frame, now)
         self.observers.current = None
 
-    # -- nowhere ----------------------------------------------------------------------------------
+    # -- drops ------------------------------------------------------------------------------------
 
     def _drop(
         self, name: Drop, segment: Segment | None, port: str, frame: bytes, now: float, outer: Outer = PLAIN
@@ -304,7 +303,7 @@ class Switchboard:
 
 
 def pass_on(board: Switchboard, port: Port, frame: bytes, now: float, *, is_outgoing: bool) -> None:
-    """Let a frame go on that ``intercept`` has taken. If its port has gone, the frame is dropped."""
+    """Resume forwarding a frame that ``intercept`` took. If its port is unplugged, it is dropped."""
     is_inside, board._moving = board._moving, True
     try:
         if port.segment is None:
@@ -328,7 +327,7 @@ def lose(board: Switchboard, port: Port, frame: bytes, now: float, *, is_outgoin
 
 
 def _flood_ports(segment: Segment, port: Port, frame: bytes) -> list[Port]:
-    """Return the other ports. An ARP announcement skips ports that may not get it, and counts no drop."""
+    """Return the other ports. A gratuitous ARP skips those it may not reach, without counting drops."""
     outs = [out for out in segment.bridge.ports.values() if out is not port]
     if frame[12:14] == ethernet.ARP and arp.is_announcement(frame[ETHERNET_BYTES:]):
         return [out for out in outs if _drop_reason(segment, port, out, frame) is None]

@@ -1,9 +1,9 @@
-"""Finds the node behind which a hardware address is: a VXLAN tunnel endpoint (RFC 7348).
+"""A VXLAN tunnel endpoint (RFC 7348): maps MAC addresses to the nodes behind which they are.
 
-    addresses   static: rows that the control plane writes: this MAC is at that tunnel endpoint
-                learned: senders of received frames, only where the segment learns (the LAN): the address
-                of the datagram, never its port, which is a hash of the inner flow
-    peers       every tunnel endpoint of the segment, for frames that go to all
+    addresses   static: entries that the control plane writes: this MAC is at that tunnel endpoint
+                learned: sources of received frames, only on segments that learn (the LAN). The datagram's
+                source address is stored, never its port, which is a hash of the inner flow
+    peers       every tunnel endpoint of the segment, for flooding
 
 Docker's overlay knows every endpoint in advance. So `flood` is off there, and a frame for an unknown
 address is dropped. The LAN between the hosts floods and learns like a switch.
@@ -18,14 +18,14 @@ from .address_table import AddressTable
 
 PEERS_MAX = 2048
 FLOWS_MAX = 4096
-"""Flows whose hash is remembered. When the table is full, all are forgotten."""
+"""The size limit of the flow hash cache. A full cache is cleared."""
 
 _WITH_PORTS = (b"\x06", b"\x11")
 """The protocol numbers of TCP and UDP in an IPv4 header."""
 
 
 class Vtep:
-    """Keeps the tunnel endpoints of one segment. Each is an underlay address, as text."""
+    """The forwarding table and peers of one segment's tunnel. Endpoints are underlay addresses, as text."""
 
     def __init__(
         self, vni: int, *, flood: bool = False, learning: bool = False, vlan_number: int = 0
@@ -35,7 +35,7 @@ class Vtep:
         """The VLAN tag of its frames inside the tunnel; 0: none."""
         self.tag = vlan.tag(vlan_number) if vlan_number else b""
         self.flood = flood
-        """Send frames for unknown and group addresses to all peers (head-end replication), not drop them."""
+        """Whether unknown unicast and multicast frames go to all peers (head-end replication)."""
         self.learning = learning
         self.peers_only = False
         """Drop frames from addresses that are not peers. Off by default: Docker's kernel does not check."""
@@ -44,7 +44,7 @@ class Vtep:
         self.static = self.addresses.static
         """The entries that the control plane writes."""
         self.peers: dict[str, int] = {}
-        """Peer -> how many times it was added."""
+        """The reference count of each peer."""
         self.header = vxlan.header(vni)
         """The VXLAN header in front of every frame of the network."""
         self._flows: dict[bytes, int] = {}

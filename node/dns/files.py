@@ -38,19 +38,19 @@ ff02::2\tip6-allrouters
 
 
 class ResolverMode(Enum):
-    """Which servers a container asks for names. It depends on the container's networks."""
+    """Which DNS servers a container uses. It depends on the container's networks."""
 
     HOST = ""
     """On the host network: the host's servers."""
     LEGACY = "legacy"
     """On the default bridge or on none: the host's servers, except those that only the host can reach."""
     INTERNAL = "internal resolver"
-    """On a network of the user: the sandbox's own name server. (The value is written into the file.)"""
+    """On a user-defined network: the embedded DNS server. The value is written into the file."""
 
 
 @dataclass(frozen=True, slots=True)
 class DnsSettings:
-    """The user's --dns, --dns-search and --dns-option; those that are empty are the host's."""
+    """The user's --dns, --dns-search and --dns-option; empty ones default to the host's."""
 
     servers: tuple[str, ...] = ()
     search: tuple[str, ...] = ()
@@ -79,7 +79,7 @@ class _Settings:
 
 
 def hostname_file(hostname: str) -> str:
-    """/etc/hostname."""
+    """Return the content of /etc/hostname."""
     return hostname + "\n"
 
 
@@ -89,7 +89,7 @@ def hosts_file(
     addresses: Sequence[str] = (),
     extra_hosts: Sequence[tuple[str, str]] = (),
 ) -> str:
-    """/etc/hosts of a container with addresses of its own (or none).
+    """Return /etc/hosts for a container that has its own addresses, or none.
 
     ``addresses`` are the sandbox's, without prefix length, in the order its networks were joined.
     ``extra_hosts`` are (names, address) pairs: --add-host, and the links of the default bridge.
@@ -103,7 +103,7 @@ def hosts_file(
 
 
 def host_mode_hosts_file(host_file: str, extra_hosts: Sequence[tuple[str, str]] = ()) -> str:
-    """/etc/hosts of a container on the host network: the host's own text, unless names are added.
+    """Return /etc/hosts for a container on the host network: the host's file, unless names are added.
 
     With --add-host the engine writes a new file, so that names in the host's file can be replaced.
     """
@@ -111,12 +111,12 @@ def host_mode_hosts_file(host_file: str, extra_hosts: Sequence[tuple[str, str]] 
 
 
 def linked_names(alias: str, hostname: str, name: str) -> str:
-    """The names under which the default bridge's --link makes a container known in /etc/hosts."""
+    """Return the names that a --link on the default bridge adds to /etc/hosts."""
     return f"{alias} {hostname}" if alias == name else f"{alias} {hostname} {name}"
 
 
 def parse_extra_host(text: str, host_gateway: str) -> tuple[str, str]:
-    """``NAME:ADDRESS`` of --add-host as (name, address); raises InvalidParameter."""
+    """Parse the ``NAME:ADDRESS`` of --add-host into (name, address). Raises InvalidParameter."""
     name, colon, address = text.partition(":")
     if not colon or not name:
         raise InvalidParameter(f'bad format for add-host: "{text}"')
@@ -131,7 +131,7 @@ def parse_extra_host(text: str, host_gateway: str) -> tuple[str, str]:
 
 
 def resolver_file(host_file: str, mode: ResolverMode, settings: DnsSettings) -> ResolverFile:
-    """/etc/resolv.conf, from the host's own file and the user's settings. Raises InvalidParameter."""
+    """Build /etc/resolv.conf from the host's file and the user's settings. Raises InvalidParameter."""
     draft = _read(host_file)
     _override(draft, settings)
     ndots_given = _has_option(draft.options, "ndots")
@@ -199,7 +199,7 @@ def _keep_reachable(draft: _Settings) -> list[str]:
 
 
 def _put_internal_server_first(draft: _Settings, *, from_host: bool) -> list[str]:
-    # Servers from the host's file are asked from the host's namespace, the user's from the sandbox's.
+    # Servers from the host's file are queried from the host's namespace, the user's from the sandbox's.
     outside = [f"host({server})" if from_host else server for server in draft.servers]
     draft.servers = [INTERNAL_SERVER]
     draft.options = [option for option in draft.options if not _is_invalid_ndots(option)]

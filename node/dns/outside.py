@@ -1,4 +1,4 @@
-"""Decides about names that no network of a container has: which are asked in the internet?"""
+"""Decides which names outside a container's networks are forwarded to public DNS."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ import dns.rdatatype
 import dns.rrset
 
 MACHINE_NAMES = ("host.docker.internal", "gateway.docker.internal")
-"""They mean the real machine, as in Docker Desktop."""
+"""Names that resolve to the real machine, as in Docker Desktop."""
 TIME_TO_LIVE_S = 60
 _COMMON_ENDINGS = ("com", "org", "net", "edu", "gov", "dev", "info")
 
 
 def should_forward(name: str) -> bool:
-    """Whether the internet may know a name. It knows no single word, and no private address (RFC 6303)."""
+    """Whether to forward a name: not a single label, tasks.SERVICE, or a private address (RFC 6303)."""
     backwards, is_reverse, _ = name.lower().partition(".in-addr.arpa")
     if not is_reverse:
         return "." in name and not (name.startswith("tasks.") and name.count(".") == 1)
@@ -28,13 +28,13 @@ def should_forward(name: str) -> bool:
 
 
 def is_public(name: str) -> bool:
-    """Whether a name looks like one of the internet, and not like that of a container."""
+    """Guess from its top-level domain whether a name is a public one rather than a container's."""
     ending = name.lower().rpartition(".")[2]
     return should_forward(name) and (ending in _COMMON_ENDINGS or (len(ending) == 2 and ending.isalpha()))
 
 
 def question_in(query: bytes) -> str:
-    """Return the name that a query asks for; "" if it is no query."""
+    """Return the name in a query's question; "" if the query is malformed."""
     try:
         return dns.message.from_wire(query).question[0].name.to_text(omit_final_dot=True)
     except (dns.exception.DNSException, ValueError, IndexError):
@@ -42,7 +42,7 @@ def question_in(query: bytes) -> str:
 
 
 def own_answer(query: bytes, gateway: str, *, has_internet: bool) -> bytes | None:
-    """Return what the gateway answers by itself; None if the name server of the real machine is asked."""
+    """Return the gateway's own response to a query; None to forward it to the real machine's resolver."""
     try:
         response = dns.message.make_response(dns.message.from_wire(query), recursion_available=True)
         question = response.question[0]

@@ -34,14 +34,14 @@ from .zone import Zone
 
 TIME_TO_LIVE_S = 600
 ANSWER_MIN_BYTES = 512
-"""What every client can take over UDP (RFC 1035 section 4.2.1)."""
+"""The UDP response size that every client accepts (RFC 1035 section 4.2.1)."""
 ANSWER_MAX_BYTES = 65_507
 """What one UDP datagram over IPv4 can hold, even if the client accepts more."""
 STREAM_MAX_BYTES = 65_535
-"""Over TCP (RFC 1035 section 4.2.2)."""
+"""The largest message over TCP (RFC 1035 section 4.2.2)."""
 UPSTREAM_MAX = 3
 QUERY_MAX_BYTES = 512
-"""The engine's server reads no more of a datagram, and then cannot understand it."""
+"""The engine's server truncates longer UDP queries, and then fails to parse them."""
 
 _HEADER_BYTES = 12
 _QUESTION_TAIL_BYTES = 4
@@ -69,12 +69,12 @@ class ZoneLink:
 
 @dataclass(frozen=True, slots=True)
 class Forward:
-    """The query is for a name outside the sandbox's networks. These servers are asked, in this order."""
+    """Result: the name is not in the sandbox's networks, so forward the query to these servers in order."""
 
     query: bytes
     servers: tuple[str, ...]
     from_host: bool = False
-    """They are the host's servers, and are asked from its network."""
+    """The servers are the host's, and are queried from the host's network namespace."""
 
 
 class Resolver:
@@ -83,21 +83,21 @@ class Resolver:
     def __init__(
         self, rng: random.Random, zone_links: Sequence[ZoneLink] = (), *, ndots_given: bool = False
     ) -> None:
-        """``zone_links`` are asked in their order; replace them when the sandbox joins or leaves.
+        """``zone_links`` are searched in order; replace them when the sandbox joins or leaves a network.
 
         ``ndots_given``: the user set ``ndots`` with --dns-option, so a single label that is unknown
         gets an empty answer, and the client tries again with its search domain.
         """
         self.zone_links = tuple(zone_links)
         self.upstream: tuple[str, ...] = ()
-        """Addresses of servers for other names. At most UPSTREAM_MAX of them are asked."""
+        """The upstream servers for other names. At most UPSTREAM_MAX of them are tried."""
         self.host_servers: Callable[[str], tuple[str, ...]] = lambda name: ()
-        """Without such servers: those of the host that may be asked for a name."""
+        """Fallback if ``upstream`` is empty: returns the host's servers to query for a name."""
         self.ndots_given = ndots_given
         self._rng = rng
 
     def answer(self, query: bytes, *, stream: bool = False) -> bytes | Forward | None:
-        """The response to a query over UDP, or over TCP (``stream``); None if it must not be answered."""
+        """Return the response to a UDP or TCP (``stream``) query, a Forward, or None to ignore it."""
         if len(query) < _HEADER_BYTES:
             return None
         flags = int.from_bytes(query[2:4], "big")
@@ -131,7 +131,7 @@ class Resolver:
         return raw[:2] + _written(raw[2:], (), dns.rcode.NXDOMAIN, bytes_max)
 
     def _find(self, question: dns.rrset.RRset) -> tuple[str, ...] | None:
-        """The addresses or the name that answer a question; () if there is none; None if it is unknown."""
+        """Look up a question's addresses or PTR name; () if the name has no such record, None if unknown."""
         name = question.name.to_text(omit_final_dot=True)
         if question.rdtype == _PTR:
             full_name = self._name_of(name)
@@ -147,7 +147,7 @@ class Resolver:
         return tuple(shuffled)
 
     def _name_of(self, reverse_name: str) -> str | None:
-        """The name behind ``3.1.0.10.in-addr.arpa``."""
+        """Resolve a reverse name such as ``3.1.0.10.in-addr.arpa``; None if it is unknown."""
         address_backwards, suffix, rest = reverse_name.lower().partition(_REVERSE_SUFFIX)
         if not suffix or rest:
             return None
@@ -161,7 +161,7 @@ class Resolver:
         for first, network in _name_splits(name):
             for by_alias in (True, False):
                 for zone_link in self.zone_links:
-                    # As in the engine, names of networks and aliases match exactly, others in any case.
+                    # As in the engine, network names and aliases are case-sensitive, other names are not.
                     if network and zone_link.zone.network != network:
                         continue
                     if by_alias != (first in zone_link.aliases):
@@ -177,19 +177,19 @@ class Resolver:
 
 
 def is_final(query: bytes, response: bytes) -> bool:
-    """Whether a server's response is the final answer; else the next server is asked."""
+    """Whether an upstream response is final; if not, the next server is tried."""
     if len(response) < _HEADER_BYTES or response[:2] != query[:2] or not response[2] & 0x80:
         return False
     return response[3] & 0x0F not in (dns.rcode.SERVFAIL, dns.rcode.REFUSED)
 
 
 def failure(query: bytes) -> bytes:
-    """The response if no server has answered: SERVFAIL, with the question."""
+    """Return a SERVFAIL response to a query, for when no upstream server has answered."""
     return _code_only(query, dns.rcode.SERVFAIL)
 
 
 def refusal(query: bytes) -> bytes:
-    """The response of a server that refuses to answer: REFUSED, with the question."""
+    """Return a REFUSED response to a query."""
     return _code_only(query, dns.rcode.REFUSED)
 
 
@@ -200,7 +200,7 @@ def _code_only(query: bytes, code: dns.rcode.Rcode) -> bytes:
 
 
 def _name_splits(name: str) -> Iterator[tuple[str, str]]:
-    """``a.b.c`` read as: a.b.c in any network, a.b in network c, a in network b.c."""
+    """Yield each split of ``a.b.c`` into name and network: a.b.c in any, a.b in c, a in b.c."""
     yield name, ""
     dot = name.rfind(".")
     while dot != -1:
@@ -210,13 +210,13 @@ def _name_splits(name: str) -> Iterator[tuple[str, str]]:
 
 @functools.lru_cache(_QUERIES_REMEMBERED_MAX)
 def _parsed(body: bytes) -> dns.message.Message:
-    """A query without its identification, cached because programs repeat queries. Do not change it."""
+    """Parse a query whose ID was cut off. The result is cached, so do not mutate it."""
     return dns.message.from_wire(b"\0\0" + body)
 
 
 @functools.lru_cache(_QUERIES_REMEMBERED_MAX)
 def _written(body: bytes, found: tuple[str, ...], code: dns.rcode.Rcode, bytes_max: int) -> bytes:
-    """The response to a query, both without their identification. Cached because programs repeat queries."""
+    """Serialize the response to a query, both without their ID. Cached because programs repeat queries."""
     query = _parsed(body)
     response = dns.message.QueryMessage(id=0)
     response.flags = dns.flags.QR | dns.flags.RA | (query.flags & (dns.flags.RD | dns.flags.CD))
@@ -226,7 +226,7 @@ def _written(body: bytes, found: tuple[str, ...], code: dns.rcode.Rcode, bytes_m
         if found:
             record = _pointer_record if query.question[0].rdtype == _PTR else _address_record
             _fill(response, [record(text) for text in found], bytes_max)
-        # dnspython would shuffle once more, with its own random numbers.
+        # dnspython would shuffle again, with its own unseeded rng.
         return response.to_wire(want_shuffle=False)[2:]
     except dns.exception.DNSException:
         # DNS cannot express every name that a user may choose, such as one of 64 letters.
@@ -240,13 +240,13 @@ def _address_record(address: str) -> dns.rdata.Rdata:
 
 @functools.lru_cache(_RECORDS_REMEMBERED_MAX)
 def _pointer_record(full_name: str) -> dns.rdata.Rdata:
-    # Not from_text: a user's name may hold what a zone file gives a meaning to.
+    # Not from_text: a user's name may contain characters that are special in zone files.
     target = dns.name.from_text(full_name)
     return dns.rdtypes.ANY.PTR.PTR(_IN, _PTR, target)  # type: ignore[no-untyped-call]
 
 
 def _fill(response: dns.message.Message, records: Sequence[dns.rdata.Rdata], bytes_max: int) -> None:
-    """Put in as many records as fit; if some do not, say so with the TC bit (RFC 2181 section 9)."""
+    """Add as many records as fit in ``bytes_max``; set the TC bit if some do not (RFC 2181 section 9)."""
     question = response.question[0]
     if question.rdtype == _A:
         name_bytes = sum(1 + len(label) for label in question.name.labels)
@@ -259,6 +259,6 @@ def _fill(response: dns.message.Message, records: Sequence[dns.rdata.Rdata], byt
 
 
 def _refusal(query: bytes, code: dns.rcode.Rcode) -> bytes:
-    """A bare header: the query's identification, operation and RD bit, and what was wrong."""
+    """Return a header-only error response, echoing the query's ID, opcode and RD bit."""
     kept = int.from_bytes(query[2:4], "big") & _OPERATION_AND_RECURSION_BITS
     return query[:2] + (_RESPONSE_BIT | kept | code).to_bytes(2, "big") + bytes(8)

@@ -35,7 +35,7 @@ class Zone:
         self.changes = 0
         """Counts changes, so that readers can cache answers until it differs."""
         self._table: dict[str, tuple[str, ...]] | None = None
-        """What table() returned last; None after a change."""
+        """The cached result of table(); None after a change."""
         self._names: dict[str, dict[str, str]] = {}
         self._reverse: dict[str, dict[str, str]] = {}
         self._entries: dict[str, _Entry] = {}
@@ -77,12 +77,12 @@ class Zone:
             _remove_from(self._reverse, entry.address, endpoint)
 
     def addresses(self, name: str) -> tuple[str, ...]:
-        """Every address of a name once, in order of their creation; empty if the name is unknown."""
+        """Return a name's distinct addresses, oldest first; empty if the name is unknown."""
         owners = self._names.get(name.lower())
         return tuple(dict.fromkeys(owners.values())) if owners else ()
 
     def table(self) -> dict[str, tuple[str, ...]]:
-        """Every name and the addresses behind it, sorted as text; the same object until the zone changes."""
+        """Return each name's addresses, sorted as text. The result is cached until the zone changes."""
         if self._table is None:
             self._table = {
                 name: tuple(owners.values()) if len(owners) == 1 else tuple(sorted({*owners.values()}))
@@ -91,7 +91,7 @@ class Zone:
         return self._table
 
     def name_of(self, address: str) -> str | None:
-        """The full name, ``<first name>.<network>``, of the endpoint that has had an address the longest."""
+        """Reverse lookup: return ``<first name>.<network>`` of the oldest endpoint with this address."""
         owners = self._reverse.get(address)
         return f"{next(iter(owners.values()))}.{self.network}" if owners else None
 

@@ -38,7 +38,7 @@ class Zones:
             zone.add(endpoint.id, names, endpoint.address.partition("/")[0])
 
     def add_service(self, endpoint: EndpointRecord, names: Sequence[str], address: str) -> None:
-        """Let names mean a service's own address for as long as the endpoint of one of its tasks is known.
+        """Resolve ``names`` to a service's virtual IP for as long as this task's endpoint is known.
 
         A reverse lookup does not find them (moby: libnetwork/service_common.go). Raises Unavailable.
         """

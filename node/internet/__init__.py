@@ -1,4 +1,4 @@
-"""The way out of the simulation (gateway.py), and a sentence where there is none (notices.py).
+"""Internet access for containers (gateway.py), and a notice to the user where there is none (notices.py).
 
-container -- bridge -- host, which masquerades -- LAN -- faults -- gateway -- sockets of the user
+container -- bridge -- host, which masquerades -- LAN -- faults -- gateway -- real sockets
 """

@@ -1,4 +1,4 @@
-"""Gives a host its way out, as far as its world and its settings permit."""
+"""Sets up a host's egress to the internet and the real machine, as far as its settings allow."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def connect_egress(
     notices: Notices,
     tasks: TaskScope,
 ) -> HostNames:
-    """Plug a gateway into the LAN if anything is behind it. Return the host's name servers."""
+    """Attach a gateway to the LAN if the internet or host ports are enabled. Return the DNS settings."""
     notices.reason = SWITCHED_OFF if internet else SIMULATED
     machine.firewall.offline = None if internet and config.internet else notices.packet_refused
     if internet is None or not (config.internet or config.host_ports):

@@ -1,7 +1,7 @@
-"""The gateway of the hosts' LAN. It turns packets into calls of ordinary sockets, as slirp does.
+"""The gateway of the hosts' LAN: a user-mode NAT that turns packets into socket calls, as slirp does.
 
-Its stack has all addresses outside the LAN. A connection ends there, and a second one goes on from the real
-machine. The first one is accepted only when the second stands, so a closed port is refused.
+Its stack owns all addresses outside the LAN. It terminates each connection and opens a second one from the
+real machine. The first is accepted only once the second is established, so a closed port is refused.
 
 Each host has a copy of the gateway, all with the same addresses. So no host needs another to get out.
 """
@@ -34,13 +34,13 @@ from ..wire.malformed import Malformed
 
 FLOWS_MAX = 4096
 WAITING_MAX = 64
-"""Datagrams of one flow."""
+"""The most datagrams queued for one flow."""
 CONNECT_S = 60.0
 IDLE_S, NAME_IDLE_S = 60.0, 10.0
-"""A flow of datagrams ends after this silence; the shorter one is for name servers."""
+"""The idle timeout of a datagram flow; the shorter one is for DNS."""
 
 Flow = tuple[int, bytes, int, bytes, int]
-"""Protocol, source and its port, destination and its port. A ping has its identifier, and 0."""
+"""Protocol, source address and port, destination address and port. A ping's ports: identifier and 0."""
 _NAMES = {ipv4.PROTOCOL_TCP: "tcp", ipv4.PROTOCOL_UDP: "udp", ipv4.PROTOCOL_ICMP: "icmp"}
 _CODES = {
     errno.ECONNREFUSED: icmp.PORT_UNREACHABLE,
@@ -63,7 +63,7 @@ class Gateway:
     ) -> None:
         self._config, self._sandbox, self._internet, self._tasks = config, sandbox, internet, tasks
         self.machine_refused: Callable[[bytes, bytes, int], None] = lambda source, destination, port: None
-        """Hears of each TCP connection to the real machine that is refused."""
+        """Called for each TCP connection to the real machine that is refused."""
         self._sender_of = machine.firewall.translator.sender_of
         self._address = parse_ipv4(config.lan_gateway)
         self._counters = machine.switchboard.counters
@@ -73,10 +73,10 @@ class Gateway:
         sandbox.stack.guest = self._take
 
     def _take(self, packet: Packet, _now: float) -> bool:
-        """Carry a packet out; False leaves it to the stack."""
+        """Proxy a packet to the outside; return False to leave it to the gateway's own stack."""
         ends = packet.source, packet.destination
         if self._sandbox.stack.own.is_group(packet.destination):
-            return True  # no broadcast leaves
+            return True  # broadcasts are not forwarded
         with contextlib.suppress(Malformed):  # the stack counts it
             if packet.protocol == ipv4.PROTOCOL_UDP:
                 datagram = udp.parse(packet.payload, *ends)
@@ -93,7 +93,7 @@ class Gateway:
         return False
 
     def _carry(self, packet: Packet, source_port: int, port: int, data: bytes | None) -> None:
-        """Begin a flow if it is new, and give it a datagram. A SYN has no data."""
+        """Start the packet's flow if it is new, and queue ``data`` for it; that is None for a SYN."""
         flow = packet.protocol, packet.source, source_port, packet.destination, port
         if data is not None and (packet.destination, port) == (self._address, NAME_SERVER_PORT):
             answer = own_answer(data, self._config.lan_gateway, has_internet=self._config.internet)
@@ -135,7 +135,7 @@ class Gateway:
             del self._flows[flow]
 
     async def _connect(self, protocol: str, address: bytes, port: int) -> Stream:
-        """Decide where a flow may go. Raises OSError."""
+        """Open the real connection for a flow, if the node's settings allow it. Raises OSError."""
         if address == self._address and port in self._config.host_ports:
             return await self._internet.connect_to_machine(protocol, port)
         if address == self._address and port != NAME_SERVER_PORT:
@@ -147,7 +147,7 @@ class Gateway:
         return await self._internet.connect(protocol, format_ipv4(address), port)
 
     async def _exchange(self, flow: Flow, outer: Stream) -> None:
-        """Carry datagrams both ways, until both sides are silent. Raises OSError."""
+        """Relay datagrams both ways until the flow's idle timeout. Raises OSError."""
         idle_s = NAME_IDLE_S if flow[4] == NAME_SERVER_PORT else IDLE_S
         start = partial(start_task, name="gateway", raises=(OSError,))
         leaving, coming = start(self._flows[flow].get()), start(outer.read())
@@ -179,12 +179,12 @@ class Gateway:
 
 
 def _plug(config: NodeConfig, machine: Machine, sandbox: Sandbox, link: LanLink) -> None:
-    """Connect the gateway to the LAN. The faults of the host's cable lie between them."""
+    """Connect the gateway to the LAN, through a link that applies the faults of the host's cable."""
     board, now, receive = machine.switchboard, sandbox.clock.now, sandbox.receiver(LAN_INTERFACE)
     network = IPv4Interface(config.lan_address).network
 
     def deliver(frame: bytes, timestamp: float) -> None:
-        if machine.lan.bridge.addresses.find(frame[6:12], timestamp) is not None:  # else it has its own copy
+        if machine.lan.bridge.addresses.find(frame[6:12], timestamp) is not None:  # only this host's frames
             link.carry(
                 Direction.OUTGOING, frame, lambda late: receive(late, now()), board.counters.count_fault_drop
             )

@@ -1,7 +1,7 @@
-"""Tells users why a container does not reach the internet.
+"""Explains to users why a container cannot reach the internet.
 
-A program says only "bad address" or "Network is unreachable". So one line with the reason goes to the place
-where the user reads that: once for each container, and for each `docker exec`.
+A program itself prints only "bad address" or "Network is unreachable". So one line with the reason is written
+to the same console: once for each container, and once for each `docker exec`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ MACHINE = "start the cluster with --host-port {0}, and use host.docker.internal:
 
 
 class Notices:
-    """Writes these lines."""
+    """Writes a one-line reason to a container's console when its traffic to the outside is refused."""
 
     def __init__(self, instances: Instances, execs: Execs) -> None:
         self._instances, self._execs = instances, execs
@@ -35,12 +35,12 @@ class Notices:
         self._notified: weakref.WeakSet[Console] = weakref.WeakSet()
 
     def name_refused(self, container: str, name: str, is_internal: bool) -> None:
-        """The name server of a container has passed no question on."""
+        """Report a DNS query that was not forwarded, if the name looks like a public one."""
         if is_public(name):
             self._notify(container, name, INTERNAL if is_internal else self.reason)
 
     def packet_refused(self, packet: Packet) -> None:
-        """A packet was meant for the internet, or for a name server there."""
+        """Report a refused packet to the internet; for a DNS query, only if its name looks public."""
         target = format_ipv4(packet.destination)
         is_question = (packet.protocol, int.from_bytes(packet.payload[2:4], "big")) == (
             ipv4.PROTOCOL_UDP,
@@ -51,7 +51,7 @@ class Notices:
         self._notify_sender(packet.source, target, self.reason)
 
     def machine_refused(self, source: bytes, destination: bytes, port: int) -> None:
-        """A connection was meant for the real machine. No option opens a link-local address."""
+        """Report a refused connection to the real machine, unless link-local: no option allows those."""
         if not (address := IPv4Address(destination)).is_link_local:
             self._notify_sender(source, f"{address}:{port}", MACHINE.format(port))
 

@@ -1,4 +1,4 @@
-"""What a node shows of itself: status and tables, metrics, telemetry, captured frames, and checker state.
+"""A node's observability: status, tables, metrics, telemetry, captures, and the state for invariants.
 
-Nothing here changes the node. node/edge/ carries the answers over gRPC, MQTT and HTTP. Begin with status.py.
+Nothing here changes the node. node/edge/ serves the results over gRPC, MQTT and HTTP. Start at status.py.
 """

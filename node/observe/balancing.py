@@ -1,4 +1,4 @@
-"""Reads what the balancers of a node do: which tasks they know, and how many connections each has."""
+"""Reads the state of a node's load balancers: their tasks, and each task's number of connections."""
 
 from __future__ import annotations
 

@@ -19,13 +19,13 @@ from ..wire.malformed import Malformed
 
 WORDS_MAX = 100
 SERVICES = {"ssh": 22, "domain": 53, "http": 80, "https": 443, "iperf3": 5201}
-"""The common ones of /etc/services."""
+"""The common service names from /etc/services."""
 End = TypeVar("End")
 _PROTOCOLS = {"icmp": ipv4.PROTOCOL_ICMP, "tcp": ipv4.PROTOCOL_TCP, "udp": ipv4.PROTOCOL_UDP}
 
 
 class ExpressionError(Exception):
-    """The expression is wrong; the text is tcpdump's."""
+    """The filter expression is invalid; the message is tcpdump's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,7 +158,7 @@ def _joined(one: Test, other: Test, *, is_and: bool) -> Test:
 
 
 def _chosen(both: tuple[End, End], direction: str) -> tuple[End, ...]:
-    """The source, the destination, or both."""
+    """Select the source, the destination, or both, as ``direction`` says."""
     if direction:
         return both[:1] if direction == "src" else both[1:]
     return both

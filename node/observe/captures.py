@@ -1,10 +1,10 @@
-"""Captures frames at every observation point of a node, for a reader who takes them a little later.
+"""Captures frames at every observation point of a node, and buffers them for a reader.
 
-    hop --> wanted? --> room? --> waiting ... --> take(): columns (node/model/capture.py)
-                          |
-                          '--> left out, and counted
+    hop --> filter --> room? --> buffer ... --> take(): columns (node/model/capture.py)
+                         |
+                         '--> left out, and counted
 
-While frames move, a capture only keeps what the switchboard tells; names are found when it is read.
+On the forwarding path a capture only appends to its buffer; names are looked up when it is read.
 """
 
 from __future__ import annotations
@@ -30,18 +30,18 @@ from ..swarm.address_book import LAN
 from .capture_expression import ExpressionError, Test, parse, subject
 
 FRAMES_WAITING_MAX = 16_384
-"""Frames kept for a reader that does not keep up."""
+"""The size of the buffer, in frames, for a reader that falls behind."""
 TAKEN_BYTES_MAX = 120_000
-"""Of frames that are read at once, unless they are few."""
+"""The target size of one batch from take(), unless that would be fewer than TAKEN_MIN frames."""
 FRESH_S = 0.5
-"""How long names, and what belongs to a container, are good for."""
+"""How long cached names and a container's addresses stay valid."""
 TAKEN_MIN = 32
-"""Frames that are read at once, however long they are."""
+"""The minimum batch size in frames, however long they are."""
 CLOCK_READINGS = 5
 
 
 class Captures:
-    """Begins captures, and knows the names that they need."""
+    """Starts packet captures on a node, and resolves the container and network names that they need."""
 
     def __init__(
         self,
@@ -52,7 +52,7 @@ class Captures:
         clock: Clock,
         lead: Callable[[], float] = lambda: 0.0,
     ) -> None:
-        """``lead()``: by how many seconds the clock is wrong; frames are told with their right times."""
+        """``lead()`` returns the clock's skew in seconds, which is subtracted from frames' timestamps."""
         self.config = config
         self.clock = clock
         self.lead = lead
@@ -62,7 +62,7 @@ class Captures:
         self._caches = tuple(caches)
 
     async def begin(self, wanted: CaptureFilter) -> Capture:
-        """Catch frames from now on, until the capture is closed. Raises InvalidParameter, NotFound."""
+        """Start a capture that runs until it is closed. Raises InvalidParameter, NotFound."""
         try:
             test = parse(wanted.expression, self._address_of) if wanted.expression else None
         except ExpressionError as error:
@@ -74,7 +74,7 @@ class Captures:
         return Capture(self, wanted, test)
 
     def macs_of(self, container: str) -> frozenset[bytes]:
-        """Hardware addresses of a container, wherever it runs, by its name or the beginning of its id."""
+        """Return the MAC addresses of a container on any node, given its name or an id prefix."""
         return frozenset(
             parse_mac(endpoint.mac)
             for cache in self._caches
@@ -83,7 +83,7 @@ class Captures:
         )
 
     def segments_of(self, network: str) -> frozenset[str]:
-        """Names of the segments that carry a network here."""
+        """Return the names of the local segments that carry a network."""
         return frozenset(
             segment.name
             for segment in self._switchboard.segments.values()
@@ -91,7 +91,7 @@ class Captures:
         )
 
     def interfaces(self) -> tuple[CaptureInterface, ...]:
-        """Every place of the node as it is now."""
+        """Return the node's current capture interfaces: every bridge port and tunnel."""
         names = self.container_names()
         return tuple(
             interface
@@ -100,7 +100,7 @@ class Captures:
         )
 
     def container_names(self) -> dict[str, str]:
-        """What people call the sandboxes that ports are named after."""
+        """Map the sandbox names that occur in port names to display names."""
         names = {short(container.id): container.name for container in self._container_records.all()}
         return names | {self.config.name: "host"}
 
@@ -125,7 +125,7 @@ class Captures:
         return network == LAN or any(cache.view.index.named.get(network) for cache in self._caches)
 
     def _address_of(self, host: str) -> str:
-        """What stands for a host in an expression: an address, or a container's name."""
+        """Resolve a host in a filter expression, an address or a container's name, to an address."""
         try:
             parse_ipv4(host)
         except ValueError:
@@ -138,7 +138,7 @@ class Captures:
 
 
 class Capture:
-    """One of them. It hears of every frame several times: the less it does then, the better."""
+    """One running capture. It is called for every hop of every frame, so that path must stay cheap."""
 
     def __init__(self, captures: Captures, wanted: CaptureFilter, test: Test | None) -> None:
         self._captures = captures
@@ -147,9 +147,9 @@ class Capture:
         self._at: list[float] = []
         self._points: list[hop.ObservationPoint] = []
         self._frames: list[bytes] = []
-        """What waits, in columns."""
+        """The buffered hops, as three parallel lists."""
         self._left_out: Counter[tuple[str, str, Channel]] = Counter()
-        """By segment, port and channel."""
+        """Frames that did not fit in the buffer, counted by segment, port and channel."""
         self._sent_interfaces: frozenset[CaptureInterface] = frozenset()
         self._capture_points: dict[hop.ObservationPoint, CapturePoint] = {}
         self._stale_at = -math.inf
@@ -157,7 +157,7 @@ class Capture:
         self.refresh()
         takes_all = wanted == CaptureFilter(frame_bytes_max=wanted.frame_bytes_max)
         self.close = captures.observers.add(self._keep if takes_all else self._observe)
-        """Catch nothing more."""
+        """Stops the capture."""
 
     def _observe(self, at: float, point: hop.ObservationPoint, frame: bytes) -> None:
         if self._wants(point, frame):
@@ -174,11 +174,11 @@ class Capture:
 
     @property
     def is_behind(self) -> bool:
-        """More has come than was taken."""
+        """Whether frames are buffered that take() has not returned yet."""
         return bool(self._at)
 
     def take(self) -> CapturedFrames:
-        """What has come since, or a part of it if it is much; empty if nothing has."""
+        """Remove and return the next batch of buffered frames; it is empty if there are none."""
         clock = self._captures.clock
         now, new_interfaces = clock.now(), tuple[CaptureInterface, ...]()
         if now >= self._stale_at:
@@ -213,14 +213,14 @@ class Capture:
         at, places, frames = self._at, self._points, self._frames
         count = TAKEN_BYTES_MAX // (len(frames[0]) or 1) if frames else 0
         while count > TAKEN_MIN and sum(map(len, frames[:count])) > 2 * TAKEN_BYTES_MAX:
-            count //= 2  # they are longer than the first
+            count //= 2  # later frames are longer than the first
         count = max(TAKEN_MIN, count)
         some = at[:count], places[:count], frames[:count]
         del at[:count], places[:count], frames[:count]
         return some
 
     def refresh(self) -> None:
-        """Containers and networks come and go: find out again what is wanted."""
+        """Resolve the filter's container and network again, as they may have changed."""
         wanted, captures = self._wanted, self._captures
         self._capture_points.clear()
         self._macs = captures.macs_of(wanted.container) if wanted.container else frozenset()
@@ -229,7 +229,7 @@ class Capture:
         self._segments = captures.segments_of(wanted.network) if wanted.network else frozenset()
 
     def _new_interfaces(self) -> tuple[CaptureInterface, ...]:
-        """Interfaces that the reader does not know yet."""
+        """Return the interfaces that have not been reported to the reader yet."""
         now = self._captures.interfaces()
         new_interfaces = tuple(one for one in now if one not in self._sent_interfaces)
         self._sent_interfaces = frozenset(now)
@@ -262,7 +262,7 @@ class Capture:
         known = self._capture_points.get(moved)
         if known is None:
             known = self._described(moved)
-            if moved.drop is None:  # each drop has a place of its own
+            if moved.drop is None:  # not cached: each drop creates a new point
                 self._capture_points[moved] = known
         return known
 
@@ -284,8 +284,10 @@ class Capture:
 
 
 def wall_offset_s(clock: Clock) -> float:
-    """From its monotonic seconds to those since 1970. Frames of several nodes are put in order by it, so it
-    has to be better than a frame's way takes: of several readings that one counts which nothing disturbed.
+    """Return the offset in seconds from a clock's monotonic time to its wall-clock time.
+
+    Frames of several nodes are ordered by it, so its error must be below a frame's latency: of several
+    readings, the fastest is used.
     """
     readings = []
     for _ in range(CLOCK_READINGS):
@@ -295,7 +297,7 @@ def wall_offset_s(clock: Clock) -> float:
 
 
 def interface_name(moved: hop.ObservationPoint, names: dict[str, str]) -> str:
-    """What a place is called: "web eth0" for a container's, "host docker0", "tunnel app", "lan"."""
+    """Return an observation point's interface name: "web eth0", "host docker0", "tunnel app" or "lan"."""
     if not moved.port:
         is_lan = moved.channel is Channel.CABLE
         return (moved.segment or LAN) if is_lan else f"tunnel {moved.segment}".rstrip()

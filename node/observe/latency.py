@@ -1,6 +1,6 @@
-"""Measures how long the swarm's store and the other nodes take to answer.
+"""Measures the latency of store operations and of calls to other nodes.
 
-Outside of the wrappers of node/chaos/: what a fault delays is slow here too.
+These wrappers go around those of node/chaos/, so injected delays are measured too.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ..model.metrics import LATENCY_BOUNDS_S, Latency
 
 
 class Stopwatch:
-    """Durations by the name of what was done. The names are the code's own, so they stay few."""
+    """Latency histograms by operation name. The names come from the code, so their number is bounded."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -27,7 +27,7 @@ class Stopwatch:
 
     @contextmanager
     def measure(self, operation: str) -> Iterator[None]:
-        """Count what is done inside, also when it fails or is given up."""
+        """Time the ``with`` block. An exception or a cancellation also counts as a failure."""
         began = self._clock.now()
         try:
             yield
@@ -43,7 +43,7 @@ class Stopwatch:
         self._sums[operation] = self._sums.get(operation, 0.0) + duration_s
 
     def read(self) -> tuple[Latency, ...]:
-        """All that was measured so far."""
+        """Return the histogram of each operation so far, sorted by name."""
         return tuple(
             Latency(
                 operation=operation,
@@ -56,7 +56,7 @@ class Stopwatch:
 
 
 class TimedStore(StoreWrapper):
-    """A Store (kvstore/store.py) whose answers are timed; watches wait for news, and are not."""
+    """A Store (kvstore/store.py) whose calls are timed. Watches, which wait for events, are not."""
 
     def __init__(self, inner: Store, stopwatch: Stopwatch) -> None:
         super().__init__(inner)
@@ -75,21 +75,18 @@ class TimedControl:
         self._measure = stopwatch.measure
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/interfaces.py."""
         with self._measure("probe"):
             return await self._inner.probe(address, sender=sender, timeout_s=timeout_s)
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/interfaces.py."""
         with self._measure("announce"):
             return await self._inner.announce(address, sender=sender, revision=revision, timeout_s=timeout_s)
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/interfaces.py. It is not timed: how long a log is says nothing about the other node."""
+        """Stream a log without timing it: its length says nothing about the other node's latency."""
         return self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/interfaces.py."""
         self._inner.serve(answers)

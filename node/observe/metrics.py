@@ -1,4 +1,4 @@
-"""Reads the metrics of a node, and reports drops that begin to grow again."""
+"""Reads the metrics of a node, and reports drop counters that start to grow again."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .latency import Stopwatch
 
 LOOK_S = 1.0
 QUIET_LOOKS = 10
-"""Drops that have not grown for so long are news when they grow again."""
+"""A drop counter that was flat for this many readings is reported when it grows again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,13 +78,13 @@ def _frames(counters: Counters) -> Frames:
 
 
 class Comparison:
-    """Compares each reading with the one before, and finds drops that begin to grow again."""
+    """Compares each metrics reading with the previous one, to find drop counters that grow again."""
 
     def __init__(self, first: NodeMetrics) -> None:
         self._last = first
         self._looks = 0
         self._grown: dict[tuple[str, str], int] = {}
-        """By segment and name of a drop: at which look it grew last."""
+        """The number of the reading at which each (segment, drop name) last grew."""
 
     def next(self, metrics: NodeMetrics) -> Iterator[tuple[str, dict[str, object]]]:
         """Compare one more reading; yield events, each with its fields."""
@@ -97,7 +97,7 @@ class Comparison:
                 continue
             last = self._grown.get(key, -QUIET_LOOKS)
             self._grown[key] = self._looks
-            if key in counted and self._looks - last > QUIET_LOOKS:  # the first is told by who counts it
+            if key in counted and self._looks - last > QUIET_LOOKS:  # first drops are reported elsewhere
                 yield "drop.grows", {"drop": drop.name, "network": drop.segment, "count": drop.count}
 
 

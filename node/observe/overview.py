@@ -20,7 +20,7 @@ SERVICE_LABEL = "com.docker.swarm.service.name"
 
 @dataclass(frozen=True, slots=True)
 class OverviewReader:
-    """See the module."""
+    """Builds a node's Overview for the live page: containers, networks, services and packet counts."""
 
     status: StatusReader
     own: StoreCache
@@ -74,7 +74,7 @@ class OverviewReader:
 
 
 def _is_shown(network: NetworkRecord, used: Counter[str]) -> bool:
-    """The networks that Docker makes by itself are shown only while a container is in them."""
+    """Whether to show a network: Docker's built-in ones appear only while they are in use."""
     return network.name in used or not (network.predefined or network.ingress or network.is_gateway_bridge)
 
 

@@ -173,7 +173,7 @@ def _tables(segment: Segment, now: float) -> SegmentTables:
 
 @dataclass(frozen=True, slots=True)
 class CheckerStateReader:
-    """Reads what a node holds, so that checkers can compare it with the stores and with other nodes."""
+    """Reads a node's in-memory state, so that invariants can compare it with the stores and other nodes."""
 
     own: StoreCache
     swarm: StoreCache
@@ -212,7 +212,7 @@ class CheckerStateReader:
         )
 
     async def read_with_records(self) -> CheckerState:
-        """Return the same with the records of the node's own store, which are read first.
+        """Like read(), but include the records of the node's local store, which are read first.
 
         The node's identity is not among them: it holds the key to the swarm's secrets. Raises StoreError.
         """

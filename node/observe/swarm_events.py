@@ -1,9 +1,9 @@
-"""Reports what a node learns of the swarm: its store, members, networks and endpoints.
+"""Emits telemetry events for changes in the swarm: its store, members, networks and endpoints.
 
-    Ledger --(connection, changes)--> SwarmEvents --> store.away, member.gone, swarm.network_made
+    StoreCache --(connection, changes)--> SwarmEvents --> store.away, member.gone, swarm.network_made
 
-It only listens. What changed has the revision at which the node saw it, so that the logs of several nodes
-can be laid side by side; what was there when the node came is told as numbers.
+Each event carries the revision at which the node saw the change, so that the logs of several nodes can be
+aligned. What already existed when the node joined is reported only as counts.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from ..state.view import Change
 
 
 class SwarmEvents:
-    """Emits an event for each change of the swarm that a node's ledger reports."""
+    """Emits an event for each change of the swarm that a node's store cache reports."""
 
     def __init__(self, node: str, cache: StoreCache, telemetry: Telemetry) -> None:
         self._node = node
@@ -61,7 +61,7 @@ class SwarmEvents:
                     self._endpoint("swarm.endpoint_removed", endpoint)
 
     def _member(self, event: str, member: Member) -> None:
-        """Another one: of itself the node tells when it joins and lapses."""
+        """Emit an event about another member; the node reports its own joining and lapsing elsewhere."""
         if member.name != self._node:
             self._telemetry.emit(event, member=member.name, revision=self._cache.view.revision)
 

@@ -46,7 +46,7 @@ class System:
         self._unreadable = unreadable
 
     def facts(self) -> NodeFacts:
-        """What hardly changes while it runs."""
+        """Return the node's static facts, with its current network drivers, limits and warnings."""
         drivers = tuple(sorted(name for name, driver in self._drivers.items() if driver.active))
         warnings = tuple(self._unreadable.warnings())
         limits = tuple(self._runtimes.default.limits)

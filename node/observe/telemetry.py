@@ -1,6 +1,6 @@
-"""Decides what a node publishes: topic, payload, and whether the broker keeps it. It sends nothing.
+"""Builds the MQTT messages that a node publishes: topic, payload and retain flag. It does no I/O.
 
-tell ---> happened --> events/KIND
+event ---> event_message --> events/KIND
 snapshot ---> look --> state, recent      when they have changed
                   '--> metrics            every METRICS_S
 """
@@ -19,9 +19,9 @@ from ..model.telemetry import MqttMessage, NodeState, Recent, TelemetryEvent, Va
 
 METRICS_S = 5.0
 RECENT_MAX = 50
-"""Events that are kept for those who come late."""
+"""The most events in the retained ``recent`` message, for late subscribers."""
 EXACT_MAX = 2**53
-"""Whole numbers up to here are the same in every reader of JSON (RFC 8259 section 6)."""
+"""Integers up to this size are exact in every JSON parser (RFC 8259 section 6)."""
 
 _NOT_A_KIND = re.compile(r"[^a-z0-9_]")
 
@@ -29,7 +29,7 @@ _NOT_A_KIND = re.compile(r"[^a-z0-9_]")
 class TelemetryReporter:
     """Turns events and metrics into messages for an MQTT broker.
 
-    ``started`` is when the node's process was, RFC 3339.
+    ``started`` is the start time of the node's process, in RFC 3339.
     """
 
     def __init__(self, config: NodeConfig, started: str) -> None:
@@ -41,7 +41,7 @@ class TelemetryReporter:
         self.forget()
 
     def set_identity(self, config: NodeConfig) -> None:
-        """Who the node is, as far as it knows: one that joins learns its role while it starts."""
+        """Set the node's identity from its config. A joining node learns its role only during startup."""
         self._identity = NodeState(
             node=config.name,
             status="offline",
@@ -53,14 +53,14 @@ class TelemetryReporter:
         )
 
     def forget(self) -> None:
-        """Whatever the broker had, it may have lost: the next look says everything anew."""
+        """Assume that the broker has lost everything, so that the next look() republishes it all."""
         self._state: NodeState | None = None
         self._published = -1
         """The sequence number up to which ``recent`` was published."""
         self._metrics_due = 0.0
 
     def event_message(self, event: str, fields: Mapping[str, object], at: str) -> MqttMessage:
-        """An event, as Telemetry is told it: "container.start"."""
+        """Return the message for a telemetry event such as "container.start", and add it to ``recent``."""
         kind, dot, action = event.partition(".")
         if not dot:
             kind, action = "node", event
@@ -77,9 +77,9 @@ class TelemetryReporter:
         return self._message(f"events/{record.kind}", record)
 
     def look(self, snapshot: NodeMetrics, now: float, *, caught_up: bool = True) -> list[MqttMessage]:
-        """What a snapshot makes worth publishing; ``now`` in seconds of any clock that runs evenly.
+        """Return the messages that are due, given a metrics snapshot; ``now`` is in monotonic seconds.
 
-        ``caught_up``: all events were published. Before that, ``recent`` would overtake them.
+        ``caught_up``: all events have been published. Until then ``recent`` waits, so as not to precede them.
         """
         messages = []
         self._identity = msgspec.structs.replace(self._identity, role=snapshot.role)
@@ -103,11 +103,11 @@ class TelemetryReporter:
         return messages
 
     def will(self) -> MqttMessage:
-        """What the broker says for the node when it has lost it."""
+        """Return the MQTT last will: the "offline" state that the broker publishes if it loses the node."""
         return self._state_message(self._identity)
 
     def final_state(self, at: str) -> MqttMessage:
-        """What the node says itself when it ends in order."""
+        """Return the "offline" state that the node publishes itself on a clean shutdown."""
         return self._state_message(msgspec.structs.replace(self._identity, at=at))
 
     def _state_message(self, state: NodeState) -> MqttMessage:
@@ -119,7 +119,7 @@ class TelemetryReporter:
 
 
 def _plain(value: object) -> Value:
-    """Numbers as they are, all else as text that is not too long."""
+    """Make a value JSON-safe: keep None, booleans and exact numbers; turn the rest into truncated text."""
     if value is None or isinstance(value, bool | float):
         return value
     if isinstance(value, int) and abs(value) <= EXACT_MAX:
@@ -128,5 +128,5 @@ def _plain(value: object) -> Value:
 
 
 def _plain_text(text: str) -> str:
-    """Text that UTF-8 can carry."""
+    """Truncate text, and replace characters that UTF-8 cannot encode."""
     return cut(text).encode(errors="replace").decode()

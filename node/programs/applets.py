@@ -1,4 +1,4 @@
-"""Names every small program that a simulated container can run."""
+"""Registers every built-in program that a simulated container can run."""
 
 from __future__ import annotations
 

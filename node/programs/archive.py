@@ -25,10 +25,9 @@ NO_SPACE = "no space left on device: a simulated container keeps small files"
 
 
 class SimulatedFiles(Files):
-    """Files in memory that can be packed and unpacked. See ContainerFiles (node/runtime/runtime.py)."""
+    """In-memory files with tar import and export; implements ContainerFiles (node/runtime/runtime.py)."""
 
     async def stat(self, path: str) -> PathStat | None:
-        """See ContainerFiles."""
         path = _real(path)
         data = self.read(path)
         if data is None and not self.is_directory(path):
@@ -37,11 +36,9 @@ class SimulatedFiles(Files):
         return PathStat(posixpath.basename(path) or "/", len(data or b""), mode, self.changed_s(path))
 
     async def size(self) -> int:
-        """See ContainerFiles."""
         return self.written_bytes
 
     async def changes(self) -> Mapping[str, Change]:
-        """See ContainerFiles."""
         found: dict[str, Change] = {}
         for path, now in self._changes.items():
             if path not in self.given:
@@ -53,11 +50,9 @@ class SimulatedFiles(Files):
         return dict(sorted(found.items()))
 
     async def discard(self) -> None:
-        """See ContainerFiles."""
         self.storage.clear()
 
     async def pack(self, path: str) -> AsyncGenerator[bytes, None]:
-        """See ContainerFiles."""
         yield self._packed(path)
 
     def _packed(self, path: str) -> bytes:
@@ -78,7 +73,6 @@ class SimulatedFiles(Files):
         tar.addfile(entry, io.BytesIO(data or b""))
 
     async def unpack(self, path: str, archive: AsyncIterator[bytes]) -> None:
-        """See ContainerFiles."""
         data = bytearray()
         async for piece in archive:
             data += piece
@@ -125,9 +119,9 @@ def _real(path: str) -> str:
 
 
 class SimulatedVolumes:
-    """Keeps the files of each volume. See VolumeFiles (node/runtime/runtime.py).
+    """Holds the in-memory files of each volume; implements VolumeFiles (node/runtime/runtime.py).
 
-    They are also SavedFiles: the node's store keeps them.
+    It also implements SavedFiles, so the node's store persists the volumes.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -136,7 +130,7 @@ class SimulatedVolumes:
         self.listeners: list[Callable[[], None]] = []
 
     def of(self, name: str) -> SimulatedFiles:
-        """The files of a volume."""
+        """Return the files of a volume, creating it if necessary."""
         if name not in self._files:
             files = self._files[name] = SimulatedFiles(None, self._clock.wall(), self._clock.wall, ("/",))
             files.listeners.append(self._changed)
@@ -147,26 +141,23 @@ class SimulatedVolumes:
             listener()
 
     async def create(self, volume: VolumeRecord) -> None:
-        """See VolumeFiles."""
         self.of(volume.name)
 
     async def remove(self, volume: VolumeRecord) -> None:
-        """See VolumeFiles."""
         if (files := self._files.pop(volume.name, None)) is not None:
             files.storage.clear()
             self._changed()
 
     async def size(self, volume: VolumeRecord) -> int:
-        """See VolumeFiles."""
         return self.of(volume.name).written_bytes
 
     def written(self) -> Mapping[str, bytes]:
-        """All files of all volumes: "NAME/KIND/PATH"."""
+        """Serialize the files of all volumes, keyed by "NAME/KIND/PATH"."""
         written = {name: files.written() for name, files in self._files.items()}
         return {f"{name}/{path}": data for name, content in written.items() for path, data in content.items()}
 
     def restore(self, written: Mapping[str, bytes]) -> None:
-        """Continue with what ``written`` has returned."""
+        """Restore the volumes from the output of ``written``."""
         volumes: dict[str, dict[str, bytes]] = {}
         for text, data in written.items():
             name, _, path = text.partition("/")

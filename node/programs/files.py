@@ -22,15 +22,15 @@ DIRECTORIES = (
     *("/sbin", "/srv", "/sys", "/tmp", "/usr", "/usr/bin", "/usr/lib", "/usr/local", "/usr/sbin"),  # noqa: S108
     *("/usr/share", "/var", "/var/cache", "/var/lib", "/var/log", "/var/opt", "/var/tmp"),  # noqa: S108
 )
-"""What every image has."""
+"""The directories that every image has."""
 
 
 class NoSpace(Exception):
-    """The container's files have reached their largest size."""
+    """The container's files have reached their size or count limit (ENOSPC)."""
 
 
 class Special(Enum):
-    """What is at a path, if it is no file."""
+    """What a path holds if it is not a file: a directory, or nothing (a whiteout)."""
 
     DIRECTORY = "directory"
     NOTHING = "removed"
@@ -46,7 +46,7 @@ class Mounted:
 
 
 class Files:
-    """Files by their absolute paths. What lies in a volume is read there, and changed there."""
+    """An in-memory file system, keyed by absolute path. Paths under a mount go to the mounted Files."""
 
     def __init__(
         self,
@@ -55,11 +55,11 @@ class Files:
         now: Callable[[], float] = lambda: 0.0,
         directories: Sequence[str] = DIRECTORIES,
     ) -> None:
-        """``made_s`` is when the image's files were made, ``now()`` the time, in seconds since 1970."""
+        """``made_s`` is the mtime of the image's files, ``now()`` the time, in seconds since the epoch."""
         self._image: dict[str, bytes | Special] = dict.fromkeys(directories, Special.DIRECTORY)
         self._image |= {path: text.encode() for path, text in (image or {}).items()}
         self.given: Mapping[str, str] = {}
-        """Files of the engine, read afresh each time, so that /etc/hosts is always as it should be now."""
+        """Files that the engine provides. They are looked up on each read, so /etc/hosts stays current."""
         self.private: Mapping[str, bytes] = {}
         """Secrets and configs. Programs can only read them."""
         self._changes: MutableMapping[str, bytes | Special] = {}
@@ -70,10 +70,10 @@ class Files:
         self._now = now
         self._changed_s: dict[str, float] = {}
         self.listeners: list[Callable[[], None]] = []
-        """They are called after each change, but not for those in volumes."""
+        """Called after each change, except for changes in volumes."""
 
     def mount(self, mounts: Sequence[MountPoint], files_of: Callable[[MountPoint], Files]) -> None:
-        """Mount everything anew, parents first. An empty volume gets the files that the image has there."""
+        """Replace all mounts, parents first. An empty volume gets the files that the image has there."""
         self._mounts = ()
         for mount in mounts:
             parent, inner_path, _ = self.locate(mount.destination)
@@ -86,7 +86,7 @@ class Files:
             self._mounts = (Mounted(mount.destination, files, mount.read_only), *self._mounts)
 
     def locate(self, path: str) -> tuple[Files, str, bool]:
-        """Return the files that a path lies in, its path there, and whether they are read-only."""
+        """Resolve mounts: return the Files that hold a path, its path there, and whether it is read-only."""
         path = path.rstrip("/") or "/"
         for mount in self._mounts if path not in self.given else ():
             if path == mount.destination or path.startswith(f"{mount.destination}/"):
@@ -111,7 +111,7 @@ class Files:
         return found if isinstance(found, bytes) else None
 
     def text(self, path: str) -> str:
-        """Return a file's text; bytes that are no UTF-8 are replaced. "" if there is no such file."""
+        """Return a file's text, with invalid UTF-8 replaced; "" if there is no such file."""
         return (self.read(path) or b"").decode(errors="replace")
 
     def is_directory(self, path: str) -> bool:
@@ -119,12 +119,12 @@ class Files:
         return self._at(path) is Special.DIRECTORY
 
     def changed_s(self, path: str) -> float:
-        """When a file or directory was last changed, in seconds since 1970."""
+        """Return the mtime of a file or directory, in seconds since the epoch."""
         files, inner_path, _ = self.locate(path)
         return files._changed_s.get(inner_path, files._made_s)
 
     def below(self, path: str) -> list[str]:
-        """The paths of everything in a directory and in those below it, sorted."""
+        """Return all paths under a directory, recursively, sorted."""
         known = {*self._image, *self.given, *self.private, *self._changes} - {"/"}
         known |= {one.destination + inner_path for one in self._mounts for inner_path in one.files.below("/")}
         inside = path.rstrip("/") + "/"
@@ -166,7 +166,7 @@ class Files:
         self._change(path, data)
 
     def make_directory(self, path: str) -> None:
-        """Create a directory, and those above it. Raises NoSpace, OSError."""
+        """Create a directory and its parents. Raises NoSpace, OSError."""
         if self._at(path) is Special.NOTHING:
             self.make_directory(posixpath.dirname(path))
             self._change(path, Special.DIRECTORY)
@@ -176,7 +176,7 @@ class Files:
         for each in [*reversed(self.below(path)), path]:
             self._change(each, Special.NOTHING)
 
-    # -- where it lies ----------------------------------------------------------------------------
+    # -- layers and storage -----------------------------------------------------------------------
 
     @property
     def mounted(self) -> Sequence[Mounted]:
@@ -185,17 +185,17 @@ class Files:
 
     @property
     def unchanged(self) -> Mapping[str, bytes | Special]:
-        """What is there before any change: the image, the engine's files and the private ones."""
+        """The read-only layers: the image, the engine's files, and secrets and configs."""
         given = {path: text.encode() for path, text in self.given.items()}
         return {**self._image, **given, **self.private}
 
     @property
     def storage(self) -> MutableMapping[str, bytes | Special]:
-        """Where changes are kept."""
+        """The writable layer: the mapping that holds all changes."""
         return self._changes
 
     def keep_in(self, storage: MutableMapping[str, bytes | Special], bytes_max: int) -> None:
-        """Keep changes elsewhere, such as in a folder. The node's store does not save them any more."""
+        """Replace the writable layer, e.g. by one on disk. The node's store then no longer saves it."""
         self._changes, self._bytes_max = storage, bytes_max
         for listener in self.listeners:
             listener()
@@ -208,7 +208,7 @@ class Files:
         return sum(len(data) for data in self._changes.values() if isinstance(data, bytes))
 
     def written(self) -> dict[str, bytes]:
-        """All that `restore` needs to recreate these files in memory: the content by kind and path."""
+        """Serialize the writable layer for `restore`, keyed by kind and path; empty after keep_in()."""
         if not isinstance(self._changes, dict):
             return {}
         written = {
@@ -222,7 +222,7 @@ class Files:
         return written
 
     def restore(self, written: Mapping[str, bytes]) -> None:
-        """Recreate files that `written` has returned."""
+        """Restore the writable layer from the output of `written`."""
         for name, data in written.items():
             kind, slash, rest = name.partition("/")
             if kind == "changed":

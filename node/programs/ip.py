@@ -1,6 +1,6 @@
 """ip: shows the interfaces, routes and neighbours of a container, and cannot change them.
 
-conntrack: shows and ends the connections that a host translates.
+conntrack: lists and deletes the connections in a host's NAT table.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def _route(route: RouteView) -> str:
 
 
 def _route_to(process: Process, address: str) -> str:
-    """Describe the way to an address. Raises Refusal, OSError."""
+    """Return the output of `ip route get` for an address. Raises Refusal, OSError."""
     stack = process.sandbox.stack
     try:
         route = stack.routes.find(parse_ipv4(address))

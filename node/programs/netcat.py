@@ -1,7 +1,7 @@
 """nc: connects standard input and output to a TCP or UDP port; -l listens.
 
-nc HOST PORT                         nc -l -p PORT        one conversation
-echo hello | nc -u -w 1 HOST PORT    nc -u -l -k PORT     -k: with everybody who calls
+nc HOST PORT                         nc -l -p PORT        one connection
+echo hello | nc -u -w 1 HOST PORT    nc -u -l -k PORT     -k: keep serving further clients
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ async def _listen_tcp(process: Process, own: int, idle_s: float | None, *, is_fo
 
 
 async def _relay(process: Process, stream: TcpStream, idle_s: float | None) -> int:
-    """Send and receive until the other end closes, or is silent for ``idle_s``. Raises OSError."""
+    """Relay stdin and stdout until the peer closes, or is idle for ``idle_s``. Raises OSError."""
     sending = process.start(_pump, process, stream)
     try:
         while True:
@@ -102,7 +102,7 @@ async def _pump(process: Process, stream: TcpStream) -> None:
 
 
 async def _listen_udp(process: Process, own: int, idle_s: float | None, *, is_for_all: bool) -> int:
-    """Print datagrams: of everybody, or talk only to the first sender."""
+    """Print datagrams from all senders if ``is_for_all``; otherwise connect to the first sender."""
     socket = process.sandbox.udp_socket()
     try:
         socket.bind(ANY_ADDRESS, own)
@@ -118,7 +118,7 @@ async def _listen_udp(process: Process, own: int, idle_s: float | None, *, is_fo
 
 
 async def _datagrams(process: Process, socket: UdpSocket, idle_s: float | None) -> int:
-    """Send and receive until input has ended, and nothing has come for ``idle_s``. Raises OSError."""
+    """Send and receive until stdin is at EOF and nothing has arrived for ``idle_s``. Raises OSError."""
 
     async def pump() -> None:
         while data := await process.stdin.read_line():

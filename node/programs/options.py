@@ -1,4 +1,4 @@
-"""Reads the options of small programs. What a program does not know, it refuses, and names the real one."""
+"""Parses the command lines of simulated programs. An unsupported option is an error, never ignored."""
 
 from __future__ import annotations
 
@@ -13,24 +13,24 @@ REAL_ONES = "real programs run under `shoal up`, on machines that allow it"
 
 
 class Refusal(Exception):
-    """A small program does not know what it is asked for; the text names it."""
+    """A simulated program does not support an option or argument; the exception's text names it."""
 
     def message(self, program: str) -> str:
-        """What the program says."""
+        """Return the error message that ``program`` prints."""
         return f"{program}: {self} is not known to this small simulated {program}: {REAL_ONES}"
 
 
 class MissingWord(Refusal):
-    """The command line ends too early."""
+    """A required argument is missing from the command line."""
 
     def message(self, program: str) -> str:
-        """What the program says."""
+        """Return the error message that ``program`` prints."""
         return f"{program}: a word is missing: docs/simulation.md shows what this small {program} knows"
 
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """The options of a command line, and its words that are no options."""
+    """A parsed command line: options in ``given``, positional arguments in ``words``."""
 
     given: dict[str, str]
     words: tuple[str, ...]
@@ -46,12 +46,12 @@ class Options:
         return float(text)
 
     def whole(self, option: str, default: int, most: int = 1_000_000_000) -> int:
-        """Return an option's value as a whole number from 0 to ``most``. Raises Refusal."""
+        """Return an option's value as an integer from 0 to ``most``. Raises Refusal."""
         return whole(self.given.get(option, str(default)), most, option)
 
 
 def whole(text: str, most: int, what: str) -> int:
-    """Read a whole number from 0 to ``most``. Raises Refusal, which says ``what`` the number is for."""
+    """Parse an integer from 0 to ``most``. Raises Refusal, with ``what`` naming the argument."""
     if not re.fullmatch(r"[0-9]{1,12}", text) or int(text) > most:
         raise Refusal(f"{what} {text}")
     return int(text)
@@ -60,10 +60,10 @@ def whole(text: str, most: int, what: str) -> int:
 def read(
     process: Process, known: str = "", least: int = 0, most: int = 1_000, *, until_word: bool = False
 ) -> Options:
-    """Read the command line of a program; ``known`` has the options as getopt(3) writes them.
+    """Parse a program's command line; ``known`` is a getopt(3) option string.
 
-    It accepts from ``least`` to ``most`` words. ``until_word``: all that follows the first word is a word.
-    Raises Refusal.
+    It accepts ``least`` to ``most`` positional arguments. With ``until_word``, option parsing stops at the
+    first of them. Raises Refusal.
     """
     reading = getopt.getopt if until_word else getopt.gnu_getopt
     try:

@@ -1,8 +1,7 @@
 """Runs a coroutine step by step, so that `docker pause` can freeze it between two steps.
 
-Only programs freeze: the container's IP stack still answers pings. A
-frozen coroutine stays where it waits. What it waits for may happen, but the coroutine continues only when it
-is thawed.
+Only programs freeze: the container's IP stack still answers pings. A frozen coroutine stays at its await.
+What it awaits may complete, but it resumes only when it is thawed.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ class _Yield:
 
 
 async def let_others_run() -> None:
-    """Let the node's other tasks run; no time passes."""
+    """Yield to the event loop once, so that other tasks run; no time passes."""
     await _Yield()
 
 

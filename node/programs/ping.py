@@ -1,6 +1,6 @@
 """ping sends echo requests at an interval, prints the replies, and summarizes them.
 
-traceroute finds the routers on the way to a host, with pings that live for one hop more each time.
+traceroute finds the routers on the path to a host, by pings with increasing TTL.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ INTERVAL_MIN_S = 0.002
 LINGER_S = 10.0
 """How long to wait for the last reply."""
 PROBES = 3
-"""For each hop of traceroute."""
+"""The number of probes that traceroute sends per hop."""
 HOPS_MAX = 255
 PROBE_BYTES = 18
-"""Of each ping, without headers: 46 with them, as in BusyBox."""
+"""The payload of a traceroute probe; the packet has 46 bytes with headers, as in BusyBox."""
 
 
 async def ping(process: Process) -> int:
-    """ping [-q] [-c COUNT] [-i SECONDS] [-W SECONDS] [-s PROBE_BYTES] HOST"""
+    """ping [-q] [-c COUNT] [-i SECONDS] [-W SECONDS] [-s SIZE] HOST"""
     options = read(process, "qc:i:W:s:", least=1, most=1)
     host = options.words[0]
     size = options.whole("-s", 56, SIZE_MAX_BYTES)
@@ -54,7 +54,7 @@ class _Ping:
     def __init__(self, process: Process, count: int, size: int, *, is_quiet: bool) -> None:
         self.done = asyncio.Event()
         self.times_ms: dict[int, float] = {}
-        """How long each answer took, by sequence number."""
+        """The round-trip time of each reply, by sequence number."""
         self._process = process
         self._count = count
         self._payload = bytes(index & 0xFF for index in range(size))
@@ -97,7 +97,7 @@ class _Ping:
                 self.done.set()
 
     def summary(self) -> str:
-        """The last lines: how many requests were answered, and how long it took."""
+        """Return ping's final statistics: packet loss and round-trip times."""
         received, times = len(self.times_ms), self.times_ms.values()
         lost = round(100 * (self._sent - received) / self._sent) if self._sent else 0
         text = f"{self._sent} packets transmitted, {received} packets received, {lost}% packet loss\n"
@@ -141,7 +141,7 @@ async def traceroute(process: Process) -> int:
 
 
 async def _answer(socket: EchoSocket, number: int, wait_s: float) -> EchoReply | EchoError | None:
-    """Wait for the answer to one ping; None if there is none in time."""
+    """Wait for the reply or error for one sequence number; None on timeout."""
     try:
         async with asyncio.timeout(wait_s):
             while (came := await socket.receive()).sequence != number:

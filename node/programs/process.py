@@ -25,7 +25,7 @@ TASKS_MAX = 300
 
 
 class Handlers:
-    """Holds the signal handlers of one program. Other signals end the program or are ignored."""
+    """The signal handlers of one program. Unhandled signals terminate it or are ignored."""
 
     def __init__(self) -> None:
         self._handlers: dict[int, Callable[[], None]] = {}
@@ -35,7 +35,7 @@ class Handlers:
         self._handlers[signal] = act
 
     def off(self, signal: int) -> None:
-        """The program has no handler for the signal any more."""
+        """Remove the handler for a signal."""
         self._handlers.pop(signal, None)
 
     def handles(self, signal: int) -> bool:
@@ -52,7 +52,7 @@ class Handlers:
 
 
 class LimitReached(Exception):
-    """A shell wants more tasks or memory than it may have; the text says which, in a real shell's words."""
+    """A shell exceeded its task or memory limit; the message is that of a real shell."""
 
 
 @dataclass(slots=True)
@@ -81,9 +81,9 @@ class Userland:
     """`docker pause` freezes all programs with it."""
     processes: dict[int, ProcessEntry] = field(default_factory=dict)
     pid_base: int = 0
-    """The difference between a process number in the container and on the host."""
+    """The offset from a PID in the container to the PID on the host."""
     programs: Mapping[str, Program] = field(default_factory=dict)
-    """Those that only some containers have, by name."""
+    """Extra programs that this container has besides the built-in ones, by name."""
     tasks: dict[asyncio.Task[Any], None] = field(default_factory=dict)
     """The parts of shells that run at the same time, such as the commands of a pipeline."""
     _next_pid: int = 1
@@ -133,7 +133,7 @@ class Process:
 
     @property
     def rng(self) -> random.Random:
-        """The random numbers of the node."""
+        """The node's rng."""
         return self.userland.rng
 
     chance = rng  # its name up to 0.2.0
@@ -144,7 +144,7 @@ class Process:
         *arguments: Arguments.args,
         **named: Arguments.kwargs,
     ) -> asyncio.Task[Result]:
-        """Run ``work(*arguments)`` as a task. Whoever starts it must also cancel it.
+        """Run ``work(*arguments)`` as a task. The caller must cancel it.
 
         A broken connection or pipe just ends the task. Any other exception is also reported as a bug.
         """
@@ -176,7 +176,7 @@ class Process:
         return await Pausable(self.userland.pause_switch, work(*arguments, **named))
 
     def path(self, name: str) -> str:
-        """Turn a path into an absolute one, from the working directory."""
+        """Return the normalized absolute path of ``name``, relative to the working directory."""
         full = name if name.startswith("/") else f"{self.working_directory.rstrip('/')}/{name}"
         parts: list[str] = []
         for part in full.split("/"):
@@ -187,7 +187,7 @@ class Process:
         return "/" + "/".join(parts)
 
     def with_arguments(self, arguments: tuple[str, ...]) -> Process:
-        """The same process with the arguments of another program."""
+        """Return a copy of this process with other arguments, as for exec."""
         return replace(self, arguments=arguments)
 
     def fail(self, message: str, code: int = 1) -> int:

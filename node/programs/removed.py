@@ -1,4 +1,4 @@
-"""Says what to use instead of each simulated program that an earlier release had."""
+"""Suggests a replacement for each simulated program that an earlier release had."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Resolves names as a C library does: /etc/hosts first, then the name servers of /etc/resolv.conf.
 
-getent does only this; nslookup asks a name server.
+getent uses this resolver; nslookup queries a name server directly.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from .options import Refusal, read
 from .process import Process
 
 TIMEOUT_S = 5.0
-"""For all tries together, as in musl."""
+"""The total timeout over all attempts, as in musl."""
 ATTEMPTS = 2
 DNS_PORT = 53
 SERVERS_MAX = 3
@@ -33,7 +33,7 @@ QUESTIONS_REMEMBERED_MAX = 1024
 
 
 class NoAddress(Exception):
-    """The name has no address, or no name server has answered: then it may have one later."""
+    """Name resolution failed. ``is_temporary``: no name server responded, so a retry may succeed."""
 
     def __init__(self, name: str, *, is_temporary: bool = False) -> None:
         super().__init__(name)
@@ -64,7 +64,7 @@ def settings(process: Process) -> Settings:
             for word in words[1:]:
                 if re.fullmatch("ndots:[0-9]+", word):
                     ndots = NDOTS_MAX if len(word) > len("ndots:15") else min(int(word[6:]), NDOTS_MAX)
-    # If the file names no server, a C library asks the machine itself (resolv.conf(5)).
+    # If the file names no server, a C library queries localhost (resolv.conf(5)).
     return Settings(tuple(servers[:SERVERS_MAX]) or ("127.0.0.1",), search, ndots)
 
 
@@ -102,14 +102,14 @@ async def name_of(process: Process, address: str) -> str:
 
 
 def _records(response: dns.message.Message, kind: dns.rdatatype.RdataType) -> list[Any]:
-    """The records of one kind in an answer."""
+    """Return the records of one type in a response's answer section."""
     return [record for rrset in response.answer for record in rrset if record.rdtype == kind]
 
 
 async def query(
     process: Process, name: str, kind: str, servers: tuple[str, ...]
 ) -> dns.message.Message | None:
-    """Ask all servers at once, as musl does. Return the first answer, or None if none arrives in time."""
+    """Query all servers in parallel, as musl does. Return the first response, or None on failure."""
     try:
         wire = _question(name, kind)
     except (dns.exception.DNSException, ValueError):
@@ -134,7 +134,7 @@ async def query(
 
 @lru_cache(QUESTIONS_REMEMBERED_MAX)
 def _question(name: str, kind: str) -> bytes:
-    """A query as bytes. The sender replaces the identification, which is the first two."""
+    """Serialize a query, cached. The caller replaces the ID in the first two bytes."""
     message = dns.message.make_query(name, kind)
     message.flags |= dns.flags.RD
     return message.to_wire()
@@ -152,12 +152,12 @@ async def _answer(socket: UdpSocket, identity: bytes) -> dns.message.Message:
 
 @lru_cache(QUESTIONS_REMEMBERED_MAX)
 def _parsed(body: bytes) -> dns.message.Message:
-    """An answer without its identification, cached because names keep their addresses. Do not change it."""
+    """Parse a response whose ID was cut off. The result is cached, so do not mutate it."""
     return dns.message.from_wire(b"\0\0" + body)
 
 
 def reverse_name(address: str) -> str:
-    """ "10.0.1.3" as "3.1.0.10.in-addr.arpa"."""
+    """Return the reverse lookup name of an address: "3.1.0.10.in-addr.arpa" for "10.0.1.3"."""
     return dns.reversename.from_address(address).to_text(omit_final_dot=True)
 
 
@@ -179,7 +179,7 @@ def _in_hosts_file(process: Process, name: str) -> str | None:
 
 
 def _candidates(name: str, asked: Settings) -> list[str]:
-    """The names to ask for, in order: as written, or first with each search domain (ndots)."""
+    """Return the names to query, in order; with fewer than ndots dots, the search domains come first."""
     if name.endswith("."):
         return [name]
     searched = [f"{name}.{domain}" for domain in asked.search]

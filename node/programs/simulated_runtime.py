@@ -1,10 +1,10 @@
-"""Runs small simulated programs: the main one of a container (process number 1), and those of `docker exec`.
+"""Runs simulated programs: the main process of a container (PID 1), and those of `docker exec`.
 
     start(ProgramSpec) --> SimulatedTask --> Userland: what all programs of the container share
 
-Process 1 is special, as in every Linux container: it ignores a signal that it does not handle itself,
-except SIGKILL. So `docker stop` of a plain `sleep` takes ten seconds (pid_namespaces(7)).
-When it ends, all others end too.
+PID 1 is special, as in every Linux container: it ignores any signal that it has no handler for, except
+SIGKILL. So `docker stop` of a plain `sleep` takes ten seconds (pid_namespaces(7)). When PID 1 exits, all
+other processes are killed.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ WITHOUT_EFFECT = {
     "Sysctls": "--sysctl",
     "Ulimits": "--ulimit",
 }
-"""Fields of HostConfig that simulated programs do not notice, with the CLI options that set them."""
+"""HostConfig fields that have no effect on simulated programs, with the CLI options that set them."""
 
 
 class SimulatedTask:
@@ -79,7 +79,7 @@ class SimulatedTask:
 
     @property
     def pid(self) -> int:
-        """The process number as the host sees it."""
+        """The PID as the host sees it."""
         return self.userland.pid_base + self.process.pid
 
     @property
@@ -167,7 +167,7 @@ class SimulatedTask:
             return  # the program has ended or closed its input, so the data is lost
 
     def close_stdin(self) -> None:
-        """End the program's standard input."""
+        """Close the program's standard input, so that it reads EOF."""
         self.process.stdin.end()
 
     async def find_user(self, text: str, groups: tuple[str, ...]) -> User:
@@ -216,7 +216,7 @@ class SimulatedTask:
 
 
 class SimulatedRuntime:
-    """Runs simulated programs. See Runtime (node/runtime/runtime.py).
+    """The Runtime (node/runtime/runtime.py) for simulated programs, which run as asyncio tasks.
 
     ``bug(container, error)`` receives exceptions that a program should not raise.
     """
@@ -234,7 +234,7 @@ class SimulatedRuntime:
         bug: Callable[[str, Exception], None],
         programs: Mapping[str, Program] | None = None,
     ) -> None:
-        """``programs`` are those that its containers have besides the usual ones, by name."""
+        """``programs`` are extra programs for its containers besides the built-in ones, by name."""
         self._programs = programs or {}
         self._clock = clock
         self._rng = rng
@@ -245,7 +245,6 @@ class SimulatedRuntime:
         """Returns the clock for a container that starts. Faults can make it differ from the node's."""
 
     async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
-        """See Runtime."""
         if not image.is_simulated:
             return f"{image.name} has real programs only{''.join(map(advice, image.entrypoint))}"
         sources = [mount.source for mount in mounts if mount.type == "bind" or mount.subpath]
@@ -257,19 +256,16 @@ class SimulatedRuntime:
         return ""
 
     def supported(self, spec: ContainerSpec) -> tuple[ContainerSpec, Sequence[str]]:
-        """See Runtime."""
         return spec, warnings(spec)
 
     def new_sandbox(self, name: str) -> Sandbox:
-        """See Runtime."""
         return Sandbox(name, self._clock, self._rng, self._counters)
 
     def host_sandbox(self, host: Sandbox, name: str) -> Sandbox:
-        """See Runtime."""
         return host.share(host.name)
 
     def files(self, container: ContainerRecord, image: Image) -> SimulatedFiles:
-        """The files of the image, with the container's mounts."""
+        """Return a new file system with the image's files and the container's mounts."""
         release = {"/etc/os-release": image.os_release}
         given = {"/etc/passwd": users.USERS, "/etc/group": users.GROUPS, **release}
         files = SimulatedFiles(given, times.seconds(container.created), self._clock.wall)
@@ -283,7 +279,6 @@ class SimulatedRuntime:
         return Files(None, self._clock.wall(), self._clock.wall, ("/",))
 
     async def start(self, program: ProgramSpec) -> SimulatedTask:
-        """See Runtime."""
         container, files = program.container, program.files
         spec, arguments = container.spec, container.arguments
         assert isinstance(files, SimulatedFiles), "each runtime gets the files that it has made"
@@ -325,7 +320,7 @@ class SimulatedRuntime:
         )
 
     async def limit(self, container: ContainerRecord) -> None:
-        """See Runtime. Simulated programs need little of anything."""
+        """Do nothing: resource limits are not enforced on simulated programs, which use very little."""
 
 
 def user_of(text: str, groups: tuple[str, ...], files: Files) -> User:
@@ -334,7 +329,7 @@ def user_of(text: str, groups: tuple[str, ...], files: Files) -> User:
 
 
 def _refusal(command: str, files: Files, programs: Mapping[str, Program]) -> str:
-    """Why a command cannot run, in the container runtime's words; empty if it can."""
+    """Return runc's error message if a command cannot be executed; "" if it can."""
     if applets.find(command, programs) is not None:
         return ""
     if "/" not in command:
@@ -373,7 +368,7 @@ def _process(
 
 
 def _environment(program: ProgramSpec, home: str) -> dict[str, str]:
-    """The variables of the engine, the image and the user, the later ones first."""
+    """Merge the environment variables of the engine, the image and the user; later ones win."""
     environment = {
         "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
         "HOSTNAME": program.hostname,
@@ -388,6 +383,6 @@ def _environment(program: ProgramSpec, home: str) -> dict[str, str]:
 
 
 def warnings(spec: ContainerSpec) -> Sequence[str]:
-    """One sentence with all requested options that have no effect; none without such options."""
+    """Return one warning that lists all requested options without effect; none if there are none."""
     idle = [option for key, option in WITHOUT_EFFECT.items() if spec.host_config.get(key)]
     return [f"Not simulated, and without effect: {', '.join(idle)}"] if idle else []

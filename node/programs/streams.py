@@ -10,10 +10,10 @@ from .pausing import let_others_run
 PIPE_BYTES_MAX = 65_536
 """The size of a pipe, as on Linux (pipe(7)); writers wait when it is full."""
 TURN_BYTES = 2_048
-"""After reading so much without waiting, a program lets others run; each read adds 32 bytes."""
+"""A reader yields to the event loop after this many bytes; each read counts 32 extra bytes."""
 
 DRAINS_BETWEEN_TURNS = 32
-"""After so many writes without waiting, a program lets others run."""
+"""A writer yields to the event loop after this many calls of drain()."""
 
 
 class BrokenPipe(Exception):
@@ -43,7 +43,7 @@ class Pipe:
         self._wake()
 
     def end_once(self) -> None:
-        """Show one reader an end of file; later readers can continue (^D on a terminal)."""
+        """Signal EOF to one read only; later reads continue (^D on a terminal)."""
         self._ended_once = True
         self._wake()
 
@@ -61,7 +61,7 @@ class Pipe:
             raise BrokenPipe
 
     async def read(self, count: int = PIPE_BYTES_MAX) -> bytes:
-        """Read at least one byte and at most ``count``; b"" at the end."""
+        """Read at least one byte and at most ``count``; b"" at EOF."""
         while not self._buffer and not self._at_end:
             await self._wait()
         if not self._buffer:
@@ -76,7 +76,7 @@ class Pipe:
         return data
 
     async def read_line(self) -> bytes:
-        """Read a line with its newline. At the end: the rest without one, then b""."""
+        """Read a line with its newline. At EOF, return the unterminated rest, then b""."""
         while (index := self._buffer.find(b"\n")) < 0 and not self._at_end:
             if len(self._buffer) >= PIPE_BYTES_MAX:
                 return await self.read(PIPE_BYTES_MAX)
@@ -96,7 +96,7 @@ class Pipe:
 
 
 class Writer:
-    """Receives what a program writes: to standard output or error, a pipe, a file or nowhere."""
+    """A program's output stream: passes what it writes to a console, a pipe, a file or /dev/null."""
 
     def __init__(self, take: Callable[[bytes], None], drain: Callable[[], object] | None = None) -> None:
         self._take = take
@@ -104,7 +104,7 @@ class Writer:
         self._drains = 0
 
     def write(self, data: bytes | str) -> None:
-        """Pass bytes on at once."""
+        """Write without blocking; text is encoded as UTF-8."""
         self._take(data.encode() if isinstance(data, str) else data)
 
     async def drain(self) -> None:

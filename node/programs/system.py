@@ -19,7 +19,7 @@ SLEEP_MAX_S = 10 * 365 * 86_400
 _RELATIONS = {
     "-eq": (0,), "-ne": (-1, 1), "-lt": (-1,), "-le": (-1, 0), "-gt": (1,), "-ge": (0, 1),
 }  # fmt: skip
-"""The signs of the difference with which a comparison holds."""
+"""For each comparison operator: the signs of left - right for which it is true."""
 
 
 async def sleep(process: Process) -> int:
@@ -29,7 +29,7 @@ async def sleep(process: Process) -> int:
 
 
 async def timeout(process: Process) -> int:
-    """timeout DURATION COMMAND: ends the command if it takes longer"""
+    """timeout DURATION COMMAND: terminates the command if it takes longer"""
     words = read(process, least=2, until_word=True).words
     program = find(words[1], process.userland.programs)
     if program is None:
@@ -127,7 +127,7 @@ async def test(process: Process) -> int:
 
 
 def _holds(process: Process, words: tuple[str, ...]) -> bool:
-    """Whether a condition is true. Raises Refusal."""
+    """Evaluate the arguments of `test`. Raises Refusal."""
     files = process.userland.files
     match words:
         case [] | [""]:
@@ -159,7 +159,7 @@ async def hello(process: Process) -> int:
 
 
 async def entrypoint(process: Process) -> int:
-    """/docker-entrypoint.sh PROGRAM [ARGUMENT ...], or busybox PROGRAM ...: becomes this program"""
+    """/docker-entrypoint.sh PROGRAM [ARGUMENT ...], or busybox PROGRAM ...: execs that program"""
     words = process.arguments[1:]
     program = find(words[0], process.userland.programs) if words else None
     if program is None:

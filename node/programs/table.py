@@ -15,14 +15,14 @@ PROGRAMS: dict[str, Program] = {}
 def find(name: str, own: Mapping[str, Program]) -> Program | None:
     """Return the program that a command names, with or without a path; some need their whole path.
 
-    ``own`` are those that only some containers have, by name (Userland.programs).
+    ``own`` are the container's extra programs, by name (Userland.programs).
     """
     short = name.rpartition("/")[2]
     return own.get(short) or PROGRAMS.get(name) or PROGRAMS.get(short)
 
 
 async def perform(program: Program, process: Process) -> int:
-    """Run a program until it ends; return its exit code. Errors that all programs share are told here."""
+    """Run a program and return its exit code. Common exceptions become error messages on stderr."""
     name = process.arguments[0].rpartition("/")[2]
     try:
         code = await program(process)

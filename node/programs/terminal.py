@@ -1,4 +1,4 @@
-"""The line discipline of a terminal (termios(3)): it works between the user and a program with `-t`.
+"""The line discipline of a terminal (termios(3)), between the user and a program run with `-t`.
 
 keys --> echo, line editing --> whole lines to the program
      `-> ^C ^\\  signals          output: NL becomes CR NL
@@ -18,7 +18,7 @@ _ERASE = (0x7F, 0x08)
 
 @dataclass(frozen=True, slots=True)
 class TerminalInput:
-    """The result of some keys: echo, whole lines for the program, end of file and signals."""
+    """The result of processing keystrokes: echo, complete lines for the program, EOF and signals."""
 
     echo: bytes = b""
     data: bytes = b""
@@ -36,7 +36,7 @@ class LineDiscipline:
         self._escape = 0
 
     def type(self, keys: bytes) -> TerminalInput:
-        """Process some keys."""
+        """Process keystrokes; return what to echo, deliver and signal."""
         echo, data, signals = bytearray(), bytearray(), []
         ended = False
         for key in keys:

@@ -13,9 +13,9 @@ from .process import Process
 
 ZEROS = bytes(65_536)
 ZEROS_S = 0.000_1
-"""The time that so many zeros take, so that a program that reads them for ever lets others run."""
+"""The time to read one block of /dev/zero, so that an endless reader lets other tasks run."""
 _TURNED = re.compile(r"(\\?)([+?|(){}])")
-"""In basic expressions these are operators only after a backslash; in extended ones it is the other way."""
+"""Operators that need a backslash in basic regular expressions, and must not have one in extended ones."""
 
 
 async def _chunks(process: Process, names: tuple[str, ...]) -> AsyncIterator[bytes]:

@@ -1,7 +1,7 @@
 """wget, and a small web server for the images nginx and traefik/whoami.
 
-The page of the server tells who asked whom for what. Each connection has its own task, and one request.
-`docker pause` stops them all.
+The server's default page shows the server, the client and the request. Each connection has its own task and
+serves one request. `docker pause` freezes them all.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ BACKLOG = 511
 CONNECTIONS_MAX = 1_024
 HEAD_BYTES_MAX = 32_768
 REQUEST_S = 60.0
-"""How long a request and its answer may take."""
+"""The timeout for reading a request and writing its response."""
 LINGER_S = 5.0
 """How long the client may take to close the connection."""
 ROOT = "/usr/share/nginx/html"
@@ -48,7 +48,7 @@ async def whoami(process: Process) -> int:
 
 
 async def _serve(process: Process) -> int:
-    """Serve until a signal ends it. Raises OSError if another program uses the port."""
+    """Serve until a signal closes the listener. Raises OSError if the port is in use."""
     bugs: list[BaseException] = []
     process.userland.files.make_directory(ROOT)
     listener = process.sandbox.listen_tcp(ADDRESS, TCP_PORT, BACKLOG)
@@ -79,7 +79,7 @@ async def _serve(process: Process) -> int:
 
 
 async def _answer(process: Process, stream: TcpStream) -> None:
-    """Answer one request, and write a line into the log."""
+    """Serve one request, and write an access log line."""
     try:
         async with asyncio.timeout(REQUEST_S):
             head = b""
@@ -160,7 +160,7 @@ async def wget(process: Process) -> int:
 
 
 async def _receive(process: Process, stream: TcpStream, name: str) -> int:
-    """Read the answer, and write its body to standard output or a file. Raises OSError, NoSpace."""
+    """Read the response, and write its body to standard output or a file. Raises OSError, NoSpace."""
     head, end, body = b"", b"", b""
     while not end:
         data = await stream.read()

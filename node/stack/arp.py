@@ -1,4 +1,4 @@
-"""ARP (RFC 826): finds the hardware address of a next hop, and answers requests for own addresses.
+"""ARP (RFC 826): resolves a next hop's MAC address, and answers requests for local addresses.
 
 send: packet --> known? --> frame out
                    |
@@ -27,7 +27,7 @@ class AddressResolution:
         self._counters = counters
 
     def send(self, interface: Interface, next_hop: bytes, packet: bytes, now: float) -> None:
-        """Send a packet to a neighbour as soon as its hardware address is known."""
+        """Send a packet to a neighbour, or queue it until ARP has resolved the MAC address."""
         mac = self.neighbors.find(interface.name, next_hop, now) or self._group_mac(next_hop)
         if mac is not None:
             self._transmit(interface, mac, packet, now)
@@ -40,7 +40,7 @@ class AddressResolution:
             self._request(interface, next_hop, None, now)
 
     def receive(self, interface: Interface, frame: bytes, now: float) -> None:
-        """Process an ARP frame: learn from it, and answer if it asks for an own address."""
+        """Process an ARP frame: update the neighbour table, and reply if it asks for a local address."""
         try:
             packet = arp.parse(frame[ethernet.HEADER_BYTES :])
         except Malformed:
@@ -67,7 +67,7 @@ class AddressResolution:
             self._transmit(interface, packet.sender_mac, answer, now, ethernet.ARP)
 
     def wake(self, now: float) -> list[ResolutionFailed]:
-        """Repeat overdue requests; return the packets whose neighbours did not answer."""
+        """Retry overdue requests; return the failed resolutions with their queued packets."""
         unreachable = []
         for action in self.neighbors.due(now):
             match action:
@@ -80,7 +80,7 @@ class AddressResolution:
         return unreachable
 
     def _announce(self, interface: Interface, address: bytes, now: float) -> None:
-        """Announce an own address to everybody (RFC 5227 section 2.3)."""
+        """Broadcast a gratuitous ARP for a local address (RFC 5227 section 2.3)."""
         if any(own.address == address for own in interface.addresses):
             announcement = arp.request(interface.mac, address, address).emit()
             self._transmit(interface, BROADCAST_MAC, announcement, now, ethernet.ARP)
@@ -102,7 +102,7 @@ class AddressResolution:
     def _group_mac(self, address: bytes) -> bytes | None:
         if not self._own.is_group(address):
             return None
-        if is_multicast(address):  # its last 23 bits behind a fixed prefix (RFC 1112 section 6.4)
+        if is_multicast(address):  # a fixed prefix, then the address's low 23 bits (RFC 1112 section 6.4)
             return bytes((0x01, 0x00, 0x5E, address[1] & 0x7F, address[2], address[3]))
         return BROADCAST_MAC
 

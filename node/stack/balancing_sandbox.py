@@ -1,8 +1,8 @@
-"""The sandbox of a network's balancer. Packets to services go on to their tasks, all others are ordinary.
+"""The sandbox of a network's load balancer: forwards packets for services to their tasks.
 
-frame --> whole? --> to a service, or an answer of its task? --> balancer --> route --> frame
+frame --> reassemble --> to a service, or a task's reply? --> balancer --> route --> frame
                            |
-                           '--> no: the ordinary stack (ARP, ping, a reset for what has ended)
+                           '--> no: the ordinary stack (ARP, ping, RST for an expired connection)
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from .translation.balancer import Balancer, NoBackEnd, is_whole_and_plain
 from .translation.translator import TranslationTableFull
 
 INTERFACE = "eth0"
-"""The one in the balancer's own network."""
+"""The interface on the network that the balancer serves."""
 
 
 class BalancingSandbox(Sandbox):
-    """See Sandbox. ``balancer`` knows the services."""
+    """A sandbox that passes incoming unicast IPv4 packets through ``balancer`` before its own stack."""
 
     def __init__(self, name: str, clock: Clock, rng: random.Random, counters: Counters) -> None:
         super().__init__(name, clock, rng, counters)
@@ -37,7 +37,7 @@ class BalancingSandbox(Sandbox):
         self._counters = counters
 
     def receiver(self, name: str) -> Callable[[bytes, float], None]:
-        """See Sandbox."""
+        """Return an interface's receive callback, which offers each packet to the balancer first."""
         ordinary, arm = super().receiver(name), self._namespace.arm
 
         def take(frame: bytes, now: float) -> None:
@@ -58,7 +58,7 @@ class BalancingSandbox(Sandbox):
         return take
 
     def take_address(self, address: str, back_ends: BackEnds) -> None:
-        """Answer for a service at its virtual address. Clients that already ask for it hear of it."""
+        """Serve a service at its virtual IP, and send a gratuitous ARP so that waiting clients learn it."""
         own = parse_ipv4(address)
         if own not in self.balancer.virtual:
             self.stack.interfaces[INTERFACE].add_address(f"{address}/32")
@@ -76,13 +76,13 @@ class BalancingSandbox(Sandbox):
             self.stack.interfaces[INTERFACE].remove_address(f"{address}/32")
 
     def _whole_and_plain(self, data: bytes, now: float) -> bytes:
-        """The packet without options and padding; empty while fragments are missing. Raises Malformed."""
+        """Reassemble, and strip options and padding; empty while fragments are missing. Raises Malformed."""
         packet = ipv4.parse(data)
         whole = self.stack.whole(packet, now) if packet.is_fragment else packet
         return b"" if whole is None else replace(whole, options=b"").emit()
 
     def _pass_on(self, packet: bytes, now: float) -> bool:
-        """Send a packet on by way of the balancer, or drop it; False if the ordinary stack is to have it."""
+        """Forward a packet through the balancer, or drop it. Return False if it is for the local stack."""
         try:
             if packet[9] == ipv4.PROTOCOL_ICMP:
                 error = self.balancer.translate_error(ipv4.parse(packet))
@@ -106,7 +106,7 @@ class BalancingSandbox(Sandbox):
         return True
 
     def _send(self, made: bytes, came: bytes, now: float) -> None:
-        """Send a translated packet. ``came`` is what it was before."""
+        """Route and send the translated packet ``made``. ICMP errors quote the original, ``came``."""
         stack, destination = self.stack, made[16:20]
         route = stack.routes.find(destination)
         if route is None:
@@ -114,7 +114,7 @@ class BalancingSandbox(Sandbox):
             return
         interface, next_hop = stack.interfaces[route.interface], route.gateway or destination
         if interface.name != INTERFACE and (outward := stack.routes.find(ZERO_IPV4)) is not None:
-            # The host has translated the packets of all clients outside, also of its own containers.
+            # The host has DNATed every external client's packets, its own containers' too: reply via it.
             next_hop = outward.gateway or next_hop
         if len(made) <= interface.mtu:
             stack.resolution.send(interface, next_hop, made, now)

@@ -1,4 +1,4 @@
-"""The ICMP echo identifiers of one stack, and the replies that wait for their programs (RFC 792)."""
+"""Ping sockets of one stack: their ICMP echo identifiers and receive queues (RFC 792)."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class EchoRequest:
 
 @dataclass(frozen=True, slots=True)
 class EchoReply:
-    """A reply: its sender, its request, its TTL, and the monotonic time in seconds when it arrived."""
+    """An echo reply. ``at`` is the monotonic time of its arrival, in seconds."""
 
     source: str
     sequence: int
@@ -38,10 +38,10 @@ class EchoReply:
 
 @dataclass(frozen=True, slots=True)
 class EchoError:
-    """A request was not delivered: a router, the destination or the stack itself reports it.
+    """An ICMP error about an echo request, from a router, the destination or the local stack.
 
     ``kind`` and ``code`` are the ICMP type and code (RFC 792); ``mtu`` comes with
-    "fragmentation needed", 0 if the router did not tell.
+    "fragmentation needed", and is 0 if the router did not report one.
     """
 
     source: str
@@ -54,7 +54,7 @@ class EchoError:
 
 @dataclass(slots=True, eq=False)
 class EchoBinding:
-    """One program's identifier and inbox."""
+    """The echo identifier and receive queue of one ping socket."""
 
     identifier: int
     notify: Callable[[], None]
@@ -77,7 +77,7 @@ class EchoTable:
         self._bindings: dict[int, EchoBinding] = {}
 
     def open(self, notify: Callable[[], None]) -> EchoBinding:
-        """Choose a free identifier at random. Raises OSError ENFILE."""
+        """Create a binding with a random free identifier. Raises OSError ENFILE."""
         if len(self._bindings) >= IDENTIFIERS_MAX:
             raise os_error(errno.ENFILE)
         while (identifier := self._rng.randrange(0x10000)) in self._bindings:
@@ -86,7 +86,7 @@ class EchoTable:
         return binding
 
     def release(self, binding: EchoBinding) -> None:
-        """Free the identifier; harmless if it is free already."""
+        """Free the binding's identifier. Idempotent."""
         if self._bindings.get(binding.identifier) is binding:
             del self._bindings[binding.identifier]
 

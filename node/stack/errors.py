@@ -1,4 +1,4 @@
-"""Errors of sockets: OSErrors with Linux's numbers and messages."""
+"""Socket errors: OSErrors with Linux's errno values and messages."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 
 
 def os_error(number: int) -> OSError:
-    """Make an OSError with the system's message; Python chooses the subclass by the number."""
+    """Return an OSError for an errno, with the system's message; Python picks the subclass."""
     return OSError(number, os.strerror(number))
 
 

@@ -1,10 +1,10 @@
 """Forwards packets between the networks of a host (RFC 1812 section 5.2).
 
-TTL left? --> route? --> fits, or may be cut up? --> allowed by the host's rules? --> on its way
+TTL left? --> route? --> fits, or may be fragmented? --> allowed by the firewall? --> send
     |            |                 |                         |
-time exceeded   net unreachable   fragmentation needed      dropped without a word
+time exceeded   net unreachable   fragmentation needed      dropped silently
 
-The translator works before and after: it changes destinations before routing, and sources after it.
+NAT happens on both sides: destinations are rewritten before routing, sources after it.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from .translation.translator import ArrivedPacket, TranslationTableFull, Transla
 
 @dataclass(frozen=True, slots=True)
 class ForwardedPacket:
-    """What the rules of a host judge: a packet, its incoming and its outgoing interface."""
+    """The input of the host's firewall rules: a packet with its incoming and outgoing interface."""
 
     packet: Packet
     in_interface: str
@@ -40,7 +40,7 @@ class ForwardedPacket:
 
 @dataclass(frozen=True, slots=True)
 class Rejection:
-    """Why a packet may not come in, and whether the sender gets an ICMP error (as with iptables' REJECT)."""
+    """Why a packet is refused, and whether the sender gets an ICMP error (as with iptables' REJECT)."""
 
     drop: Drop
     sends_icmp: bool
@@ -48,18 +48,18 @@ class Rejection:
 
 
 Filter = Callable[[ForwardedPacket], Drop | None]
-"""The reason for which a packet is dropped; None lets it pass."""
+"""Returns the reason to drop a forwarded packet, or None to accept it."""
 ChooseSnatAddress = Callable[[ForwardedPacket], bytes | None]
-"""The own address that replaces the source of a new connection; None leaves the source."""
+"""Returns the local address to masquerade a new connection as, or None to keep its source."""
 
 
 Admit = Callable[[Packet, float], Rejection | None]
-"""Whether a packet may come in at this time; None lets it pass."""
+"""Takes an incoming packet and the time; returns a Rejection, or None to accept it."""
 
 
 @dataclass(slots=True)
 class Rules:
-    """The rules of a host for packets that pass through it. The default lets all pass unchanged."""
+    """A host's firewall and NAT rules. The default accepts all packets unchanged."""
 
     admit: Admit | None = None
     judge: Filter | None = None
@@ -69,7 +69,7 @@ class Rules:
 
 
 class Forwarder:
-    """The router in one stack."""
+    """Routes packets between the interfaces of one stack."""
 
     def __init__(
         self,
@@ -86,7 +86,7 @@ class Forwarder:
         self._counters = counters
 
     def forward(self, arrived: ArrivedPacket, came_in: Interface, rules: Rules, now: float) -> None:
-        """Send a packet on towards its destination, if the rules allow it."""
+        """Forward a packet towards its destination, if the rules allow it."""
         packet = arrived.packet
         if packet.ttl <= 1:
             self._counters.drop(Drop.TTL_EXCEEDED)

@@ -1,7 +1,7 @@
 """Fragments packets and reassembles them (RFC 791 section 3.2, RFC 815), with limits.
 
     0            1480           2960     3008
-    |   fragment  |   fragment   |  last  |         a packet is whole when its last fragment has told
+    |   fragment  |   fragment   |  last  |         a packet is complete when its last fragment has given
                                                     the length and no byte is missing
 
 If fragments overlap, the whole packet is discarded, because overlaps are used for attacks
@@ -20,7 +20,7 @@ REASSEMBLY_S = 30.0
 HELD_MAX_BYTES = 4_194_304
 """Linux's ipfrag_high_thresh."""
 FRAGMENT_COST_BYTES = 256
-"""What a fragment costs besides its payload, so that very small ones are limited too."""
+"""Overhead charged per fragment, so that tiny fragments also count towards the memory limit."""
 PACKETS_MAX = 256
 FRAGMENTS_PER_PACKET_MAX = 256
 """Enough for the largest packet over links of 296 bytes, the smallest MTU in RFC 1191."""
@@ -32,7 +32,7 @@ Key = tuple[bytes, bytes, int, int]
 
 @dataclass(frozen=True, slots=True)
 class DiscardedFragments:
-    """Fragments that cannot become a packet. ``first`` has the packet's beginning, if that arrived."""
+    """Fragments that reassembly dropped. ``first`` is the one at offset 0, if a timed-out packet had it."""
 
     fragments: int
     first: Packet | None = None
@@ -45,7 +45,7 @@ class _FragmentQueue:
     """By the offset of their first byte."""
     payload_bytes: int = 0
     length: int | None = None
-    """Of the whole payload; known when the last fragment has arrived."""
+    """The total payload length; known once the last fragment has arrived."""
 
 
 class Reassembly:
@@ -86,7 +86,7 @@ class Reassembly:
         return _join(self._take(key)) if queue.payload_bytes == queue.length else None
 
     def expire(self, now: float) -> list[DiscardedFragments]:
-        """Remove and return the packets that have waited too long."""
+        """Remove and return the incomplete packets whose reassembly has timed out."""
         expired = []
         for key, queue in list(self._queues.items()):
             if queue.deadline > now:
@@ -106,7 +106,7 @@ def _cost(fragment: Packet) -> int:
 
 
 def _fits(queue: _FragmentQueue, fragment: Packet) -> bool:
-    """Whether a fragment can belong to the same packet as the others."""
+    """Whether a fragment is valid and consistent with those already queued."""
     begin, end = fragment.fragment_offset, fragment.fragment_offset + len(fragment.payload)
     header_bytes = ipv4.HEADER_BYTES + len(fragment.options)
     if begin == end or header_bytes + end > ipv4.PACKET_BYTES_MAX:
@@ -133,7 +133,7 @@ def _join(queue: _FragmentQueue) -> Packet:
 
 
 def split(packet: Packet, mtu: int) -> list[Packet]:
-    """Cut a packet into fragments of at most ``mtu`` bytes; a fragment can be cut again.
+    """Split a packet into fragments of at most ``mtu`` bytes. The packet may itself be a fragment.
 
     ``mtu`` must leave room for the header and eight bytes, which every link does (RFC 791: 68 bytes).
     """
@@ -159,7 +159,7 @@ def split(packet: Packet, mtu: int) -> list[Packet]:
 
 
 def _copied(options: bytes) -> bytes:
-    """The options that every fragment repeats: those with the first bit set (RFC 791 section 3.1)."""
+    """Return the options that every fragment repeats: those with the copied flag (RFC 791 section 3.1)."""
     copied, position = b"", 0
     while position < len(options) and options[position] != 0:
         length = 1

@@ -1,8 +1,8 @@
-"""Shares the addresses of a stack with a guest: another stack, in the kernel of the machine.
+"""Shares a simulated stack's addresses with a *guest*: a network namespace in the real kernel.
 
-    packets to the own addresses --> expected by a socket of this stack? --> yes: that socket
+    packets to local addresses ----> expected by a socket of this stack? --> yes: that socket
                                                                     '-----> no: the guest
-    packets of the guest ----------> sent like those of an own program
+    packets from the guest --------> sent as if by a local socket
 
 The host's stack has a guest while real programs use the host's network (node/edge/netns/host_network.py).
 """
@@ -31,7 +31,7 @@ class GuestLink:
         namespace.stack.guest = self._take
 
     def _take(self, packet: Packet, now: float) -> bool:
-        """Take a packet for the guest; False if a socket of the stack expects it."""
+        """Deliver a packet to the guest; return False instead if a socket of the stack expects it."""
         if is_expected(packet, self._namespace.stack):
             return False
         self._deliver(packet, now)
@@ -51,7 +51,7 @@ class GuestLink:
         self._namespace.arm()
 
     def _tracked(self, packet: Packet, now: float) -> Packet:
-        """Give a ping another identifier if a container has this one. It is often a process number, 1."""
+        """Remap a ping's identifier if a container already uses it. It is often the PID, so 1 collides."""
         stack = self._namespace.stack
         is_ping = packet.protocol == ipv4.PROTOCOL_ICMP and packet.payload[:1] == bytes([icmp.ECHO_REQUEST])
         if (
@@ -64,13 +64,13 @@ class GuestLink:
         return table.leave(table.arrive(packet, LOOPBACK, now), packet, packet.source, now)
 
     def close(self) -> None:
-        """The guest has gone."""
+        """Detach the guest from the stack."""
         self._namespace.stack.guest = None
 
 
 def is_expected(packet: Packet, stack: Stack) -> bool:
     """Whether a socket of the stack expects a packet, or the stack itself answers it."""
-    quoted = quoted_flow(packet)  # an error is for who has sent the packet that it quotes
+    quoted = quoted_flow(packet)  # an ICMP error belongs to the sender of the packet that it quotes
     flow = quoted.reversed if quoted else flow_of(packet)
     if flow is None or len(packet.payload) < icmp.HEADER_BYTES:
         return True

@@ -1,8 +1,8 @@
 """ICMP of one stack (RFC 792): answers echo requests, sends errors and passes received errors on.
 
-heard:  echo request --> reply           sent:  refuse(packet) --> may one answer it? --> error
-        echo reply   --> whoever pings                              |
-        error        --> whoever sent what it quotes                +--> no (RFC 1122): silence
+in:     echo request --> reply           out:   refuse(packet) --> error allowed? --> ICMP error
+        echo reply   --> the ping socket                            |
+        error        --> the quoted packet's sender                 +--> no (RFC 1122): silence
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from .output import IpOutput
 from .rate_limit import IcmpRateLimiter
 
 _QUERIES = frozenset(bytes((kind,)) for kind in (0, 8, 13, 14, 15, 16, 17, 18))
-"""ICMP types that are no errors. Errors may be sent about these only."""
+"""ICMP query types. Errors may be sent about these, never about other ICMP messages."""
 _QUOTED_PAYLOAD_MIN_BYTES = 8
 
 
@@ -45,14 +45,14 @@ class UpperProtocol(Protocol):
     """A protocol above IPv4."""
 
     def receive(self, packet: Packet, now: float) -> None:
-        """Process a whole packet for this stack."""
+        """Process a complete (reassembled) packet addressed to this stack."""
 
     def refused(self, quotation: QuotedPacket, error: icmp.Error, source: bytes, now: float) -> None:
         """Process an ICMP error from ``source`` about a packet that this protocol sent."""
 
 
 class Icmp:
-    """The ICMP part of one stack."""
+    """The ICMP layer of one stack."""
 
     def __init__(
         self,
@@ -131,7 +131,7 @@ class Icmp:
 
     def _answer(self, packet: Packet, request: icmp.Echo, now: float) -> None:
         if self._own.is_group(packet.destination):
-            # A broadcast gets no answer, or it could flood a network (RFC 1122 section 3.2.2.6).
+            # Ignore broadcast pings: the replies could flood the network (RFC 1122 section 3.2.2.6).
             self._counters.drop(Drop.NO_LISTENER)
             return
         reply = icmp.Echo(False, request.identifier, request.sequence, request.payload)
@@ -179,17 +179,17 @@ class Icmp:
         self._output.send(packet, path, now)
 
     def _may_answer(self, packet: Packet) -> bool:
-        """Whether an error may be sent: not about an error, a later fragment or a group address (RFC 1122,
-        3.2.2).
+        """Whether RFC 1122 section 3.2.2 allows an ICMP error about this packet.
 
-        Packets whose source is no single host were dropped before as martians.
+        It forbids errors about errors, non-first fragments, and broadcasts or multicasts. Packets with a
+        non-unicast source were already dropped as martians.
         """
         is_error = packet.protocol == ipv4.PROTOCOL_ICMP and packet.payload[:1] not in _QUERIES
         return not is_error and packet.fragment_offset == 0 and not self._own.is_group(packet.destination)
 
 
 def _read(quoted: bytes) -> QuotedPacket | None:
-    """Parse a quoted packet. It is cut off, so its lengths need not agree."""
+    """Parse the packet that an ICMP error quotes. It is truncated, so its length field is not checked."""
     header_bytes = (quoted[0] & 0x0F) * 4 if quoted else 0
     if (
         header_bytes < ipv4.HEADER_BYTES

@@ -1,4 +1,4 @@
-"""Describes a network namespace with values for `ip addr`, `ip route`, `ip neigh` and `ss`."""
+"""Snapshots of a network namespace, for `ip addr`, `ip route`, `ip neigh` and `ss`."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ class NamespaceView:
 
 
 def inspect(stack: Stack, now: float) -> NamespaceView:
-    """Describe a stack."""
+    """Return a snapshot of a stack's interfaces, routes and neighbours."""
     return NamespaceView(
         tuple(_interface(interface) for interface in stack.interfaces.values()),
         tuple(_route(route) for route in stack.routes.listing()),

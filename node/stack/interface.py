@@ -21,7 +21,7 @@ Transmit = Callable[[bytes, float], None]
 WAITING_MAX = 1_000
 """Linux's net.core.netdev_max_backlog."""
 LOOPBACK_BURST_MAX = 10_000
-"""After so many packets in a row the rest is dropped, so that two programs cannot block the node."""
+"""The most packets delivered in one burst. The rest is dropped, so that two programs cannot hang the node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class TrafficCounter:
     dropped: int = 0
 
     def count(self, size: int) -> None:
-        """Count a packet of so many bytes."""
+        """Count one packet of ``size`` bytes."""
         self.packets += 1
         self.bytes += size
 
@@ -103,7 +103,7 @@ class Interface:
         self.changed(self)
 
     def source_towards(self, next_hop: bytes) -> bytes | None:
-        """The own address to send from: one in the next hop's network, or else the first."""
+        """Return the source address to use: one in the next hop's subnet, or else the first."""
         for own in self.addresses:
             if own.covers(next_hop):
                 return own.address
@@ -111,7 +111,7 @@ class Interface:
 
 
 class OwnAddresses:
-    """Counts the addresses of a stack over all its interfaces."""
+    """The set of a stack's local and broadcast addresses, reference-counted over its interfaces."""
 
     def __init__(self) -> None:
         self._own: dict[bytes, int] = {}
@@ -120,7 +120,7 @@ class OwnAddresses:
         self._counted: dict[str, tuple[InterfaceAddress, ...]] = {}
         """The addresses that were counted for each interface."""
         self.any_ip: Callable[[bytes], bool] | None = None
-        """Names addresses that no interface has, and that are own ones all the same (Linux: AnyIP)."""
+        """Predicate for addresses that count as local although no interface has them (Linux: AnyIP)."""
 
     def update(self, interface: Interface) -> None:
         """Count an interface's addresses again after a change."""
@@ -143,7 +143,7 @@ class OwnAddresses:
         )
 
     def is_group(self, address: bytes) -> bool:
-        """Whether an address means several hosts: broadcast or multicast."""
+        """Whether an address is a broadcast or multicast address."""
         return address in self._broadcast or address == BROADCAST_IPV4 or is_multicast(address)
 
 
@@ -163,7 +163,7 @@ def is_multicast(address: bytes) -> bool:
 
 
 class Loopback:
-    """Delivers a stack's packets on lo to itself, one after the other and never nested."""
+    """The queue of lo: delivers a stack's packets to itself in order, without recursion."""
 
     def __init__(
         self, interface: Interface, counters: Counters, deliver: Callable[[Interface, bytes, float], None]
@@ -176,7 +176,7 @@ class Loopback:
         self._is_delivering = False
 
     def put(self, packet: bytes, now: float) -> None:
-        """Deliver a packet, after those that already wait."""
+        """Queue a packet, and drain the queue unless a delivery is already in progress."""
         if len(self._waiting) >= WAITING_MAX:
             self._drop()
             return

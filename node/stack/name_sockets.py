@@ -1,4 +1,4 @@
-"""The sockets of a container's name server: it serves 127.0.0.11, and asks other servers from there.
+"""The sockets of a container's embedded DNS server: it listens on 127.0.0.11 and queries upstream servers.
 
 As with the engine, port 53 stays free for the container: its packets to 127.0.0.11:53 are redirected.
 """
@@ -20,60 +20,57 @@ class ByteStream(Protocol):
     """A connection that carries bytes."""
 
     async def read(self, bytes_max: int) -> bytes:
-        """Wait for data and return it; empty at the end. Raises OSError."""
+        """Wait for data and return it; empty at EOF. Raises OSError."""
 
     async def write(self, data: bytes) -> None:
         """Send data. Raises OSError."""
 
     def close(self) -> None:
-        """Close it; what was written still arrives."""
+        """Close the connection gracefully; written data is still delivered."""
 
     def abort(self) -> None:
-        """Reset it."""
+        """Reset the connection."""
 
 
 class NameSockets(Protocol):
-    """See the module."""
+    """The UDP and TCP sockets that the embedded DNS server uses inside a container's network namespace."""
 
     def serve(self, answer: Answer) -> None:
-        """Answer each query that comes as a datagram, at once or later by ``send``."""
+        """Call ``answer`` for each UDP query. It returns the response, or None and may ``send`` it later."""
 
     def send(self, data: bytes, client: TextAddress) -> None:
-        """Send a late answer."""
+        """Send a deferred response to a UDP client."""
 
     async def accept(self) -> ByteStream:
-        """Wait for a client that asks over TCP. Raises OSError when the sandbox is closed."""
+        """Accept a TCP client. Raises OSError when the sandbox is closed."""
 
     async def ask(self, server: str, query: bytes) -> bytes:
-        """Ask another server by a datagram, and wait for its answer. Raises OSError."""
+        """Send a query to an upstream server over UDP, and return its response. Raises OSError."""
 
     async def connect(self, server: str) -> ByteStream:
-        """Connect to another server. Raises OSError."""
+        """Open a TCP connection to an upstream server. Raises OSError."""
 
 
 class SimulatedNameSockets:
-    """These sockets on a simulated stack. See NameSockets."""
+    """Implements NameSockets on a simulated stack."""
 
     def __init__(self, namespace: Namespace, owned: dict[Socket, None]) -> None:
         self._namespace = namespace
         self._owned = owned
 
     def serve(self, answer: Answer) -> None:
-        """See NameSockets. Raises OSError EADDRINUSE, EMFILE."""
+        """Listen on UDP and TCP, with ``answer`` for UDP queries. Raises OSError EADDRINUSE, EMFILE."""
         at = ADDRESS, PORT
         self._datagrams = UdpServer(self._namespace, self._owned, at, answer, is_hidden=True)
         self._listener = TcpListener(self._namespace, self._owned, at, BACKLOG, is_hidden=True)
 
     def send(self, data: bytes, client: TextAddress) -> None:
-        """See NameSockets."""
         self._datagrams.send(data, client)
 
     async def accept(self) -> ByteStream:
-        """See NameSockets."""
         return await self._listener.accept()
 
     async def ask(self, server: str, query: bytes) -> bytes:
-        """See NameSockets."""
         socket = UdpSocket(self._namespace, self._owned, None)
         try:
             socket.connect(server, PORT)
@@ -86,5 +83,4 @@ class SimulatedNameSockets:
             socket.close()
 
     async def connect(self, server: str) -> ByteStream:
-        """See NameSockets."""
         return await connect(self._namespace, self._owned, (server, PORT), "")

@@ -10,7 +10,7 @@ from .stack import Stack
 
 
 class Namespace:
-    """Counts its users and ends with the last one. Call arm() after each call into the stack."""
+    """A reference-counted stack with its wake-up timer. Call arm() after each call into the stack."""
 
     def __init__(self, clock: Clock, rng: random.Random, counters: Counters) -> None:
         self.clock = clock
@@ -31,22 +31,22 @@ class Namespace:
             self._timer_at = wake_at
 
     def hold(self) -> None:
-        """Count one more user."""
+        """Add a reference."""
         assert self._holders > 0, "a network that nobody holds any more cannot be shared"
         self._holders += 1
 
     @property
     def is_held(self) -> bool:
-        """Whether anybody uses it."""
+        """Whether any reference is left."""
         return self._holders > 0
 
     @property
     def is_shared(self) -> bool:
-        """Whether more than one uses it."""
+        """Whether there is more than one reference."""
         return self._holders > 1
 
     def release(self) -> None:
-        """Count one user less; the last one stops the timer."""
+        """Drop a reference; dropping the last one cancels the timer."""
         self._holders -= 1
         if self._holders == 0:
             self._disarm()

@@ -1,4 +1,4 @@
-"""The neighbour table of one stack: which hardware address belongs to which IPv4 address.
+"""The neighbour table (ARP cache) of one stack: maps IPv4 addresses to MAC addresses.
 
                  wanted                 reply
     (unknown) ----------> INCOMPLETE ----------> REACHABLE ---- 30 s ----> STALE
@@ -28,7 +28,7 @@ NEIGHBORS_MAX = 1024
 WAITING_PER_NEIGHBOR_MAX = 101
 """Linux's unres_qlen. A datagram of 64 KiB has 45 fragments, which may all wait for ARP."""
 WAITING_MAX = 1024
-"""The most packets that wait for all neighbours of a stack (1.5 MB)."""
+"""The most packets queued for ARP resolution in one stack, over all neighbours (1.5 MB)."""
 
 Key = tuple[str, bytes]
 """Interface name and IPv4 address."""
@@ -50,7 +50,7 @@ _TIMED = (NeighborState.INCOMPLETE, NeighborState.DELAY, NeighborState.PROBE)
 
 @dataclass(frozen=True, slots=True)
 class Neighbor:
-    """One row of the table at one moment; ``mac`` is None while unknown."""
+    """A snapshot of one table entry; ``mac`` is None while unresolved."""
 
     interface: str
     address: bytes
@@ -60,7 +60,7 @@ class Neighbor:
 
 @dataclass(frozen=True, slots=True)
 class ArpRequest:
-    """Send an ARP request: to ``mac``, or to everybody if that is None."""
+    """Action: send an ARP request to ``mac``, or broadcast it if that is None."""
 
     interface: str
     address: bytes
@@ -69,7 +69,7 @@ class ArpRequest:
 
 @dataclass(frozen=True, slots=True)
 class AnnouncementSchedule:
-    """How often a new own address is announced, and the seconds between.
+    """How many gratuitous ARPs to send for a new address, and the seconds between them.
 
     A real engine announces it three times by default, in case one is lost. Here users decide:
     on a full bridge, each repetition costs a frame for each pair of containers.
@@ -84,7 +84,7 @@ ONCE = AnnouncementSchedule()
 
 @dataclass(frozen=True, slots=True)
 class ArpAnnouncement:
-    """Announce an own address to everybody."""
+    """Action: broadcast a gratuitous ARP for a local address."""
 
     interface: str
     address: bytes
@@ -92,7 +92,7 @@ class ArpAnnouncement:
 
 @dataclass(frozen=True, slots=True)
 class ResolutionFailed:
-    """A neighbour did not answer; its waiting packets are lost."""
+    """A neighbour did not answer ARP; ``packets`` were queued for it and are lost."""
 
     interface: str
     address: bytes
@@ -135,7 +135,7 @@ class NeighborTable:
         return entry.mac
 
     def wait(self, interface: str, address: bytes, packet: bytes, now: float) -> tuple[bool, int]:
-        """Keep a packet until its neighbour answers.
+        """Queue a packet until its neighbour's MAC address is resolved.
 
         Return whether to send a request, and how many packets were dropped
         (the oldest ones, or this one if the table is full).
@@ -164,10 +164,10 @@ class NeighborTable:
     def update(
         self, interface: str, address: bytes, mac: bytes, now: float, *, is_reply: bool
     ) -> tuple[bytes, ...]:
-        """Update a neighbour's row, if there is one; return the packets that can be sent now.
+        """Update a neighbour's entry, if there is one; return the queued packets that can now be sent.
 
-        ``is_reply``: the neighbour answered our request, so packets reach it as well (RFC 4861 section 7.3.1
-        says why that matters). Otherwise only its address is known.
+        ``is_reply``: the neighbour answered our request, which confirms that it is reachable (RFC 4861
+        section 7.3.1). Any other ARP packet only gives its address.
         """
         key = (interface, address)
         entry = self._entries.get(key)
@@ -181,21 +181,21 @@ class NeighborTable:
         return self._release(entry)
 
     def learn(self, interface: str, address: bytes, mac: bytes, now: float) -> tuple[bytes, ...]:
-        """Add a neighbour that has asked for us, because it will soon need an answer (RFC 826)."""
+        """Add the sender of an ARP request for our address, as we will soon send to it (RFC 826)."""
         key = (interface, address)
         if key not in self._entries and (len(self._entries) < NEIGHBORS_MAX or self._evict()):
             self._entries[key] = _Entry(NeighborState.STALE, mac)
         return self.update(interface, address, mac, now, is_reply=False)
 
     def announce(self, interface: str, address: bytes, how: AnnouncementSchedule, now: float) -> None:
-        """Schedule announcements of an own address, the first one now."""
+        """Schedule gratuitous ARPs for a local address, the first one now."""
         announcement = ArpAnnouncement(interface, address)
         self._announcements += [(now + n * how.interval_s, announcement) for n in range(how.times)]
         if how.times and (self.wake_at is None or now < self.wake_at):
             self.wake_at = now
 
     def due(self, now: float) -> list[ArpRequest | ResolutionFailed | ArpAnnouncement]:
-        """Return what must be done now; call it when ``wake_at`` is reached."""
+        """Advance the timers and return the actions that are due. Call it when ``wake_at`` is reached."""
         actions: list[ArpRequest | ResolutionFailed | ArpAnnouncement] = []
         if self._announcements:
             actions += [announcement for at, announcement in self._announcements if at <= now]
@@ -218,7 +218,7 @@ class NeighborTable:
         return actions
 
     def forget(self, interface: str, address: bytes | None = None) -> int:
-        """Remove one row, or all of an interface; return how many waiting packets were dropped."""
+        """Remove one entry, or all of an interface; return how many queued packets were dropped."""
         if address is None:
             self._announcements = [later for later in self._announcements if later[1].interface != interface]
         keys = [
@@ -227,7 +227,7 @@ class NeighborTable:
         return sum(len(self._release(self._entries.pop(key))) for key in keys)
 
     def listing(self, now: float) -> tuple[Neighbor, ...]:
-        """All rows, the oldest first."""
+        """Return all entries, oldest first."""
         return tuple(Neighbor(*key, entry.mac, _state_at(entry, now)) for key, entry in self._entries.items())
 
     def _set_deadline(self, entry: _Entry, deadline: float) -> None:
@@ -242,7 +242,7 @@ class NeighborTable:
         return packets
 
     def _evict(self) -> bool:
-        """Remove the oldest row that no packet waits for; return False if there is none."""
+        """Evict the oldest FAILED entry, else STALE, else REACHABLE; return False if there is none."""
         for state in (NeighborState.FAILED, NeighborState.STALE, NeighborState.REACHABLE):
             for key, entry in self._entries.items():
                 if entry.state is state:

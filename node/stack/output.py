@@ -1,11 +1,11 @@
-"""Sends a stack's own packets: chooses route, source and next hop, and fragments packets if necessary.
+"""IP output of local packets: chooses route, source and next hop, and fragments if necessary.
 
 packet --> path --> own address? --> loopback --> in again
              |           '--> a published port of it: to the container that serves it
              |
              +----> fits the MTU? --> neighbour's hardware address --> frame
                          |
-                         +--> no: cut up, or EMSGSIZE if that is forbidden
+                         +--> no: fragment, or EMSGSIZE with Don't Fragment
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _LOCALHOST = bytes((127, 0, 0, 1))
 
 @dataclass(frozen=True, slots=True)
 class Path:
-    """How to reach a destination, and which own address to send from."""
+    """The result of a route lookup: outgoing interface, next hop and source address."""
 
     interface: Interface
     next_hop: bytes
@@ -64,10 +64,10 @@ class IpOutput:
         self._loopback = loopback
         self._identification = rng.randrange(0x10000)
         self.redirect: Callable[[Packet, float], Packet | None] = lambda packet, now: packet
-        """Changes the destination of a packet to an own address, before routing; None if it was dropped."""
+        """DNAT hook for packets to a local address. Returns the packet to route, or None if it dropped it."""
 
     def path_to(self, destination: bytes, source: bytes | None = None) -> Path:
-        """Find the path to an address. ``source`` is the own address to send from, if the sender chose one.
+        """Look up the path to an address. ``source`` is the local address, if the sender has bound one.
 
         Raises OSError ENETUNREACH, or EINVAL from 127.0.0.0/8 to the outside.
         """
@@ -89,7 +89,7 @@ class IpOutput:
         return Path(interface, next_hop, source)
 
     def identification(self) -> int:
-        """A number that no recent packet had, to tell the fragments of different packets apart (RFC 6864)."""
+        """Return the next value for the IPv4 Identification field, which reassembly relies on (RFC 6864)."""
         self._identification = (self._identification + 1) & 0xFFFF
         return self._identification
 
@@ -122,7 +122,7 @@ class PathMtu:
         self._narrow: dict[bytes, tuple[int, float]] = {}
 
     def of(self, destination: bytes, link_mtu: int, now: float) -> int:
-        """The longest packet in bytes that may be sent to a destination over a link."""
+        """Return the path MTU in bytes to a destination, at most ``link_mtu``."""
         known = self._narrow.get(destination)
         if known is None:
             return link_mtu
@@ -133,7 +133,7 @@ class PathMtu:
         return min(mtu, link_mtu)
 
     def learn(self, destination: bytes, reported: int, refused_bytes: int, now: float) -> int:
-        """Note that a router could not forward a packet of ``refused_bytes``; return the new path MTU.
+        """Record "fragmentation needed" for a packet of ``refused_bytes``; return the new path MTU.
 
         ``reported`` is the MTU of the next link, 0 if the router did not report it.
         """

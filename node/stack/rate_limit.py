@@ -1,5 +1,4 @@
-"""Limits how many ICMP errors a stack sends (RFC 1812 section 4.3.2.8), by a token bucket for each
-destination.
+"""Rate-limits a stack's ICMP errors with a token bucket per destination (RFC 1812 section 4.3.2.8).
 
 The figures are Linux's (net/ipv4/icmp.c, inet_peer_xrlim_allow): one error a second, and six at
 once, so that a traceroute with three probes a hop never waits.

@@ -9,14 +9,14 @@ from ..tasks import start_task
 
 
 async def copy(source: Conversation, target: Conversation) -> None:
-    """Copy bytes one way, and pass the end of the input on. Raises OSError."""
+    """Copy bytes in one direction; at EOF, half-close the target. Raises OSError."""
     while data := await source.read():
         await target.write(data)
     target.finish()
 
 
 async def relay(one: Conversation, other: Conversation) -> None:
-    """Copy both ways until both inputs have ended. Raises the first OSError; closes nothing."""
+    """Copy in both directions until both reach EOF. Raises the first OSError; closes nothing."""
     there = start_task(copy(one, other), "relay", raises=(OSError,))
     back = start_task(copy(other, one), "relay", raises=(OSError,))
     try:

@@ -1,4 +1,4 @@
-"""The routing table of one stack; the longest prefix decides (RFC 1812 section 5.2.4.3)."""
+"""The routing table of one stack, with longest-prefix match (RFC 1812 section 5.2.4.3)."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ ROUTES_MAX = 32_768
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """One route. Without a gateway it leads to the interface's neighbours."""
+    """One route. Without a gateway, the destination is on-link."""
 
     destination: bytes
     prefix: int
     gateway: bytes | None
     interface: str
     source: bytes | None = None
-    """The own address to send from; None lets the interface choose."""
+    """The preferred source address; None lets the interface choose."""
     protocol: str = "boot"
-    """Who made the route: "kernel" for an address, "boot" for a user."""
+    """The route's origin: "kernel" for a connected route, "boot" for one that a user added."""
 
 
 class RouteTable:
@@ -110,7 +110,7 @@ class RouteTable:
         return tuple(self._by_interface.get(interface, ()))
 
     def replace_connected(self, interface: str, connected: Sequence[Route]) -> None:
-        """Replace the routes to an interface's own networks; routes through their gateways are removed."""
+        """Replace an interface's connected routes, and remove routes whose gateway is no longer on-link."""
         for route in self.of_interface(interface):
             if route.protocol == "kernel" and route not in connected:
                 self.delete(route)

@@ -6,7 +6,7 @@
       files         +---> Namespace <--------------+                   of its own       +---> Namespace
                           stack, timer                                                        of the host
 
-The words are the Container Network Model's (moby: libnetwork/docs/design.md).
+The terms are those of the Container Network Model (moby: libnetwork/docs/design.md).
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from .stack import Stack
 from .streams import TcpListener, TcpStream
 
 BACKLOG = 128
-"""How many connections wait to be accepted by default, as in Python and many programs."""
+"""The default listen backlog, as in Python and many programs."""
 
 
 class Sandbox:
@@ -50,7 +50,7 @@ class Sandbox:
         self.files: dict[str, str] = {}
         """Text by path, such as /etc/hosts. A sandbox that shares a network can get its own dict."""
         self.expose: Expose | None = None
-        """Opens ports to real programs, also for sandboxes that share this one, unless they change it."""
+        """Hook that makes bound ports reachable from the real machine. share() copies it."""
         self._namespace = Namespace(clock, rng, counters)
         self._sockets: dict[Socket, None] = {}
         self._is_closed = False
@@ -76,7 +76,7 @@ class Sandbox:
         return self._namespace.clock
 
     def share(self, name: str) -> Sandbox:
-        """Make a sandbox with the same network and its own sockets: for another container or process.
+        """Return a sandbox with the same namespace but its own sockets, for another container or process.
 
         Hostname and files are shared until they are replaced. The network ends when all sandboxes that
         share it are closed.
@@ -89,7 +89,7 @@ class Sandbox:
         return other
 
     def attach(self, name: str, mac: str, mtu: int, transmit: Transmit, address: str) -> Interface:
-        """Add an interface; ``address`` has its prefix length or is empty.
+        """Add an interface; ``address`` is in CIDR notation, or empty for none.
 
         Raises ValueError, OSError EEXIST.
         """
@@ -103,7 +103,7 @@ class Sandbox:
         self.stack.remove_interface(name)
 
     def announce(self, name: str, how: AnnouncementSchedule = ONCE) -> None:
-        """Announce the addresses of an interface to its neighbours (RFC 5227).
+        """Send gratuitous ARPs for the addresses of an interface (RFC 5227).
 
         Engine 28 does so when a container joins a network, because another may have had the address.
         The interface must be connected already.
@@ -115,7 +115,7 @@ class Sandbox:
         self._namespace.arm()
 
     def receiver(self, name: str) -> Callable[[bytes, float], None]:
-        """Return the function that takes frames for an interface: (frame, now)."""
+        """Return the callback ``(frame, now)`` that feeds incoming frames to an interface."""
         namespace = self._namespace
         receive, arm = namespace.stack.receive, namespace.arm
 
@@ -150,16 +150,16 @@ class Sandbox:
         return await streams.connect(self._namespace, self._sockets, (address, tcp_port), source)
 
     def begin_tcp(self, remote: TextAddress, source: TextAddress = UNBOUND) -> TcpStream:
-        """Begin to open a TCP connection, without waiting. Raises OSError ENETUNREACH, EADDRNOTAVAIL."""
+        """Start a non-blocking TCP connect. Raises OSError ENETUNREACH, EADDRNOTAVAIL."""
         return streams.begin(self._namespace, self._sockets, remote, source)
 
     def bind_tcp(self, address: str, tcp_port: int) -> TextAddress:
-        """Keep a port for a program, 0 for a free one, until ``unbind_tcp``. Raises OSError EADDRINUSE."""
+        """Reserve a TCP port (0 picks a free one) until ``unbind_tcp``. Raises OSError EADDRINUSE."""
         host, number = self.stack.tcp.bind((parse_ipv4(address), tcp_port))
         return format_ipv4(host), number
 
     def unbind_tcp(self, local: TextAddress) -> None:
-        """Give a port back that ``bind_tcp`` has kept."""
+        """Release a port that ``bind_tcp`` reserved."""
         self.stack.tcp.table.unbind((parse_ipv4(local[0]), local[1]))
 
     def listen_tcp(self, address: str, tcp_port: int, backlog: int = BACKLOG) -> TcpListener:
@@ -194,7 +194,7 @@ def join_guest(sandbox: Sandbox, deliver: Callable[[Packet, float], None]) -> Gu
 
 
 def answer_tcp(sandbox: Sandbox, request: Packet) -> TcpStream:
-    """Accept a connection for which nobody listens; it is not established yet. Raises OSError."""
+    """Accept the SYN ``request`` without a listener; the handshake is still in progress. Raises OSError."""
     connection = sandbox.stack.tcp.answer(request, sandbox.clock.now())
     sandbox._namespace.arm()
     return TcpStream(sandbox._namespace, sandbox._sockets, connection)

@@ -1,6 +1,6 @@
-"""The sockets that programs use. They only wait; all decisions are in the stack.
+"""Async sockets for programs. They only add waiting; the protocol logic is in the stack.
 
-Addresses are text. Errors are OSErrors with the number that Linux would give. Time limits are the
+Addresses are strings. Errors are OSErrors with the errno that Linux would give. Timeouts are the
 caller's: ``async with asyncio.timeout(1): await socket.receive()``.
 """
 
@@ -22,7 +22,7 @@ from .udptable import Address, UdpBinding
 TextAddress = tuple[str, int]
 """IPv4 address and port."""
 UNBOUND: TextAddress = ("0.0.0.0", 0)  # noqa: S104 - no socket listens there
-"""The address of a socket that has none."""
+"""The address of an unbound socket."""
 
 
 SOCKETS_MAX = 8192
@@ -33,18 +33,18 @@ Connect = Callable[[], Awaitable[Conversation]]
 
 
 Expose = Callable[[str, TextAddress, Connect | None], Closable]
-"""Opens a port to real programs, and returns what closes it again.
+"""Makes a port reachable from the real machine, and returns a handle that closes it again.
 
-It takes "tcp" or "udp", the address, and how to connect each client; None: through the own stack.
+Arguments: "tcp" or "udp", the address, and a function that connects each client (None: via the local stack).
 """
 
 
 def _noop() -> None:
-    """Do nothing: nobody wants to know."""
+    """Do nothing; the default event callback."""
 
 
 class Socket:
-    """The common part of all sockets: it opens, closes, and wakes whoever waits for news."""
+    """Base class of sockets: tracks ownership, and wakes the tasks that wait for an event."""
 
     def __init__(self, namespace: Namespace, owned: dict[Socket, None]) -> None:
         """``owned`` has the open sockets of one owner. Raises OSError EMFILE."""
@@ -54,7 +54,7 @@ class Socket:
         self._owned = owned
         self._waiting: list[asyncio.Future[None]] = []
         self.on_event: Callable[[], None] = _noop
-        """Called when there may be something new, for those who do not wait."""
+        """Called when the socket's readiness may have changed; for callers that poll instead of awaiting."""
         self.exposed: Closable | None = None
         """Set while real programs can reach the socket."""
 
@@ -64,7 +64,7 @@ class Socket:
         return self in self._owned
 
     def close(self) -> None:
-        """Close the socket; whoever waits gets EBADF. Harmless if closed already."""
+        """Close the socket; waiting tasks get EBADF. Idempotent."""
         if self in self._owned:
             del self._owned[self]
             if self.exposed is not None:
@@ -73,7 +73,7 @@ class Socket:
             self._notify()
 
     def _open(self) -> None:
-        """Finish opening; from now on the socket must be closed."""
+        """Register the socket with its owner; from now on it must be closed."""
         self._owned[self] = None
 
     def _release(self) -> None:
@@ -112,7 +112,7 @@ class UdpSocket(Socket):
 
     @property
     def local(self) -> TextAddress:
-        """The own address; ("0.0.0.0", 0) if the socket is not bound."""
+        """The local address; ("0.0.0.0", 0) if the socket is not bound."""
         address, udp_port = self._binding.local
         return format_ipv4(address), udp_port
 
@@ -139,7 +139,7 @@ class UdpSocket(Socket):
     def send(self, data: bytes, to: TextAddress | None = None, ttl: int = ipv4.TTL_DEFAULT) -> None:
         """Send a datagram with a TTL of ``ttl``.
 
-        Raises EMSGSIZE, ENETUNREACH, EDESTADDRREQ, or an error reported before.
+        Raises EMSGSIZE, ENETUNREACH, EDESTADDRREQ, or a pending ICMP error.
         """
         self._check_open()
         remote = None if to is None else (parse_ipv4(to[0]), to[1])
@@ -148,16 +148,16 @@ class UdpSocket(Socket):
 
     @property
     def is_readable(self) -> bool:
-        """Whether a datagram has come, or an error."""
+        """Whether a datagram or an error is pending."""
         return bool(self._binding.inbox or self._binding.error)
 
     @property
     def has_datagram(self) -> bool:
-        """Whether a datagram has come, and no error that must be told first."""
+        """Whether a datagram is queued and no error is pending ahead of it."""
         return bool(self._binding.inbox) and not self._binding.error
 
     def take_error(self) -> int:
-        """Return the errno of an error that ICMP has reported, once; 0 if there is none."""
+        """Return and clear the errno of a pending ICMP error (SO_ERROR); 0 if there is none."""
         number, self._binding.error = self._binding.error, 0
         return number
 
@@ -191,7 +191,7 @@ class EchoSocket(Socket):
 
     @property
     def identifier(self) -> int:
-        """Distinguishes this socket's requests from those of other sockets."""
+        """The ICMP echo identifier of this socket's requests."""
         return self._binding.identifier
 
     def send(
@@ -244,7 +244,7 @@ class UdpServer(Socket):
         self._open()
 
     def send(self, data: bytes, to: TextAddress) -> None:
-        """Send a late answer. Harmless if the socket is closed; counted as a drop if there is no route."""
+        """Send a deferred response. Does nothing if the socket is closed; counts a drop without a route."""
         if self in self._owned:
             self._reply(data, (parse_ipv4(to[0]), to[1]))
             self._namespace.arm()

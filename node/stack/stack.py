@@ -2,7 +2,7 @@
 
       frame --> ARP ----------------------------------------> AddressResolution
         |
-        +-----> IPv4 --> plausible? --> for us? --> whole? --> ICMP, UDP, TCP  --> programs
+        +-----> IPv4 --> martian? ----> for us? --> whole? --> ICMP, UDP, TCP  --> programs
                                            |          |
                                        Forwarder   Reassembly
 
@@ -70,9 +70,9 @@ class Stack:
         self.protocols[ipv4.PROTOCOL_TCP] = self.tcp
         self.protocols[ipv4.PROTOCOL_UDP] = self.udp
         self.forwarding = False
-        """Whether to forward packets for others; only a host does."""
+        """Whether IP forwarding is on; it is only for a host's stack."""
         self.guest: Callable[[Packet, float], bool] | None = None
-        """Takes packets that no socket of this stack expects; False if one does. See guest.py."""
+        """Hook offered each local packet first; returns False if a socket here expects it. See guest.py."""
         self.rules = Rules()
         """The host's rules for packets between its interfaces."""
         self._forwarder = Forwarder(self.interfaces, self.routes, self.resolution, self.icmp, counters)
@@ -112,7 +112,7 @@ class Stack:
         return min((time for time in times if time is not None), default=None)
 
     def wake(self, now: float) -> None:
-        """Run what is due; calls that are too early or too late do no harm."""
+        """Run the timers that are due. It is safe to call this early or late."""
         for unreachable in self.resolution.wake(now):
             for data in unreachable.packets:
                 self._counters.drop(Drop.NEIGHBOR_UNREACHABLE)
@@ -160,7 +160,7 @@ class Stack:
         elif self.own.is_group(packet.destination):
             self._deliver(packet, now)
         elif is_group_frame:
-            # A packet for one host in a broadcast frame can start a broadcast storm (RFC 1122 section 3.3.6).
+            # A unicast packet in a broadcast frame can start a broadcast storm (RFC 1122 section 3.3.6).
             self._counters.drop(Drop.MARTIAN)
         elif not self.forwarding:
             if self.own.hold(packet.destination):
@@ -191,7 +191,7 @@ class Stack:
         if not self.own.hold(arrived.packet.destination):
             self._forwarder.forward(arrived, interface, self.rules, now)
         elif translator is not None and arrived.row is not None:
-            # The host sees the answer from the address that it called, not from the container that answered.
+            # Undo DNAT: the host must see the reply come from the address it called, not the container's.
             self._deliver(translator.leave(arrived, arrived.packet, None, now), now)
         else:
             self._deliver(arrived.packet, now)
@@ -203,14 +203,14 @@ class Stack:
             return True
         self._counters.drop(refusal.drop)
         if refusal.sends_icmp:
-            # Without a limit: a program asks name servers eight times, and waits 5 s for a lost answer.
+            # No rate limit: a resolver sends eight queries, and waits 5 s for each lost response.
             self.icmp.refuse(packet, icmp.UNREACHABLE, refusal.code, now, is_limited=False)
         return False
 
     def _redirect(self, packet: Packet, now: float) -> Packet | None:
         """Redirect a packet that the host sends to its own published port to the container behind the port.
 
-        The proxies serve 127.0.0.0/8, as with Docker's rule in iptables' chain OUTPUT.
+        Traffic to 127.0.0.0/8 is left to the proxies, as with Docker's rule in iptables' OUTPUT chain.
         """
         translator = self.rules.translator
         if translator is None or is_loopback(packet.destination):
@@ -253,7 +253,7 @@ class Stack:
             upper.receive(packet, now)
 
     def whole(self, fragment: Packet, now: float) -> Packet | None:
-        """Return the packet that this fragment completes, or None."""
+        """Add a fragment to reassembly; return the packet that it completes, or None."""
         whole = self._reassembly.add(fragment, now)
         if isinstance(whole, DiscardedFragments):
             self._give_up(whole)
@@ -270,7 +270,7 @@ class Stack:
         return interface
 
     def _readdress(self, interface: Interface) -> None:
-        """Update own addresses and connected routes after an interface's addresses have changed."""
+        """Update local addresses and connected routes after an interface's addresses have changed."""
         self.own.update(interface)
         if interface.transmit is None:
             return

@@ -1,6 +1,6 @@
-"""TCP sockets for programs: connect, accept, read and write, and wait where necessary.
+"""Async TCP sockets for programs: connect, accept, read and write.
 
-Errors are OSErrors with the number that Linux would give. Time limits are the caller's.
+Errors are OSErrors with the errno that Linux would give. Timeouts are the caller's job.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ class TcpStream(Socket):
 
     @property
     def local(self) -> TextAddress:
-        """The own address and port."""
+        """The local address and port."""
         address, tcp_port = self._connection.block.ends.local
         return format_ipv4(address), tcp_port
 
     @property
     def remote(self) -> TextAddress:
-        """The other end's address and port."""
+        """The peer's address and port."""
         address, tcp_port = self._connection.block.ends.remote
         return format_ipv4(address), tcp_port
 
@@ -47,23 +47,23 @@ class TcpStream(Socket):
 
     @property
     def is_over(self) -> bool:
-        """Whether the connection has ended. After close() it still sends what it has."""
+        """Whether the connection is in state CLOSED. After close() it first sends its buffered data."""
         return self._connection.state is State.CLOSED
 
     @property
     def error(self) -> int:
-        """Why it has ended, as an errno; 0 if it ended normally or is still open."""
+        """The errno that ended the connection; 0 if it closed normally or is still open."""
         return self._connection.error if self._connection.state is State.CLOSED else 0
 
     @property
     def is_readable(self) -> bool:
-        """Whether ``take`` returns data or the end, or raises."""
+        """Whether ``take`` would return data or EOF, or raise."""
         receiving = self._connection.block.receiving
         return bool(receiving.readable_bytes or receiving.finished) or self._connection.state is State.CLOSED
 
     @property
     def has_data(self) -> bool:
-        """Whether data has come that nobody has taken."""
+        """Whether the receive buffer has unread data."""
         return bool(self._connection.block.receiving.readable_bytes)
 
     @property
@@ -73,11 +73,11 @@ class TcpStream(Socket):
 
     @property
     def room(self) -> int:
-        """How many bytes ``try_write`` takes now."""
+        """Free bytes in the send buffer: how many ``try_write`` would accept now."""
         return self._connection.room
 
     def take(self, bytes_max: int = READ_BYTES_MAX) -> bytes | None:
-        """Return what has come: empty at the end, None if nothing has. Raises ECONNRESET, ETIMEDOUT."""
+        """Read without blocking: empty at EOF, None if no data is ready. Raises ECONNRESET, ETIMEDOUT."""
         self._check_open()
         data = self._connection.read(bytes_max)
         if data is not None:
@@ -85,7 +85,7 @@ class TcpStream(Socket):
         return data
 
     def try_write(self, data: bytes) -> int:
-        """Send as much as there is room for; return how many bytes. Raises OSError EPIPE, ECONNRESET, ..."""
+        """Write without blocking; return how many bytes fit. Raises OSError EPIPE, ECONNRESET, ..."""
         self._check_open()
         taken = self._connection.write(data, self._namespace.clock.now())
         self._flush()
@@ -100,7 +100,7 @@ class TcpStream(Socket):
             raise os_error(self.error)
 
     async def read(self, bytes_max: int = READ_BYTES_MAX) -> bytes:
-        """Wait for data and return it; empty at the end. Raises OSError ECONNRESET, ETIMEDOUT."""
+        """Wait for data and return it; empty at EOF. Raises OSError ECONNRESET, ETIMEDOUT."""
         while True:
             if (data := self.take(bytes_max)) is not None:
                 return data
@@ -169,7 +169,7 @@ class TcpListener(Socket):
         return bool(self._listener.queue)
 
     def take(self) -> TcpStream | None:
-        """Accept the connection that has waited longest; None if there is none. Raises OSError EMFILE."""
+        """Accept without blocking; return None if no connection is queued. Raises OSError EMFILE."""
         self._check_open()
         if not self._listener.queue:
             return None
@@ -192,7 +192,7 @@ class TcpListener(Socket):
 def begin(
     namespace: Namespace, owned: dict[Socket, None], remote: TextAddress, source: TextAddress = UNBOUND
 ) -> TcpStream:
-    """Begin to open a connection. Raises OSError ENETUNREACH, EADDRNOTAVAIL, ... if it cannot even begin."""
+    """Start a non-blocking connect. Raises OSError ENETUNREACH, EADDRNOTAVAIL, ... on immediate failure."""
     tcp = namespace.stack.tcp
     connection = tcp.connect(
         (parse_ipv4(remote[0]), remote[1]),
@@ -224,4 +224,4 @@ async def connect(
 
 
 def _noop() -> None:
-    """Do nothing: nobody waits yet."""
+    """Do nothing; the callback until a TcpStream owns the connection."""

@@ -24,11 +24,11 @@ _ERRORS = {
     icmp.FRAGMENTATION_NEEDED: errno.EMSGSIZE,
     icmp.ADMINISTRATIVELY_PROHIBITED: errno.EHOSTUNREACH,
 }
-"""What a program sees of each kind of "unreachable" (Linux: icmp_err_convert)."""
+"""The errno for each ICMP "unreachable" code (Linux: icmp_err_convert)."""
 
 
 class Udp:
-    """The UDP part of one stack."""
+    """The UDP layer of one stack."""
 
     def __init__(
         self, output: IpOutput, own: OwnAddresses, icmp_part: Icmp, table: UdpTable, counters: Counters
@@ -44,7 +44,7 @@ class Udp:
         return iter(self._table)
 
     def bind(self, binding: UdpBinding, local: Address) -> None:
-        """Bind to an own address, or to all of them (ANY). Raises OSError EADDRNOTAVAIL, EADDRINUSE, ..."""
+        """Bind to a local address, or to all of them (ANY). Raises OSError EADDRNOTAVAIL, EADDRINUSE, ..."""
         if local[0] != ANY and not self._own.hold(local[0]) and not self._own.is_group(local[0]):
             raise os_error(errno.EADDRNOTAVAIL)
         self._table.bind(binding, local)
@@ -71,7 +71,7 @@ class Udp:
     def send(
         self, binding: UdpBinding, data: bytes, to: Address | None, now: float, ttl: int = ipv4.TTL_DEFAULT
     ) -> None:
-        """Send a datagram. Raises OSError EDESTADDRREQ, EMSGSIZE, ENETUNREACH, or one reported before."""
+        """Send a datagram. Raises OSError EDESTADDRREQ, EMSGSIZE, ENETUNREACH, or a pending ICMP error."""
         if binding.error:
             number, binding.error = binding.error, 0
             raise os_error(number)
@@ -97,7 +97,7 @@ class Udp:
         self._output.send(packet, path, now)
 
     def expects(self, local: Address, sender: Address) -> bool:
-        """Whether a binding receives datagrams to an own address from this sender."""
+        """Whether a binding would receive a datagram from ``sender`` to ``local``."""
         return self._table.find(local, sender) is not None
 
     def receive(self, packet: Packet, now: float) -> None:
@@ -122,7 +122,7 @@ class Udp:
                 self._counters.drop(Drop.SOCKET_QUEUE_FULL)
 
     def refused(self, quotation: QuotedPacket, error: icmp.Error, source: bytes, now: float) -> None:
-        """Pass an ICMP error to a connected socket. Others could not tell which datagram it is about."""
+        """Pass an ICMP error to a connected socket. An unconnected one could not tell which peer failed."""
         local = (quotation.source, int.from_bytes(quotation.payload[0:2], "big"))
         remote = (quotation.destination, int.from_bytes(quotation.payload[2:4], "big"))
         binding = self._table.find(local, remote)

@@ -1,7 +1,7 @@
 """The UDP ports of one stack, and the datagrams that wait to be read (RFC 768).
 
-The rules of binding are Linux's (net/ipv4/udp.c, inet_connection_sock.c) without SO_REUSEADDR and
-SO_REUSEPORT; errors are OSErrors with the number that a program would see.
+Binding follows Linux (net/ipv4/udp.c, inet_connection_sock.c) without SO_REUSEADDR and SO_REUSEPORT; errors
+are OSErrors with the errno that a program would see.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ class UdpBinding:
         return True
 
     def take(self) -> tuple[bytes, Address] | None:
-        """Return the oldest datagram, or None. Raises a reported error once."""
+        """Return the oldest datagram, or None. Raises and clears a pending error first."""
         if self.error:
             number, self.error = self.error, 0
             raise os_error(number)
@@ -65,12 +65,12 @@ class UdpBinding:
         return data, sender
 
     def fail(self, number: int) -> None:
-        """Note an ICMP error about a datagram that was sent."""
+        """Record the errno of an ICMP error about a sent datagram, and wake the reader."""
         self.error = number
         self.notify()
 
     def accepts(self, local: bytes, sender: Address) -> bool:
-        """Whether a datagram to an own address is for this binding."""
+        """Whether a datagram from ``sender`` to the address ``local`` matches this binding."""
         return self.local[0] in (ANY, local) and self.remote in (None, sender)
 
 
@@ -104,7 +104,7 @@ class UdpTable:
         self._count += 1
 
     def release(self, binding: UdpBinding) -> None:
-        """Free the port; harmless if it is not bound."""
+        """Free the binding's port; does nothing if it is not bound."""
         holders = self._bindings.get(binding.local[1], [])
         if binding in holders:
             holders.remove(binding)

@@ -1,1 +1,1 @@
-"""Converts between bytes and values, one protocol in each file."""
+"""Parses and serializes packets, one protocol per module."""

@@ -1,9 +1,9 @@
-"""ARP for IPv4 over Ethernet (RFC 826): "who has this address? tell me your hardware address".
+"""ARP packets for IPv4 over Ethernet (RFC 826).
 
  0        2        4    5    6          8            14          18           24          28
 +--------+--------+----+----+----------+------------+-----------+------------+-----------+
-| 1      | 0x0800 | 6  | 4  | 1 ask    | sender's   | sender's  | target's   | target's  |
-|        |        |    |    | 2 answer | MAC        | IPv4      | MAC        | IPv4      |
+| 1      | 0x0800 | 6  | 4  | 1 request| sender's   | sender's  | target's   | target's  |
+|        |        |    |    | 2 reply  | MAC        | IPv4      | MAC        | IPv4      |
 +--------+--------+----+----+----------+------------+-----------+------------+-----------+
 """
 
@@ -32,7 +32,7 @@ class Arp:
     target_ip: bytes
 
     def emit(self) -> bytes:
-        """The packet as 28 bytes."""
+        """Serialize the packet to 28 bytes."""
         return b"".join(
             (
                 _ETHERNET_IPV4,
@@ -46,22 +46,22 @@ class Arp:
 
 
 def request(sender_mac: bytes, sender_ip: bytes, target_ip: bytes) -> Arp:
-    """ "Who has target_ip?" """
+    """Return the request "who has ``target_ip``?"."""
     return Arp(REQUEST, sender_mac, sender_ip, ZERO_MAC, target_ip)
 
 
 def reply(to: Arp, mac: bytes) -> Arp:
-    """The answer to a request: its target address is at this hardware address."""
+    """Return the reply to the request ``to``: its target address is at ``mac``."""
     return Arp(REPLY, mac, to.target_ip, to.sender_mac, to.sender_ip)
 
 
 def is_announcement(data: bytes) -> bool:
-    """Whether the sender announces its own address, and asks for nothing (RFC 5227 section 3)."""
+    """Whether a packet is a gratuitous ARP: sender and target address are equal (RFC 5227 section 3)."""
     return len(data) >= PACKET_BYTES and data[14:18] == data[24:28]
 
 
 def parse(data: bytes) -> Arp:
-    """Raises Malformed if it is not ARP for IPv4 over Ethernet; trailing padding is ignored."""
+    """Parse an ARP packet, ignoring padding. Raises Malformed unless it is for IPv4 over Ethernet."""
     if len(data) < PACKET_BYTES:
         raise Malformed(f"an ARP packet of {len(data)} bytes is shorter than {PACKET_BYTES}")
     if data[0:6] != _ETHERNET_IPV4:

@@ -19,7 +19,7 @@ TYPE_VLAN = 0x8100
 
 IPV4 = b"\x08\x00"
 ARP = b"\x08\x06"
-"""The types as they stand in a frame, for comparing without decoding."""
+"""EtherTypes in wire format, for comparing without decoding."""
 
 
 def destination(frame: bytes) -> bytes:
@@ -33,18 +33,18 @@ def source(frame: bytes) -> bytes:
 
 
 def ethertype(frame: bytes) -> int:
-    """What the payload is, as a number."""
+    """Return the frame's EtherType."""
     return frame[12] << 8 | frame[13]
 
 
 def emit(destination: bytes, source: bytes, ethertype: int, payload: bytes) -> bytes:
-    """A frame; the trailing checksum and padding of a real wire are left out, as in VXLAN."""
+    """Serialize a frame, without the FCS and padding of a real wire, as in VXLAN."""
     return destination + source + ethertype.to_bytes(2, "big") + payload
 
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """A frame's meaning. Addresses are six bytes."""
+    """A parsed Ethernet frame. Addresses are six bytes."""
 
     destination: bytes
     source: bytes
@@ -52,12 +52,12 @@ class Frame:
     payload: bytes
 
     def emit(self) -> bytes:
-        """The frame as bytes."""
+        """Serialize the frame."""
         return emit(self.destination, self.source, self.ethertype, self.payload)
 
 
 def parse(data: bytes) -> Frame:
-    """Raises Malformed if it is too short to have a header."""
+    """Parse an Ethernet frame. Raises Malformed if it is shorter than a header."""
     if len(data) < HEADER_BYTES:
         raise Malformed(f"an Ethernet frame of {len(data)} bytes is too short for its header")
     return Frame(data[0:6], data[6:12], data[12] << 8 | data[13], data[HEADER_BYTES:])

@@ -31,12 +31,12 @@ TTL_EXPIRED = 0
 REASSEMBLY_EXPIRED = 1
 
 QUOTED_BYTES_MAX = 548
-"""An error fits into the 576 bytes that every host must take (RFC 1812 section 4.3.2.3)."""
+"""An error fits into the 576 bytes that every host must accept (RFC 1812 section 4.3.2.3)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Echo:
-    """A request or its reply, which carries the same identifier, sequence number and payload."""
+    """An echo request or reply. A reply repeats its request's identifier, sequence number and payload."""
 
     request: bool
     identifier: int
@@ -44,7 +44,7 @@ class Echo:
     payload: bytes
 
     def emit(self) -> bytes:
-        """The message with its checksum."""
+        """Serialize the message, with its checksum."""
         kind = ECHO_REQUEST if self.request else ECHO_REPLY
         rest = self.identifier.to_bytes(2, "big") + self.sequence.to_bytes(2, "big")
         return _emit(kind, 0, rest, self.payload)
@@ -58,17 +58,17 @@ class Error:
     code: int
     quoted: bytes
     mtu: int = 0
-    """Of the next hop, when fragmentation is needed (RFC 1191 section 4); else 0."""
+    """The next hop's MTU for "fragmentation needed" (RFC 1191 section 4); else 0."""
 
     def emit(self) -> bytes:
-        """The message with its checksum; the quotation is cut to QUOTED_BYTES_MAX."""
+        """Serialize the message, with its checksum. ``quoted`` is truncated to QUOTED_BYTES_MAX."""
         rest = b"\0\0" + self.mtu.to_bytes(2, "big")
         return _emit(self.kind, self.code, rest, self.quoted[:QUOTED_BYTES_MAX])
 
 
 @dataclass(frozen=True, slots=True)
 class Other:
-    """A message of another kind; nothing here uses it."""
+    """An ICMP message of a type that the stack does not handle."""
 
     kind: int
     code: int
@@ -84,7 +84,7 @@ def _emit(kind: int, code: int, rest: bytes, payload: bytes) -> bytes:
 
 
 def parse(data: bytes) -> Message:
-    """Raises Malformed if it is too short or its checksum is wrong."""
+    """Parse an ICMP message. Raises Malformed if it is too short or its checksum is wrong."""
     if len(data) < HEADER_BYTES:
         raise Malformed(f"an ICMP message of {len(data)} bytes is too short for its header")
     if checksum(data) != 0:

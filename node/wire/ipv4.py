@@ -1,4 +1,4 @@
-"""IPv4 packets (RFC 791), without meaning given to options.
+"""IPv4 packets (RFC 791). Options are carried but not interpreted.
 
  0       1       2               4               6               8
 +---+---+-------+---------------+---------------+-----+---------+
@@ -34,7 +34,7 @@ _HEADER = struct.Struct("!BBHHHBBH4s4s")
 
 @dataclass(frozen=True, slots=True)
 class Packet:
-    """A packet's meaning. Addresses are four bytes; ``fragment_offset`` counts bytes."""
+    """A parsed IPv4 packet. Addresses are four bytes; ``fragment_offset`` is in bytes."""
 
     source: bytes
     destination: bytes
@@ -47,11 +47,11 @@ class Packet:
     fragment_offset: int = 0
     type_of_service: int = 0
     options: bytes = b""
-    """As they stood, padded to whole 32-bit words."""
+    """The raw options, padded to a multiple of 32 bits."""
 
     @property
     def is_fragment(self) -> bool:
-        """A part of a larger packet."""
+        """Whether the packet is a fragment of a larger one."""
         return self.more_fragments or self.fragment_offset > 0
 
     @property
@@ -60,7 +60,7 @@ class Packet:
         return HEADER_BYTES + len(self.options) + len(self.payload)
 
     def translated(self, source: bytes, destination: bytes, payload: bytes, ttl: int) -> Packet:
-        """The same packet with these; faster than dataclasses.replace, because hosts do it all the time."""
+        """Return a copy with these fields replaced. NAT is a hot path, and dataclasses.replace is slower."""
         return Packet(
             source,
             destination,
@@ -76,7 +76,7 @@ class Packet:
         )
 
     def emit(self) -> bytes:
-        """The packet with its header checksum."""
+        """Serialize the packet, with its header checksum."""
         flags = (DONT_FRAGMENT if self.dont_fragment else 0) | (MORE_FRAGMENTS if self.more_fragments else 0)
         words = (HEADER_BYTES + len(self.options)) // 4
         header = (
@@ -98,7 +98,7 @@ class Packet:
 
 
 def parse(data: bytes) -> Packet:
-    """Raises Malformed for a wrong version, length or header checksum; trailing padding is cut off."""
+    """Parse a packet, stripping padding. Raises Malformed for a bad version, length or header checksum."""
     if len(data) < HEADER_BYTES:
         raise Malformed(f"an IPv4 packet of {len(data)} bytes is too short for its header")
     first, service, total, identification, fragment, ttl, protocol, _, source, target = _HEADER.unpack_from(

@@ -1,7 +1,7 @@
-"""The error that all parsers raise for wrong bytes."""
+"""The exception that all packet parsers raise for invalid input."""
 
 from __future__ import annotations
 
 
 class Malformed(ValueError):
-    """Raised by every parse(). Whoever forwards or receives the bytes counts a drop instead."""
+    """Raised by every parse() for an invalid packet. Callers catch it and count a drop."""

@@ -1,4 +1,4 @@
-"""Formats frames for people, on one line or one line for each header; unreadable bytes are shown as such."""
+"""Formats frames as text, on one line or one line per header. Malformed packets are labelled as such."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ _UNREACHABLE = {
 
 
 def line(frame: bytes) -> str:
-    """ "02:42:0a:00:01:02 > 02:42:0a:00:01:03 IPv4 10.0.1.2 > 10.0.1.3 ttl 64 ICMP echo request ..."."""
+    """Format a frame on one line: "MAC > MAC IPv4 10.0.1.2 > 10.0.1.3 ttl 64 ICMP echo request ..."."""
     return " ".join(layers(frame))
 
 
 def layers(frame: bytes) -> list[str]:
-    """One text for each header, the outermost first."""
+    """Return one description per header of a frame, outermost first."""
     try:
         parsed = ethernet.parse(frame)
         shown = [f"{format_mac(parsed.source)} > {format_mac(parsed.destination)}"]

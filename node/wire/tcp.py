@@ -31,7 +31,7 @@ _FLAGS_MASK = 0x3F
 
 
 class Segment(msgspec.Struct, frozen=True, gc=False):
-    """A segment's meaning. Sequence numbers are those on the wire, modulo 2**32."""
+    """A parsed TCP segment. Sequence numbers are those on the wire, modulo 2**32."""
 
     source_port: int
     destination_port: int
@@ -39,15 +39,15 @@ class Segment(msgspec.Struct, frozen=True, gc=False):
     acknowledgment: int
     flags: int
     window: int
-    """As it stands, not scaled."""
+    """The raw window field, not scaled."""
     payload: bytes = b""
     mss: int | None = None
-    """The option of RFC 9293 section 3.7.1, bytes; on SYN only."""
+    """The MSS option in bytes (RFC 9293 section 3.7.1); on SYN only."""
     window_scale: int | None = None
-    """The option of RFC 7323, a shift; on SYN only."""
+    """The window scale option, a shift count (RFC 7323); on SYN only."""
 
     def emit(self, source: bytes, destination: bytes) -> bytes:
-        """The segment between two IPv4 addresses of four bytes each, with its checksum."""
+        """Serialize the segment. The four-byte IPv4 addresses go into the checksum's pseudo header."""
         options = b""
         if self.mss is not None:
             options += bytes((_MSS, 4)) + self.mss.to_bytes(2, "big")
@@ -77,7 +77,7 @@ def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
 
 
 def parse(data: bytes, source: bytes, destination: bytes) -> Segment:
-    """Raises Malformed for a wrong length, option or checksum. Options without meaning here are skipped."""
+    """Parse a segment, skipping unknown options. Raises Malformed for a bad length, option or checksum."""
     if len(data) < HEADER_BYTES:
         raise Malformed(f"a TCP segment of {len(data)} bytes is too short for its header")
     fields = _HEADER.unpack_from(data)
@@ -103,7 +103,7 @@ def parse(data: bytes, source: bytes, destination: bytes) -> Segment:
 
 
 def _options(data: bytes) -> tuple[int | None, int | None]:
-    """Maximum segment size and window scale, where they are given."""
+    """Return the MSS and window scale options; None for one that is absent."""
     mss = scale = None
     offset = 0
     while offset < len(data) and data[offset] != _END:
@@ -124,6 +124,6 @@ def _options(data: bytes) -> tuple[int | None, int | None]:
 
 
 def flag_names(flags: int) -> str:
-    """ "SYN,ACK": for people."""
+    """Format TCP flags for display, such as "SYN,ACK"."""
     names = (("SYN", SYN), ("FIN", FIN), ("RST", RST), ("PSH", PSH), ("ACK", ACK), ("URG", URG))
     return ",".join(name for name, bit in names if flags & bit)

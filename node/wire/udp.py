@@ -20,14 +20,14 @@ PAYLOAD_BYTES_MAX = 65507
 
 @dataclass(frozen=True, slots=True)
 class Datagram:
-    """A datagram's meaning."""
+    """A parsed UDP datagram."""
 
     source_port: int
     destination_port: int
     payload: bytes
 
     def emit(self, source: bytes, destination: bytes) -> bytes:
-        """The datagram between two IPv4 addresses of four bytes each, with its checksum."""
+        """Serialize the datagram. The four-byte IPv4 addresses go into the checksum's pseudo header."""
         length = HEADER_BYTES + len(self.payload)
         head = b"".join(
             (
@@ -46,7 +46,7 @@ def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
 
 
 def parse(data: bytes, source: bytes, destination: bytes) -> Datagram:
-    """Raises Malformed for a wrong length or checksum; a checksum of 0 means that there is none."""
+    """Parse a datagram. Raises Malformed for a bad length or checksum; a checksum of 0 is not verified."""
     if len(data) < HEADER_BYTES:
         raise Malformed(f"a UDP datagram of {len(data)} bytes is too short for its header")
     length = int.from_bytes(data[4:6], "big")

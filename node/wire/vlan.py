@@ -16,25 +16,25 @@ from .malformed import Malformed
 
 TAG_BYTES = 4
 TYPE = b"\x81\x00"
-"""The type of a tagged frame, as it stands there."""
+"""The EtherType of a tagged frame, in wire format."""
 NUMBER_MIN, NUMBER_MAX = 1, 4094
 _ADDRESSES_BYTES = 12
 
 
 def tag(number: int) -> bytes:
-    """The tag of a VLAN, of the lowest priority; the same for all frames, so made once."""
+    """Return the four-byte tag for a VLAN ID, with priority 0. Raises ValueError."""
     if not NUMBER_MIN <= number <= NUMBER_MAX:
         raise ValueError(f"VLAN {number} is not between {NUMBER_MIN} and {NUMBER_MAX}")
     return TYPE + number.to_bytes(2, "big")
 
 
 def insert(frame: bytes, vlan_tag: bytes) -> bytes:
-    """The frame with a tag in its place."""
+    """Return the frame with the tag inserted after its addresses."""
     return frame[:_ADDRESSES_BYTES] + vlan_tag + frame[_ADDRESSES_BYTES:]
 
 
 def remove(frame: bytes) -> tuple[int, bytes]:
-    """The VLAN of a tagged frame (0: none), and the frame without its tag. Raises Malformed."""
+    """Return a tagged frame's VLAN ID (0: none) and the untagged frame. Raises Malformed."""
     if len(frame) < HEADER_BYTES + TAG_BYTES:
         raise Malformed(f"a tagged frame of {len(frame)} bytes is too short for its tag")
     number = int.from_bytes(frame[14:16], "big") & 0x0FFF

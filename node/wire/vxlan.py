@@ -21,19 +21,19 @@ OVERHEAD_BYTES = 50
 
 
 def header(vni: int) -> bytes:
-    """The eight bytes before every frame of a network; the same for all, so made once."""
+    """Return the eight-byte VXLAN header for a VNI. Raises ValueError."""
     if not 0 <= vni <= VNI_MAX:
         raise ValueError(f"VNI {vni} is not between 0 and {VNI_MAX}")
     return b"\x08\0\0\0" + (vni << 8).to_bytes(4, "big")
 
 
 def emit(vni: int, frame: bytes) -> bytes:
-    """A datagram's payload."""
+    """Encapsulate a frame: return the payload of the UDP datagram."""
     return header(vni) + frame
 
 
 def parse(datagram: bytes) -> tuple[int, bytes]:
-    """The network identifier and the frame. Raises Malformed without a header or its I flag."""
+    """Return the VNI and the inner frame. Raises Malformed if the header or its I flag is missing."""
     if len(datagram) < HEADER_BYTES:
         raise Malformed(f"a VXLAN datagram of {len(datagram)} bytes is too short for its header")
     if not datagram[0] & FLAG_VNI:

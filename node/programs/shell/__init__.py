@@ -1,1 +1,1 @@
-"""A small shell: words, grammar, and the shell itself."""
+"""A small shell: tokenizer (words.py), parser (grammar.py) and interpreter (shell.py)."""

@@ -1,4 +1,4 @@
-"""The commands that a shell runs itself, because they change the shell."""
+"""The shell's built-in commands: those that read or change its state."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ async def _read(shell: ShellState, process: Process) -> int:
 
 
 async def _export(shell: ShellState, process: Process) -> int:
-    """Set variables. Programs get all variables, so there is nothing else to do."""
+    """Set variables. All variables are always exported, so there is nothing else to do."""
     for word in read(process).words:
         name, equals, value = word.partition("=")
         if not name.isidentifier():
@@ -59,7 +59,7 @@ async def _export(shell: ShellState, process: Process) -> int:
 
 
 async def _wait(shell: ShellState, process: Process) -> int:
-    """Wait for all commands in the background."""
+    """Wait for all background jobs."""
     read(process, most=0)
     await asyncio.gather(*shell.background, return_exceptions=True)
     shell.background.clear()
@@ -67,7 +67,7 @@ async def _wait(shell: ShellState, process: Process) -> int:
 
 
 async def _exec(shell: ShellState, process: Process) -> int:
-    """Become another program: the same process with the same signal handlers."""
+    """Replace the shell by another program, keeping its PID and signal handlers."""
     words = process.arguments[1:]
     program = find(words[0], process.userland.programs) if words else None
     if program is None and words and (instead := advice(words[0])):

@@ -1,4 +1,4 @@
-"""Expands words to the arguments of a command, and opens the files that its streams lead to."""
+"""Expands shell words into a command's arguments, and applies its redirections."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .words import Piece, Word
 
 
 def fields(shell: ShellState, words: tuple[Word, ...]) -> list[str]:
-    """Expand words. A value outside quotes becomes as many words as it has."""
+    """Expand words into arguments. Unquoted variables undergo field splitting at white space."""
     found: list[str] = []
     for word in words:
         if word[-1] == Piece("variable", "@", is_quoted=True):
@@ -31,7 +31,7 @@ def fields(shell: ShellState, words: tuple[Word, ...]) -> list[str]:
 
 
 def value_of(shell: ShellState, piece: Piece) -> str:
-    """Return what a piece of a word stands for."""
+    """Return the value of a word's piece: literal text, or a variable's value."""
     if piece.kind == "text":
         return piece.text
     match piece.text:
@@ -51,7 +51,7 @@ def value_of(shell: ShellState, piece: Piece) -> str:
 
 
 def redirected(shell: ShellState, redirections: tuple[Redirection, ...], process: Process) -> Process:
-    """Return the process with other streams. Raises OSError if a file cannot be opened."""
+    """Return a copy of the process with redirections applied. Raises OSError if a file cannot be opened."""
     for one in redirections:
         streams = [process.stdin, process.stdout, process.stderr]
         if one.operator.startswith(">&"):

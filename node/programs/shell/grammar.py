@@ -1,4 +1,4 @@
-"""The grammar of the small shell: tokens become commands.
+"""The shell's parser: turns tokens into commands.
 
 commands  pipeline { && | || | ; | & | newline  pipeline } ...
 pipeline  [ ! ] command { "|" command } ...
@@ -22,7 +22,7 @@ _REFUSED = ("case", "elif", "function", "select", "until", "time", "[[", "(", "{
 
 @dataclass(frozen=True, slots=True)
 class Redirection:
-    """Leads standard input (0), output (1) or error (2) to a file, or to where another one leads (">&1")."""
+    """Redirects stdin (0), stdout (1) or stderr (2) to a file, or to another stream (">&1")."""
 
     stream: int
     operator: str
@@ -31,7 +31,7 @@ class Redirection:
 
 @dataclass(frozen=True, slots=True)
 class Simple:
-    """Variables, a program and its arguments."""
+    """A simple command: variable assignments, a program and its arguments."""
 
     words: tuple[Word, ...]
     redirections: tuple[Redirection, ...]
@@ -39,10 +39,10 @@ class Simple:
 
 @dataclass(frozen=True, slots=True)
 class Compound:
-    """A command that consists of others.
+    """A compound command: if, while or for.
 
-    if: condition, body, and perhaps the body for "else". while: condition and body. for: the body; it has
-    ``name`` and ``words``.
+    ``parts`` for if: condition, body, and an optional else body; for while: condition and body; for for: the
+    body, with the loop variable in ``name`` and its values in ``words``.
     """
 
     kind: str
@@ -69,7 +69,7 @@ Commands = tuple[Pipeline, ...]
 
 
 def parsed(text: str) -> Commands:
-    """Parse a text. Raises ShellSyntaxError, Refusal."""
+    """Parse shell source code. Raises ShellSyntaxError, Refusal."""
     if len(text) > TEXT_LENGTH_MAX:
         raise ShellSyntaxError("the text is too long")
     return _Parser(tokens(text)).commands("")
@@ -81,10 +81,10 @@ class _Parser:
         self._at = 0
         self._depth = 0
         self._ended_by = ""
-        """The word that ended the last commands."""
+        """The keyword that terminated the last command list."""
 
     def commands(self, *ends: str) -> Commands:
-        """Read up to one of the words ``ends``, and skip it; "" is the end of the text."""
+        """Parse a command list up to one of the keywords ``ends``, and consume that; "" is end of input."""
         self._depth += 1
         if self._depth > DEPTH_MAX:
             raise ShellSyntaxError("commands are nested too deeply")
@@ -121,7 +121,7 @@ class _Parser:
         return token[0].text if is_plain else " "
 
     def _take(self, *wanted: str) -> str:
-        """Skip the next operator or keyword if it is one of these, and return it."""
+        """Consume and return the next operator or keyword if it is one of ``wanted``; else return ""."""
         found = self._peek()
         if found not in wanted:
             return ""

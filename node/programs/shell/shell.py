@@ -1,4 +1,4 @@
-"""The small shell: runs commands from a text, a file or a terminal.
+"""The shell's interpreter: runs commands from a string, a file or a terminal.
 
 text() --> parsed --> run() --> each pipeline --> built-in command, or a program as a task of its own
 """
@@ -34,12 +34,12 @@ NOT_FOUND_CODE = 127
 INTERRUPTED_CODE = 128 + SIGINT
 BROKEN_PIPE_CODE = 141
 ITERATION_S = 0.001
-"""The time that a turn of a loop takes, so that other tasks run and virtual time passes."""
+"""The time that one loop iteration takes, so that other tasks run and virtual time passes."""
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 
 
 class Shell(ShellState):
-    """Runs commands. Each part of a pipeline has a shell of its own, with a copy of the variables."""
+    """Runs commands. Each stage of a pipeline gets a subshell, with a copy of the variables."""
 
     def __init__(self, process: Process, above: Shell | None = None) -> None:
         super().__init__(process, above)
@@ -48,7 +48,7 @@ class Shell(ShellState):
         self._work: asyncio.Task[int] | None = None
 
     async def text(self, text: str) -> int:
-        """Run a text until its end, or until ^C. Raises Exit, Unfinished."""
+        """Parse and run shell source until its end or ^C; return the exit code. Raises Exit, Unfinished."""
         try:
             commands = parsed(text)
             self._work = self.process.fork(self.run, commands, self.process)
@@ -64,7 +64,7 @@ class Shell(ShellState):
         return self.status
 
     def _report_error(self, error: Exception) -> int:
-        """Print why commands end early; return their exit code."""
+        """Print the error that aborted the commands; return their exit code."""
         if isinstance(error, LoopEnded):
             return 0  # `break` without a loop
         if isinstance(error, Refusal):
@@ -72,13 +72,13 @@ class Shell(ShellState):
         return self.process.fail(f"{self.name}: {error}", REFUSED_CODE)
 
     def interrupt(self) -> None:
-        """^C: a program that handles it goes on, such as ping, which sums up. All others end."""
+        """Handle ^C: deliver SIGINT to foreground programs; if none handles it, cancel the command."""
         handled = [handlers.deliver(SIGINT) for handlers in self._foreground.values()]
         if not any(handled) and self._work is not None:
             self._work.cancel()
 
     async def run(self, commands: Commands, process: Process) -> int:
-        """Run pipelines in order, as their conditions say; return the last exit code."""
+        """Run pipelines in order, honouring && and ||; return the last exit code."""
         for pipeline in commands:
             if pipeline.condition and (pipeline.condition == "&&") != (self.status == 0):
                 continue
@@ -124,7 +124,7 @@ class Shell(ShellState):
                 writes.end()
 
     async def _job(self, commands: Commands, process: Process) -> int:
-        """Run commands in the background, where nobody waits for their exceptions."""
+        """Run a background job. Nothing awaits it, so its exceptions are handled here."""
         try:
             return await self.subshell(commands, process)
         except BrokenPipe:
@@ -134,7 +134,7 @@ class Shell(ShellState):
             return 1
 
     async def subshell(self, commands: Commands, process: Process) -> int:
-        """Run commands in a shell of their own."""
+        """Run commands in a subshell; return their exit code."""
         inner = Shell(process, self)
         try:
             return await inner.run(commands, inner.process)

@@ -1,4 +1,4 @@
-"""The state of a shell, and the exceptions that change what it runs next."""
+"""The state of a shell, and the exceptions that implement its control flow."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ VARIABLES_LENGTH_MAX = 1_048_576
 
 
 class Exit(Exception):
-    """The shell ends, with an exit code."""
+    """Raised to exit the shell with an exit code."""
 
     def __init__(self, code: int) -> None:
         super().__init__(code)
@@ -20,7 +20,7 @@ class Exit(Exception):
 
 
 class LoopEnded(Exception):
-    """A loop ends with `break`; it continues with its next turn after `continue`."""
+    """Raised by `break`, and by `continue` (``is_continued``), to leave a loop's body."""
 
     def __init__(self, *, is_continued: bool) -> None:
         super().__init__(is_continued)
@@ -28,10 +28,10 @@ class LoopEnded(Exception):
 
 
 class ShellState:
-    """What expansions and built-in commands use of a shell. Its variables are those of its process."""
+    """The part of a shell that expansion and builtins use. Its variables are its process's environment."""
 
     def __init__(self, process: Process, above: ShellState | None = None) -> None:
-        """``above``: the shell whose variables this one copies."""
+        """``above``: the parent shell, whose variables this subshell copies."""
         now = above.process if above else process
         self.process: Process = replace(
             process, environment=dict(now.environment), working_directory=now.working_directory

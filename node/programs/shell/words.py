@@ -1,4 +1,4 @@
-"""Takes the text of a shell apart into operators and words.
+"""The shell's tokenizer: splits source text into operators and words.
 
 echo "a $b" >x   -->   Word(echo)  Word("a ", $b)  >  Word(x)
 """
@@ -18,7 +18,7 @@ _VARIABLE = re.compile(r"\$(?:\{([A-Za-z_]\w*|\d)\}|([A-Za-z_]\w*|[\d?#$@*]))")
 
 
 class ShellSyntaxError(Exception):
-    """The text is no program of a shell."""
+    """The text is not valid shell syntax."""
 
 
 class Unfinished(ShellSyntaxError):
@@ -40,7 +40,7 @@ Token = str | Word
 
 
 def tokens(text: str) -> list[Token]:
-    """Take a text apart. Raises ShellSyntaxError, Refusal."""
+    """Split shell source into tokens. Raises ShellSyntaxError, Refusal."""
     found: list[Token] = []
     at = 0
     while at < len(text):
@@ -63,7 +63,7 @@ def tokens(text: str) -> list[Token]:
 
 
 def _word(text: str, at: int) -> tuple[Word, int]:
-    """Read a word; return it, and where it ends."""
+    """Scan the word at index ``at``; return it and the index after it."""
     pieces: list[Piece] = []
     while at < len(text):
         if text[at] == "'":

@@ -1,17 +1,17 @@
 """TCP of one stack (RFC 9293), without I/O.
 
-Tcp            whom a segment is for; ports, listeners, timers
-  Connection   the states from SYN to TIME_WAIT
-    SendSide     what was written: windows, retransmission
-      Congestion   how much the path takes
-      RtoEstimator    how long an answer takes
-    ReceiveSide  what came in: order, and the window that is offered
+Tcp               demultiplexing, ports, listeners, timers
+  Connection      the state machine, from SYN to TIME_WAIT
+    SendSide      send buffer, windows, retransmission
+      NewReno       congestion window
+      RtoEstimator  retransmission timeout
+    ReceiveSide   receive buffer, reordering, advertised window
 
 There are no selective acknowledgments (RFC 2018) and no timestamps (RFC 7323), as they would gain little.
-The table shows four megabytes over a round trip of 20 ms, the mean of five seeds. Beside it is the most that
-such a TCP can reach (Mathis et al. 1997, or the window of 128 KiB):
+The table shows the throughput of a 4 MB transfer at an RTT of 20 ms (mean of five seeds), and the upper bound
+for such a TCP (Mathis et al. 1997, or the window of 128 KiB):
 
-    lost      carried      at most
+    loss      measured     bound
     0         6.0 MB/s     6.6 MB/s
     0.1 %     2.8 MB/s     2.8 MB/s
     0.5 %     1.2 MB/s     1.3 MB/s

@@ -1,6 +1,6 @@
 """Processes an arriving segment, check by check (RFC 9293 section 3.10.7).
 
-in the window? --> RST? --> SYN? --> ACK: windows, what has arrived --> payload --> FIN --> send what may be
+in the window? --> RST? --> SYN? --> ACK: send window, acked data --> payload --> FIN --> send pending data
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def _receive_syn_sent(connection: Connection, segment: Segment, now: float) -> N
         _establish(connection)
         block.send_ack()
     else:
-        connection.state = State.SYN_RECEIVED  # both ends connected at the same time
+        connection.state = State.SYN_RECEIVED  # simultaneous open
         connection.send_syn(now)
 
 
@@ -62,7 +62,7 @@ def _receive_synchronized(connection: Connection, segment: Segment, now: float) 
     if flags & RST:
         _receive_reset(connection, sequence)
     elif flags & SYN:
-        block.send_ack()  # RFC 5961 section 4: if the SYN is real, the answer is an RST
+        block.send_ack()  # challenge ACK: a restarted peer answers with an RST (RFC 5961 section 4)
     elif flags & ACK and _receive_ack(connection, segment, sequence, now):
         if (payload or is_last) and not block.receiving.finished:
             _receive_payload(connection, sequence, payload, is_last, now)
@@ -71,7 +71,7 @@ def _receive_synchronized(connection: Connection, segment: Segment, now: float) 
 
 
 def _receive_reset(connection: Connection, sequence: int) -> None:
-    """Accept an RST with the exact number; ask about one that is near (RFC 5961 section 3)."""
+    """Accept an RST at exactly RCV.NXT; answer any other with a challenge ACK (RFC 5961 section 3)."""
     if sequence != connection.block.receiving.next:
         connection.block.send_ack()
     elif connection.state in (State.CLOSING, State.LAST_ACK, State.TIME_WAIT):

@@ -3,7 +3,7 @@
 window
   ^          loss by three duplicates
   |         /|        _ /|
-  |        / |     _ /   |  time-out
+  |        / |     _ /   |  timeout
   |       /  |  _ /      |
   |     _/   |_/ avoid   |      _ /
   |  __/ slow start      |  __ /
@@ -34,7 +34,7 @@ class NewReno:
         self._bytes_acked = 0
 
     def acknowledged(self, count: int, in_flight: int) -> None:
-        """Grow the window after ``count`` bytes were acknowledged, if ``in_flight`` bytes had used it."""
+        """Grow the window for ``count`` acknowledged bytes, unless less than half of it was in flight."""
         if in_flight * 2 < self.window:
             return
         if self.window < self.ssthresh:
@@ -53,11 +53,11 @@ class NewReno:
         self.recover = highest
 
     def duplicate(self) -> None:
-        """Count another duplicate acknowledgment: one more segment has left the path."""
+        """Inflate the window for another duplicate ACK: one more segment has left the network."""
         self.window = min(self.window + self.mss, WINDOW_BYTES_MAX)
 
     def partly_recovered(self, count: int) -> None:
-        """Continue fast recovery: an acknowledgment shows the next gap."""
+        """Deflate the window after a partial ACK of ``count`` bytes; fast recovery continues."""
         self.window = max(self.window - count, self.mss) + (self.mss if count >= self.mss else 0)
 
     def recovered(self, in_flight: int) -> None:
@@ -67,7 +67,7 @@ class NewReno:
         self._bytes_acked = 0
 
     def timed_out(self, in_flight: int) -> None:
-        """Start again with a window of one segment after a time-out (RFC 5681 section 3.1)."""
+        """Restart slow start from one segment after a retransmission timeout (RFC 5681 section 3.1)."""
         self.ssthresh = max(in_flight // 2, 2 * self.mss)
         self.window = self.mss
         self.recover = None
@@ -75,16 +75,16 @@ class NewReno:
 
 
 class RtoEstimator:
-    """Calculates the retransmission time-out of one connection from its round-trip times (RFC 6298)."""
+    """Calculates the retransmission timeout of one connection from its round-trip times (RFC 6298)."""
 
     def __init__(self) -> None:
         self.timeout_s = RTO_INITIAL_S
-        """The time-out in seconds."""
+        """The current RTO in seconds."""
         self._srtt = 0.0
         self._rttvar = 0.0
 
     def sample(self, measured_s: float) -> None:
-        """Add a measurement of a segment that was sent only once (section 2)."""
+        """Add the RTT of a segment that was not retransmitted (RFC 6298 section 2)."""
         if self._srtt == 0.0:
             self._srtt, self._rttvar = measured_s, measured_s / 2
         else:
@@ -94,11 +94,11 @@ class RtoEstimator:
         self._update_timeout()
 
     def back_off(self) -> None:
-        """Double the time-out, because no answer came (section 5.5)."""
+        """Double the RTO after a timeout (RFC 6298 section 5.5)."""
         self.timeout_s = min(self.timeout_s * 2, RTO_MAX_S)
 
     def reset_backoff(self) -> None:
-        """Calculate the time-out from the measurements again, because answers arrive."""
+        """Undo the backoff: recompute the RTO from the RTT estimates, as ACKs arrive again."""
         if self._srtt:
             self._update_timeout()
 

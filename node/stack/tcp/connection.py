@@ -1,4 +1,4 @@
-"""One TCP connection: the calls of its program, and its timers (RFC 9293 section 3.10).
+"""One TCP connection: its user calls and its timers (RFC 9293 section 3.10).
 
                      +--------+ open()      accept() +--------+
         SYN  <-------| CLOSED |                      | CLOSED |<------- SYN
@@ -36,24 +36,24 @@ ORPHAN_S = 60.0
 
 
 class Connection:
-    """Holds the state of one connection. ``first`` is the number of its SYN, ``mss`` the path's, in bytes."""
+    """The state machine of one connection. ``first`` is the initial sequence number, ``mss`` the path MSS."""
 
     def __init__(self, ends: FourTuple, first: int, mss: int, notify: Callable[[], None]) -> None:
         self.block = ControlBlock(ends, first, mss)
         self.state = State.CLOSED
         self.error = 0
-        """Why it ended, as an errno; 0 if it ended normally or is still open."""
+        """The errno that ended the connection; 0 if it closed normally or is still open."""
         self.notify = notify
         """Called when there may be data to read, room to write, or a new state."""
         self.state_deadline: float | None = None
-        """When the state's timer expires: time for the next SYN, or for the end."""
+        """When to retransmit the SYN, or to leave TIME_WAIT or an orphaned FIN_WAIT_2."""
         self.is_closed_by_program = False
         self.scheduled: float | None = None
-        """For the owner: when it will call wake()."""
+        """Maintained by Tcp: when it will call wake()."""
         self.is_flushing = False
-        """For the owner: whether it is sending the outbox."""
+        """Maintained by Tcp: whether it is draining the outbox."""
 
-    # -- what a program does ----------------------------------------------------------------------
+    # -- user calls -------------------------------------------------------------------------------
 
     def open(self, now: float) -> None:
         """Send the first SYN."""
@@ -67,7 +67,7 @@ class Connection:
         self.send_syn(now)
 
     def write(self, data: bytes, now: float) -> int:
-        """Add data to send; return how many bytes fit. Raises OSError EPIPE, ENOTCONN, or why it ended."""
+        """Queue data to send; return how many bytes fit. Raises OSError EPIPE, ENOTCONN, or ``error``."""
         if self.error:
             raise os_error(self.error)
         if self.state in HANDSHAKING:
@@ -79,7 +79,7 @@ class Connection:
         return taken
 
     def read(self, bytes_max: int) -> bytes | None:
-        """Return received data: empty at the end, None if there is none yet. Raises OSError if it failed."""
+        """Return received data: empty at EOF, None if there is none yet. Raises OSError if it failed."""
         receiving = self.block.receiving
         if receiving.readable_bytes:
             data = receiving.read(bytes_max)
@@ -97,7 +97,7 @@ class Connection:
         return self.block.sending.room if self.state in OPEN_TO_WRITE else 0
 
     def finish(self, now: float) -> None:
-        """Close the sending side after the data that was written (shutdown). Harmless if done already."""
+        """Half-close: send a FIN after the queued data (shutdown). Idempotent."""
         if self.state is State.ESTABLISHED:
             self.state = State.FIN_WAIT_1
         elif self.state is State.CLOSE_WAIT:
@@ -123,7 +123,7 @@ class Connection:
             self.block.send(RST | ACK, self.block.sending.highest)
         self.end(errno.ECONNABORTED)
 
-    # -- what happens to it -----------------------------------------------------------------------
+    # -- timers and ICMP errors -------------------------------------------------------------------
 
     @property
     def deadline(self) -> float | None:
@@ -133,7 +133,7 @@ class Connection:
         return min((time for time in times if time is not None), default=None)
 
     def wake(self, now: float) -> None:
-        """Run what is due; calls that are too early or too late do no harm."""
+        """Run the timers that are due. It is safe to call this early or late."""
         block = self.block
         if block.ack_deadline is not None and now >= block.ack_deadline:
             block.send_ack()
@@ -158,7 +158,7 @@ class Connection:
             block.push(now)
 
     def path_shrank(self, mss: int, now: float) -> None:
-        """Use a smaller MSS, because a router could not forward a segment."""
+        """Lower the MSS after the path MTU has shrunk, and retransmit."""
         block = self.block
         block.path_mss = min(block.path_mss, max(mss, MSS_MIN))
         block.sending.shrink(block.path_mss)
@@ -166,14 +166,14 @@ class Connection:
             block.push(now)
 
     def refused(self, number: int) -> None:
-        """Handle an ICMP error; it ends the connection only while connecting (RFC 5927)."""
+        """Handle an ICMP error with errno ``number``; it is fatal only in SYN_SENT (RFC 5927)."""
         if self.state is State.SYN_SENT:
             self.end(number)
 
     # -- states -----------------------------------------------------------------------------------
 
     def send_syn(self, now: float) -> None:
-        """Send our SYN, perhaps again, and start its timer."""
+        """Send or retransmit our SYN, and start its timer."""
         self.block.send_syn(is_answer=self.state is State.SYN_RECEIVED)
         self.state_deadline = now + self.block.rto.timeout_s
 
@@ -184,7 +184,7 @@ class Connection:
         self.block.sending.deadline = None
 
     def end(self, error: int) -> None:
-        """End the connection."""
+        """Enter CLOSED with an errno (0 for a normal close), and cancel all timers."""
         self.state = State.CLOSED
         self.error = error
         self.state_deadline = self.block.ack_deadline = self.block.sending.deadline = None

@@ -13,7 +13,7 @@ from .sending import Piece, SendSide
 DELAYED_ACK_S = 0.04
 """Linux's shortest; RFC 9293 section 3.8.6.3 allows half a second."""
 UNACKED_SEGMENTS_MAX = 2
-"""After so many segments with data, an acknowledgment is due (RFC 9293 section 3.8.6.3)."""
+"""An ACK is sent at once after this many data segments (RFC 9293 section 3.8.6.3)."""
 MSS_DEFAULT = 536
 """For a peer that sends no MSS (RFC 9293 section 3.7.1)."""
 MSS_MIN = 48
@@ -27,12 +27,12 @@ _HALF = 0x8000_0000
 
 
 def to_wire(number: int) -> int:
-    """Return the last 32 bits of a sequence number. Inside a connection these numbers never wrap."""
+    """Return the low 32 bits of a sequence number. Inside a connection these numbers never wrap."""
     return number & _MASK
 
 
 def from_wire(number: int, reference: int) -> int:
-    """Return the number nearest to ``reference`` that has these last 32 bits (RFC 9293 section 3.4)."""
+    """Unwrap a 32-bit sequence number to the value nearest to ``reference`` (RFC 9293 section 3.4)."""
     return reference + ((number - reference + _HALF) & _MASK) - _HALF
 
 
@@ -45,7 +45,7 @@ class FourTuple:
 
 
 class ControlBlock:
-    """Joins both halves and makes segments. ``first``: our SYN's number, ``mss``: the path's, in bytes."""
+    """Holds both halves of a connection and builds its segments. ``first`` is the initial sequence number."""
 
     def __init__(self, ends: FourTuple, first: int, mss: int) -> None:
         self.ends = ends
@@ -56,7 +56,7 @@ class ControlBlock:
         self.receiving = ReceiveSide(0)
         self.send_scale = 0
         self.window_sequence = 0
-        """The segment with the latest window: older segments do not change it (SND.WL1)."""
+        """SND.WL1: the sequence number of the last window update. Older segments are ignored for it."""
         self.ack_deadline: float | None = None
         """When a delayed acknowledgment must be sent."""
         self.outbox: deque[Segment] = deque()
@@ -65,7 +65,7 @@ class ControlBlock:
         self._unacked_segments = 0
 
     def receive_syn(self, syn: Segment) -> None:
-        """Learn number, window and options from the other end's SYN."""
+        """Take the initial sequence number, window and options from the peer's SYN."""
         self.receiving = ReceiveSide(from_wire(syn.sequence, syn.sequence) + 1)
         mss = min(self.path_mss, max(syn.mss or MSS_DEFAULT, MSS_MIN))
         self.sending = SendSide(self.first + 1, mss, self.rto)
@@ -75,7 +75,7 @@ class ControlBlock:
         self.sending.update_window(syn.window)  # a SYN's window is never scaled
 
     def send_syn(self, *, is_answer: bool) -> None:
-        """Send our SYN; ``is_answer`` acknowledges theirs."""
+        """Send our SYN, or a SYN-ACK if ``is_answer``."""
         may_scale = not is_answer or self._receive_scale > 0
         self.outbox.append(
             Segment(
@@ -91,12 +91,12 @@ class ControlBlock:
         )
 
     def push(self, now: float) -> None:
-        """Send all data that may be sent now."""
+        """Send all the data that the windows allow."""
         for piece in self.sending.pieces(now):
             self.send_piece(piece)
 
     def send_piece(self, piece: Piece) -> None:
-        """Send a part of the data; the last part has the flag PSH."""
+        """Send one data segment, with PSH if it carries the last buffered byte."""
         sequence, payload, is_last = piece
         flags = ACK | FIN if is_last else ACK
         if payload and sequence + len(payload) == self.sending.end:

@@ -1,10 +1,10 @@
 """TCP of one stack: finds the connection for each segment, sends segments, and runs the timers.
 
-packet --> whole? --> connection by both ends --> arrival.receive() --> outbox --> IpOutput
+packet --> parse --> connection by four-tuple --> arrival.receive() --> outbox --> IpOutput
                           |
                           +--> listener: a new connection, if it is a SYN
                           |
-                          +--> nobody: RST
+                          +--> neither: RST
 """
 
 from __future__ import annotations
@@ -39,11 +39,11 @@ _ERRORS = {
     icmp.PROTOCOL_UNREACHABLE: errno.ENOPROTOOPT,
     icmp.PORT_UNREACHABLE: errno.ECONNREFUSED,
 }
-"""What a program that connects sees of "unreachable"; EHOSTUNREACH of the rest (Linux: icmp_err_convert)."""
+"""The errno of connect() by ICMP "unreachable" code; EHOSTUNREACH for the rest (Linux: icmp_err_convert)."""
 
 
 class Tcp:
-    """The TCP part of one stack."""
+    """The TCP layer of one stack."""
 
     def __init__(self, output: IpOutput, own: OwnAddresses, rng: random.Random, counters: Counters) -> None:
         self.table = TcpTable(rng)
@@ -55,12 +55,12 @@ class Tcp:
         self._timers: list[tuple[float, int, Connection]] = []
         self._turn = 0
 
-    # -- what programs do -------------------------------------------------------------------------
+    # -- user calls -------------------------------------------------------------------------------
 
     def listen(
         self, local: Address, backlog: int, notify: Callable[[], None], *, is_hidden: bool = False
     ) -> Listener:
-        """Listen on an own address, or on all of them (ANY). Raises OSError EADDRINUSE, EADDRNOTAVAIL."""
+        """Listen on a local address, or on all of them (ANY). Raises OSError EADDRINUSE, EADDRNOTAVAIL."""
         if local[0] != ANY and not self._own.hold(local[0]):
             raise os_error(errno.EADDRNOTAVAIL)
         listener = Listener(local, backlog, notify, is_hidden=is_hidden)
@@ -68,7 +68,7 @@ class Tcp:
         return listener
 
     def unlisten(self, listener: Listener, now: float) -> None:
-        """Stop listening, and end the connections that were not accepted."""
+        """Stop listening, and reset the connections that were not yet accepted."""
         self.table.unlisten(listener)
         for connection in (*listener.pending, *listener.queue):
             self._handshakes.pop(connection, None)
@@ -78,7 +78,7 @@ class Tcp:
         listener.queue.clear()
 
     def bind(self, local: Address) -> Address:
-        """Keep a port (see TcpTable). Raises OSError EADDRINUSE, EADDRNOTAVAIL."""
+        """Reserve a port; 0 picks a free one. Raises OSError EADDRINUSE, EADDRNOTAVAIL."""
         if local[0] != ANY and not self._own.hold(local[0]):
             raise os_error(errno.EADDRNOTAVAIL)
         return self.table.bind(local)
@@ -98,7 +98,7 @@ class Tcp:
     def flush(self, connection: Connection, now: float) -> None:
         """Send a connection's outgoing segments; call it after each use of the connection."""
         if connection.is_flushing:
-            return  # called again while sending: the loop below also sends the new segments
+            return  # re-entrant call: the outer call's loop also sends the new segments
         connection.is_flushing = True
         try:
             outbox = connection.block.outbox
@@ -114,7 +114,7 @@ class Tcp:
             self._turn += 1
             heapq.heappush(self._timers, (deadline, self._turn, connection))
 
-    # -- what the network and time do -------------------------------------------------------------
+    # -- incoming packets and timers --------------------------------------------------------------
 
     def receive(self, packet: Packet, now: float) -> None:
         """Deliver a segment to its connection or listener; if there is none, answer with RST."""
@@ -170,10 +170,10 @@ class Tcp:
                 self._settle_pending(connection)
                 self.flush(connection, now)
 
-    # -- a connection's beginning -----------------------------------------------------------------
+    # -- passive open -----------------------------------------------------------------------------
 
     def is_request(self, packet: Packet) -> bool:
-        """Whether a packet asks for a new connection. Raises Malformed."""
+        """Whether a packet is a SYN for a new connection. Raises Malformed."""
         if len(packet.payload) < 14 or packet.payload[13] & (SYN | ACK | RST) != SYN:
             return False
         segment = tcp.parse(packet.payload, packet.source, packet.destination)
@@ -183,7 +183,7 @@ class Tcp:
         return known is None or known.state is State.TIME_WAIT
 
     def answer(self, request: Packet, now: float) -> Connection:
-        """Accept such a request without a listener, as a transparent proxy does. Raises OSError."""
+        """Accept a SYN without a listener, as a transparent proxy does. Raises OSError."""
         segment = tcp.parse(request.payload, request.source, request.destination)
         ends = FourTuple(
             (request.destination, segment.destination_port), (request.source, segment.source_port)
@@ -218,7 +218,7 @@ class Tcp:
         self.flush(connection, now)
 
     def _settle_pending(self, connection: Connection) -> None:
-        """Remove a finished handshake from its listener's list."""
+        """Once a handshake is over, move the connection to its listener's accept queue, unless it failed."""
         if connection.state is State.SYN_RECEIVED or connection not in self._handshakes:
             return
         listener = self._handshakes.pop(connection)
@@ -264,7 +264,7 @@ class Tcp:
 
 
 def _noop() -> None:
-    """Do nothing: nobody waits for a connection that was not accepted yet."""
+    """Do nothing; the callback of a connection that was not accepted yet."""
 
 
 def _is_new_incarnation(connection: Connection, segment: Segment) -> bool:
@@ -276,7 +276,7 @@ def _is_new_incarnation(connection: Connection, segment: Segment) -> bool:
 
 
 def _was_sent(connection: Connection, quoted: bytes) -> bool:
-    """Whether an ICMP error quotes data that is on its way; others may be forged (RFC 5927 section 4)."""
+    """Whether an ICMP error quotes a sequence number we sent; others may be forged (RFC 5927 section 4)."""
     block = connection.block
     sequence = from_wire(int.from_bytes(quoted[4:8], "big"), block.sending.unacknowledged)
     return block.first <= sequence < max(block.sending.highest, block.first + 1)

@@ -1,8 +1,8 @@
-"""The receiving half of a connection: orders the data, keeps it until it is read, and offers a window.
+"""The receiving half of a connection: reorders and buffers data, and advertises a window.
 
-read  |  ready to be read  |  early pieces, gaps between  |
+read  |  ready to be read  |  out-of-order data and gaps  |
 ------+--------------------+------------------------------+------> sequence numbers
-                           next                           edge (what was offered)
+                           next                           right edge of the advertised window
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ class ReceiveSide:
 
     def __init__(self, first: int) -> None:
         self.next = first
-        """RCV.NXT: the first number that is missing."""
+        """RCV.NXT: the next sequence number expected."""
         self.finished = False
         """Everything has arrived, including the FIN."""
         self._ready = bytearray()
@@ -34,13 +34,13 @@ class ReceiveSide:
         return len(self._ready)
 
     def window(self) -> int:
-        """The window to offer in bytes: a multiple of the scale, and never less than offered before."""
+        """Return the window to advertise, in bytes, rounded to the scale. Its right edge never retreats."""
         free = BUFFER_BYTES - len(self._ready)
         self._right_edge = max(self._right_edge, self.next + (free >> WINDOW_SCALE << WINDOW_SCALE))
         return self._right_edge - self.next
 
     def would_grow_by(self) -> int:
-        """By how much the window can grow now."""
+        """Return by how many bytes the advertised window could grow now."""
         return self.next + BUFFER_BYTES - len(self._ready) - self._right_edge
 
     def is_acceptable(self, sequence: int, length: int) -> bool:
@@ -53,7 +53,7 @@ class ReceiveSide:
         )
 
     def take(self, sequence: int, payload: bytes, *, is_last: bool) -> bool:
-        """Add an acceptable piece; return whether it came in order and no gap is left."""
+        """Buffer an acceptable segment's payload; return whether it came in order, with no gap before."""
         end = sequence + len(payload)
         if is_last and end <= self._right_edge:
             self._fin_sequence = end
@@ -83,7 +83,7 @@ class ReceiveSide:
         return data
 
     def _fill(self) -> None:
-        """Move early pieces that are in order now to the readable data."""
+        """Move out-of-order data that has become contiguous to the readable buffer."""
         used = 0
         for sequence, payload in self._out_of_order:
             if sequence > self.next:

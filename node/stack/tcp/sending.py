@@ -1,6 +1,6 @@
 """The sending half of a connection: keeps written data until the other end acknowledges it.
 
-    acknowledged  |  on its way             |  waiting               |
+    acknowledged  |  in flight              |  unsent                |
     --------------+-------------------------+------------------------+------> sequence numbers
              unacknowledged        next                              end (then FIN)
                   |<------ the other end's window, congestion window ----->|
@@ -21,7 +21,7 @@ RETRIES_MAX = 15
 DUPLICATE_ACK_THRESHOLD = 3
 
 Piece = tuple[int, bytes, bool]
-"""Sequence number, payload, and whether FIN goes with it."""
+"""Sequence number, payload, and whether to set FIN."""
 
 
 class SendSide:
@@ -31,11 +31,11 @@ class SendSide:
         self.unacknowledged = first
         """SND.UNA"""
         self.next = first
-        """SND.NXT; a time-out moves it back, so that everything is sent again."""
+        """SND.NXT; a timeout moves it back, so that everything is retransmitted."""
         self.highest = first
-        """The highest number ever sent; an acknowledgment beyond it is wrong."""
+        """The highest sequence number ever sent; an ACK beyond it is invalid."""
         self.window = 0
-        """The window that the other end offers, in bytes."""
+        """SND.WND: the window that the peer advertises, in bytes."""
         self.deadline: float | None = None
         """When to call wake()."""
         self.retries = 0
@@ -49,7 +49,7 @@ class SendSide:
         self._resend = False
         self._recovered_to = first
         self._timed: tuple[int, float] | None = None
-        """The number that is measured for the round-trip time, and when it was sent."""
+        """The RTT measurement in progress: the ACK number that ends it, and the send time."""
 
     @property
     def room(self) -> int:
@@ -63,7 +63,7 @@ class SendSide:
 
     @property
     def end(self) -> int:
-        """The number after the last written byte."""
+        """The sequence number after the last written byte."""
         return self.unacknowledged + len(self._buffer)
 
     def write(self, data: bytes) -> int:
@@ -79,7 +79,7 @@ class SendSide:
             self._fin_sequence = self.end
 
     def update_window(self, window: int) -> None:
-        """Set the window that the other end offers."""
+        """Set the window that the peer advertises."""
         if window > 0 and self.window == 0:
             self.deadline = None  # no more probing
         self.window = window
@@ -125,10 +125,10 @@ class SendSide:
             self._resend = True
 
     def pieces(self, now: float) -> Iterator[Piece]:
-        """Return all data that may be sent now, in order, and set the timer."""
+        """Yield the segments that may be sent now, in order, and set the retransmission timer."""
         if self._resend:
             self._resend = False
-            self._timed = None  # Karn's rule: an acknowledgment could be for either of the two
+            self._timed = None  # Karn's rule: the ACK of a retransmission is ambiguous
             yield self._piece(self.unacknowledged, self.mss)
         while (size := self._sendable()) >= 0:
             piece = self._piece(self.next, size)
@@ -160,11 +160,11 @@ class SendSide:
         return sequence, payload, sequence + len(payload) == self._fin_sequence
 
     def _needs_window_probe(self) -> bool:
-        """Data waits and nothing is on its way, so no acknowledgment will ever open the window."""
+        """Whether unsent data waits. With nothing in flight, only a probe can reopen the window."""
         return self.next < self.end
 
     def wake(self, now: float) -> Piece | None:
-        """Handle an expired timer: send again, or probe the window. Return a piece to send in any case."""
+        """Handle a timeout: return a window probe to send, or rewind for retransmission and return None."""
         self.deadline = now + self.rto.timeout_s * 2
         self.rto.back_off()
         self.retries += 1
@@ -183,7 +183,7 @@ class SendSide:
         return None
 
     def shrink(self, mss: int) -> None:
-        """Use a smaller MSS, and send again what was too long."""
+        """Lower the MSS, and retransmit all unacknowledged data."""
         if mss < self.mss:
             self.mss = self._congestion.mss = mss
             self.next = self.unacknowledged

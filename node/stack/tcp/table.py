@@ -1,7 +1,7 @@
 """Finds the connection or the listener for a TCP segment (RFC 9293 section 3.10).
 
-Binding follows Linux with SO_REUSEADDR, which servers set: a port is taken while somebody listens on
-it, not while old connections die away.
+Binding follows Linux with SO_REUSEADDR, which servers set: a port is in use while a socket listens on it, but
+not while old connections on it are closing.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from .controlblock import Address, FourTuple
 
 CONNECTIONS_MAX = 16_384
 INCREMENT_MAX = 32
-"""How far the next chosen port is from the last one, at most (RFC 6056 section 3.3.5)."""
+"""The largest random step between consecutive ephemeral ports (RFC 6056 section 3.3.5)."""
 BACKLOG_MAX = 4096
 """Linux's net.core.somaxconn."""
 
@@ -29,7 +29,7 @@ class Listener:
     def __init__(
         self, local: Address, backlog: int, notify: Callable[[], None], *, is_hidden: bool = False
     ) -> None:
-        """``is_hidden``: see UdpBinding."""
+        """``is_hidden``: programs may bind the port too, but get no connections to this exact address."""
         self.local = local
         self.is_hidden = is_hidden
         self.backlog = max(1, min(backlog, BACKLOG_MAX))
@@ -53,11 +53,11 @@ class TcpTable:
         self._connections: dict[tuple[Address, Address], Connection] = {}
         self._listeners: dict[int, list[Listener]] = {}
         self._bound: dict[Address, None] = {}
-        """Ports of programs that neither listen nor connect yet."""
+        """Addresses of sockets that are bound, but neither listening nor connected yet."""
         self.guest_ports: set[int] = set()
-        """Ports that programs of a guest serve (see guest.py): nobody else may."""
+        """Ports that the guest's programs listen on (see guest.py); binding them here fails."""
         self.changed: Callable[[], None] = lambda: None
-        """Called when somebody begins or ceases to listen."""
+        """Called when a listener is added or removed."""
 
     def __iter__(self) -> Iterator[Connection]:
         return iter(self._connections.values())
@@ -72,7 +72,7 @@ class TcpTable:
         return self._connections.get((local, remote))
 
     def find_listener(self, local: Address) -> Listener | None:
-        """Return the listener for new connections; one at the exact address comes first."""
+        """Return the listener for a local address, preferring an exact match to a wildcard."""
         found = None
         for listener in self._listeners.get(local[1], ()):
             if listener.local[0] == local[0]:
@@ -91,13 +91,13 @@ class TcpTable:
         self._connections[ends.local, ends.remote] = connection
 
     def remove(self, connection: Connection) -> None:
-        """Remove a connection; harmless if it is removed already."""
+        """Remove a connection. Idempotent."""
         ends = connection.block.ends
         if self._connections.get((ends.local, ends.remote)) is connection:
             del self._connections[ends.local, ends.remote]
 
     def bind(self, local: Address) -> Address:
-        """Keep a port for a program, until ``unbind``; port 0 chooses a free one. Raises EADDRINUSE."""
+        """Reserve a port until ``unbind``; port 0 picks a free one. Raises EADDRINUSE."""
         address, number = local
         if number == 0:
             number = self._free(lambda port: not self._is_taken(address, port))
@@ -107,7 +107,7 @@ class TcpTable:
         return address, number
 
     def unbind(self, local: Address) -> None:
-        """The program listens now, connects, or has gone."""
+        """Release a reservation of ``bind``, when the socket listens, connects or is closed."""
         self._bound.pop(local, None)
 
     def listen(self, listener: Listener) -> None:
@@ -122,7 +122,7 @@ class TcpTable:
         self.changed()
 
     def unlisten(self, listener: Listener) -> None:
-        """Free the port; harmless if it is free already."""
+        """Remove a listener and free its port. Idempotent."""
         holders = self._listeners.get(listener.local[1], [])
         if listener in holders:
             holders.remove(listener)
@@ -131,7 +131,7 @@ class TcpTable:
             self.changed()
 
     def ends_to(self, source: bytes, remote: Address, source_port: int = 0) -> FourTuple:
-        """Choose a free own port for a new connection, if it has none. Raises OSError EADDRNOTAVAIL."""
+        """Return a new connection's four-tuple; port 0 picks an ephemeral one. Raises EADDRNOTAVAIL."""
         number = source_port or self._free(
             lambda port: port not in self._listeners and ((source, port), remote) not in self._connections
         )
@@ -144,7 +144,7 @@ class TcpTable:
         return any(address == ANY or holder in (ANY, address) for holder in holders)
 
     def _free(self, is_free: Callable[[int], bool]) -> int:
-        """Choose a port that was free for long, because the other end may still remember its last use."""
+        """Pick an ephemeral port that was not used recently, as the peer may still have state for it."""
         start = self._rng.randrange(len(EPHEMERAL_PORTS))
         if self._last_chosen is not None:
             start = self._last_chosen + 1 + start % INCREMENT_MAX

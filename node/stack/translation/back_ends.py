@@ -1,4 +1,4 @@
-"""The tasks of one service in one network, and whose turn it is (Linux: net/netfilter/ipvs/ip_vs_rr.c)."""
+"""Round-robin scheduling over a service's tasks in one network (Linux: net/netfilter/ipvs/ip_vs_rr.c)."""
 
 from __future__ import annotations
 
@@ -8,28 +8,28 @@ from ...model.failpoint import Failpoint, no_fault
 
 
 class BackEnds:
-    """Holds the addresses of a service's tasks. One that stops keeps its conversations.
+    """The addresses of a service's tasks. A draining task keeps its connections but gets no new ones.
 
-    While ``failpoint`` loses the news that tasks stop, they stay as they were.
+    While ``failpoint`` reports loss, updates that drain or remove a task are held back.
     """
 
     def __init__(self, service: str, failpoint: Failpoint = no_fault) -> None:
         self.service = service
-        """The service's name, for those who read the tables."""
+        """The service's name, for display."""
         self._failpoint = failpoint
         self._delayed_updates: dict[bytes, bool] = {}
-        """Tasks that stop (True) or are gone (False) without the balancer knowing it."""
+        """Held-back updates: the task is draining (True) or gone (False)."""
         self._takes_new: dict[bytes, bool] = {}
         self._open: list[bytes] | None = None
-        """Those that take new conversations, sorted; None after a change."""
+        """Sorted cache of the tasks that accept new connections; None after a change."""
         self._last = b""
 
     def __len__(self) -> int:
-        """How many tasks there are, also those that stop."""
+        """Return the number of tasks, including draining ones."""
         return len(self._takes_new)
 
     def set(self, address: bytes, *, takes_new: bool) -> None:
-        """Add a task, or say that it takes new conversations from now on, or none."""
+        """Add a task, or change whether it accepts new connections."""
         self._delayed_updates.pop(address, None)
         if not takes_new and self._takes_new.get(address) and self._failpoint().lost:
             self._delayed_updates[address] = True
@@ -38,7 +38,7 @@ class BackEnds:
         self._open = None
 
     def remove(self, address: bytes) -> None:
-        """A task is gone; without effect if it is not known."""
+        """Remove a task; unknown addresses are ignored."""
         self._delayed_updates.pop(address, None)
         if self._takes_new.get(address) and self._failpoint().lost:
             self._delayed_updates[address] = False
@@ -47,12 +47,12 @@ class BackEnds:
         self._open = None
 
     def listing(self) -> list[tuple[bytes, bool]]:
-        """Every address, and whether it takes new conversations, sorted."""
+        """Return (address, accepts new connections) for each task, sorted."""
         self._apply_delayed_updates()
         return sorted(self._takes_new.items())
 
     def choose(self) -> bytes | None:
-        """The task whose turn it is: the next address after the last one chosen; None if none takes any."""
+        """Return the next task in round-robin order; None if no task accepts new connections."""
         self._apply_delayed_updates()
         if self._open is None:
             self._open = sorted(address for address, takes_new in self._takes_new.items() if takes_new)
@@ -62,7 +62,7 @@ class BackEnds:
         return self._last
 
     def _apply_delayed_updates(self) -> None:
-        """After a fault, take in the news that it held back."""
+        """Apply the held-back updates once the fault has ended."""
         if not self._delayed_updates or self._failpoint().lost:
             return
         delayed, self._delayed_updates = self._delayed_updates, {}

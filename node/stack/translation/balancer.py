@@ -1,12 +1,11 @@
-"""Spreads conversations over the tasks of services, by address translation (Linux: net/netfilter/ipvs).
+"""Load-balances connections over the tasks of services, by NAT (Linux: net/netfilter/ipvs).
 
     client 10.0.1.7:5000  --> 10.0.1.2:80    becomes    balancer 10.0.1.5:5000 --> task 10.0.1.3:80
     client 10.0.1.7:5000 <--  10.0.1.2:80       is from    balancer 10.0.1.5:5000 <--  task 10.0.1.3:80
 
-The first packet of a conversation chooses the task; all others follow it. Each direction is a row of one
-table, found by protocol, addresses and ports as they stand in the packet. It takes and returns whole packets
-as bytes, because every packet to a service passes here: reading and writing them in parts takes five times
-as long.
+The first packet of a connection picks the task; the rest follow it. Each direction is a row in one table,
+keyed by the packet's raw five-tuple. Packets stay raw bytes, because every packet to a service passes through
+here, and parsing and serializing them takes five times as long.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from .lifetimes import OPENING, UDP, Lifetime, after
 from .translator import MASQUERADE_PORTS, TranslationTableFull
 
 ROWS_MAX = 65_536
-"""The most rows, two a conversation."""
+"""The table's size limit; a connection has two rows."""
 SWEEP_EVERY_S = 10.0
 
 _PLAIN_HEADER = 0x45
@@ -42,12 +41,12 @@ Key = bytes
 
 
 class NoBackEnd(Exception):
-    """The service has no task that takes new conversations."""
+    """The service has no task that accepts new connections."""
 
 
 @dataclass(slots=True, eq=False)
 class TrackedConnection:
-    """What a client and a task say to each other through the balancer."""
+    """The balancer's state for one connection between a client and a task."""
 
     original: Flow
     """From the client to the service, as the client knows it."""
@@ -67,18 +66,18 @@ class Row:
     translated: Flow
     """The new source and destination."""
     ends: bytes
-    """The same, as they stand in a packet."""
+    """The new addresses and ports, in wire format."""
     header_change: int
-    """What is added to the sum behind the header's checksum. The time to live is one less, too."""
+    """The incremental change to the IP header's sum, including the TTL decrement."""
     payload_change: int
 
 
 class Balancer:
-    """Holds the services of one network, and the conversations with them."""
+    """The load balancer of one network: its services and its connection table."""
 
     def __init__(self) -> None:
         self.own = bytes(4)
-        """The balancer's address in that network: tasks see it in place of the clients'."""
+        """The balancer's address in the network; tasks see it as the source of all clients."""
         self.virtual: dict[bytes, BackEnds] = {}
         """Services by virtual address. All their ports lead to the same port of a task."""
         self.published: dict[tuple[int, int], tuple[BackEnds, int]] = {}
@@ -88,7 +87,7 @@ class Balancer:
         self._swept = 0.0
 
     def translate(self, packet: bytes, now: float) -> bytes | None:
-        """Translate a packet that is whole and plain; None if it belongs to no service.
+        """Translate a packet that passes is_whole_and_plain(); None if it belongs to no service.
 
         Raises NoBackEnd, and TranslationTableFull.
         """
@@ -109,7 +108,7 @@ class Balancer:
         return _rewritten(packet, row)
 
     def translate_error(self, packet: Packet) -> Packet | None:
-        """Translate an ICMP error about a packet of a conversation; None if it is about no such packet."""
+        """Translate an ICMP error about a tracked connection; None if it is about no such connection."""
         quoted = quoted_flow(packet)
         row = None if quoted is None else self._rows.get(_key(quoted.reversed))
         if row is None:
@@ -119,12 +118,12 @@ class Balancer:
         return replace(icmp_error, source=source[0], destination=destination[0], ttl=packet.ttl - 1)
 
     def original_flow(self, leaving: Flow) -> Flow:
-        """Return what a flow that leaves the balancer was before its translation."""
+        """Map a flow that leaves the balancer back to the flow before NAT."""
         row = self._rows.get(_key(leaving.reversed))
         return leaving if row is None else row.translated.reversed
 
     def conversations(self, now: float) -> list[TrackedConnection]:
-        """All that are active, the oldest first."""
+        """Return the connections that have not expired, oldest first."""
         return [
             row.conversation
             for row in self._rows.values()
@@ -132,7 +131,7 @@ class Balancer:
         ]
 
     def forget(self, back_ends: BackEnds, task: bytes) -> None:
-        """End the conversations with a task that is gone. A client's next packet finds nobody."""
+        """Remove the connections to a task that is gone; a client's next packet matches no row."""
         for one in [row.conversation for row in self._rows.values() if row.is_from_client]:
             if one.back_ends is back_ends and one.reply.source[0] == task:
                 self._end(one)
@@ -140,7 +139,7 @@ class Balancer:
     # -- the table --------------------------------------------------------------------------------
 
     def _begin(self, packet: bytes, now: float) -> Row | None:
-        """Choose a task for a new conversation, unless the packet cannot begin one."""
+        """Pick a task and track a new connection; None if the packet cannot start one."""
         protocol = packet[9]
         client = packet[12:16], int.from_bytes(packet[20:22], "big")
         called = packet[16:20], int.from_bytes(packet[22:24], "big")
@@ -150,7 +149,7 @@ class Balancer:
         if back_ends is None:
             return None
         if protocol == ipv4.PROTOCOL_TCP and not packet[_TCP_FLAGS_AT] & tcp.SYN:
-            return None  # its conversation has expired or was forgotten: the caller resets it
+            return None  # its connection has expired or was removed: the caller resets it
         address = back_ends.choose()
         if address is None:
             raise NoBackEnd
@@ -167,7 +166,7 @@ class Balancer:
         return row
 
     def _make_room(self, now: float) -> None:
-        """Remove expired conversations from a full table. Raises TranslationTableFull."""
+        """Remove expired connections if the table is full. Raises TranslationTableFull."""
         if len(self._rows) < ROWS_MAX:
             return
         if now >= self._swept + SWEEP_EVERY_S:
@@ -178,7 +177,7 @@ class Balancer:
             raise TranslationTableFull
 
     def _free_port(self, protocol: int, wanted: int, task: End) -> int:
-        """The balancer's port towards a task: the client's own if it is free. Raises TranslationTableFull."""
+        """Pick the source port towards a task: the client's own if free. Raises TranslationTableFull."""
 
         def is_free(port: int) -> bool:
             return _key(Flow(protocol, task, (self.own, port))) not in self._rows
@@ -228,11 +227,11 @@ def _row(conversation: TrackedConnection, flow: Flow, translated: Flow) -> Row:
 
 
 def _rewritten(packet: bytes, row: Row) -> bytes:
-    """Replace both ends, and take one off the time to live. Checksums are adjusted (RFC 1624)."""
+    """Rewrite addresses and ports, decrement the TTL, and adjust the checksums (RFC 1624)."""
     checksum_at = _CHECKSUM_AT[packet[9]]
     stood = packet[checksum_at : checksum_at + 2]
     if stood == b"\0\0" and packet[9] == ipv4.PROTOCOL_UDP:
-        made = stood  # a UDP checksum of 0 is none
+        made = stood  # a UDP checksum of 0 means "no checksum"
     else:
         made = _adjusted(stood, row.payload_change)
         if made == b"\0\0" and packet[9] == ipv4.PROTOCOL_UDP:
@@ -251,6 +250,6 @@ def _rewritten(packet: bytes, row: Row) -> bytes:
 
 
 def _adjusted(checksum: bytes, change: int) -> bytes:
-    """The ones' complement sum is arithmetic modulo 65535 (node/wire/checksum.py)."""
+    """Add ``change`` to a ones' complement checksum, which is arithmetic modulo 65535 (wire/checksum.py)."""
     total = (0xFFFF - int.from_bytes(checksum, "big") + change) % 0xFFFF
     return (0xFFFF - total if total else 0).to_bytes(2, "big")

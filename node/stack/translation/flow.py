@@ -16,7 +16,7 @@ End = tuple[bytes, int]
 
 
 class Flow(NamedTuple):
-    """One direction of a conversation: its protocol and its two ends."""
+    """One direction of a connection: protocol, source and destination."""
 
     protocol: int
     source: End
@@ -28,7 +28,7 @@ class Flow(NamedTuple):
         return Flow(self.protocol, self.destination, self.source)
 
     def answer_to(self, source: End) -> Flow:
-        """The other direction, if this one gets another source. A ping has one number for both ends."""
+        """Return the reply flow after SNAT to ``source``. For a ping, both ends share the identifier."""
         port = source[1] if self.protocol == ipv4.PROTOCOL_ICMP else self.destination[1]
         return Flow(self.protocol, (self.destination[0], port), source)
 

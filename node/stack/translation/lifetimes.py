@@ -1,4 +1,4 @@
-"""How long a balancer remembers a conversation after its last packet.
+"""How long the load balancer keeps an idle connection, by TCP state.
 
     SYN ----> opening ----> established ----> FIN of the client: half closed ----+--> closing
                                        '----> FIN of the task: closing ----------'
@@ -16,7 +16,7 @@ from ...wire.tcp import FIN, RST, SYN
 
 @dataclass(frozen=True, slots=True)
 class Lifetime:
-    """A state of a conversation, and how many seconds it lasts without a packet."""
+    """A state of a tracked connection, with its idle timeout in seconds."""
 
     state: str
     seconds: float
@@ -31,7 +31,7 @@ ENDED = Lifetime("ended", 10.0)
 
 
 def after(lifetime: Lifetime, flags: int, is_from_client: bool) -> Lifetime:
-    """The state of a TCP conversation after a packet with these flags."""
+    """Return the state of a TCP connection after a packet with these flags."""
     if flags & RST:
         return ENDED
     if flags & SYN:

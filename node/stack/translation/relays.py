@@ -1,4 +1,4 @@
-"""Records whose data the proxies of a host pass on, so that a fault can tell who has sent a packet.
+"""Maps each outgoing flow of docker-proxy to the flow it relays, so that faults find the original sender.
 
 client ===== came =====> docker-proxy ===== goes =====> container
 client <==== goes ====== docker-proxy <==== came ====== container
@@ -13,24 +13,24 @@ from typing import NamedTuple
 from .flow import End, Flow
 
 SWEEP_MIN = 256
-"""From this size on, the table drops the relays of closed sockets whenever it has doubled."""
+"""The table drops the entries of closed sockets whenever it has doubled, but not below this size."""
 
 
 class Relay(NamedTuple):
-    """Says where the data of one socket of a proxy comes from."""
+    """The origin of the data that one proxy socket sends."""
 
     came: Flow | None
-    """None: from a program of the real machine."""
+    """The incoming flow; None if the data comes from a program on the real machine."""
     is_open: Callable[[], bool]
     """Whether the socket may still send. A TCP connection does so for a while after it was closed."""
 
 
 class Relays:
-    """Holds a relay for each socket of a proxy. The host's limit of sockets limits it."""
+    """One Relay for each proxy socket of a host. The host's socket limit bounds its size."""
 
     def __init__(self) -> None:
         self._relays: dict[tuple[int, int, End], Relay] = {}
-        """By protocol, own port and remote end: a socket may send from any address of the host."""
+        """Keyed by protocol, local port and remote end: a socket may send from any address of the host."""
         self._opening: dict[End, Relay] = {}
         self._sweep_at = SWEEP_MIN
 
@@ -43,7 +43,7 @@ class Relays:
 
     @contextmanager
     def opening(self, server: End, came: Flow | None) -> Iterator[None]:
-        """Stand in for the relay of a connection whose SYN is sent before its caller knows the own port."""
+        """Register a temporary relay during connect(), whose SYN goes out before the local port is known."""
         self._opening[server] = Relay(came, lambda: True)
         try:
             yield

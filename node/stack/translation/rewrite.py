@@ -1,6 +1,6 @@
 """Replaces addresses and ports in packets, and adjusts their checksums (RFC 3022 section 4.1).
 
-Only the change is added to a checksum (RFC 1624), so that a damaged packet stays recognizable.
+Checksums are updated incrementally (RFC 1624), so that a corrupt packet stays detectably corrupt.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def _payload(protocol: int, payload: bytes, address: bytes, end: End, *, port_at
     changed = bytearray(payload)
     changed[offset : offset + 2] = new_port
     stood = payload[checksum_at : checksum_at + 2]
-    if protocol != ipv4.PROTOCOL_UDP or stood != b"\0\0":  # a UDP checksum of 0 is none
+    if protocol != ipv4.PROTOCOL_UDP or stood != b"\0\0":  # a UDP checksum of 0 means "no checksum"
         made = adjusted(stood, old, new)
         # For UDP, 0 means "no checksum"; 0xFFFF is the same number.
         is_zero_udp = protocol == ipv4.PROTOCOL_UDP and made == b"\0\0"
@@ -56,7 +56,7 @@ def adjusted(stood: bytes, old: bytes, new: bytes) -> bytes:
 
 
 def error_about(packet: Packet, *, source: End | None = None, destination: End | None = None) -> Packet:
-    """Replace the ends of the packet that an ICMP error quotes, and calculate its checksums again."""
+    """Rewrite the addresses and ports of the packet that an ICMP error quotes, and redo the checksums."""
     data = packet.payload
     inner = bytearray(data[icmp.HEADER_BYTES :])
     header_bytes = (inner[0] & 0x0F) * 4
@@ -72,7 +72,7 @@ def error_about(packet: Packet, *, source: End | None = None, destination: End |
 
 
 def _replace_end(inner: bytearray, header_bytes: int, end: End, *, address_at: int, port_at: int) -> None:
-    """Replace one end; checksums above IPv4 stay, because they cannot be verified for a part of a packet."""
+    """Rewrite one end of a quoted packet. Its transport checksum stays: truncated, it cannot be verified."""
     inner[address_at : address_at + 4] = end[0]
     offset = header_bytes + (4 if inner[9] == ipv4.PROTOCOL_ICMP else port_at)
     inner[offset : offset + 2] = end[1].to_bytes(2, "big")

@@ -1,11 +1,11 @@
-"""Translates addresses for a host: published ports inwards, masquerading outwards (RFC 3022).
+"""A host's NAT: DNAT for published ports, masquerading for outgoing connections (RFC 3022).
 
     in --> arrive() --> route --> rules --> leave() --> out
               |                                |
-     known, or published?              known, or to be hidden?
+     known, or published?              known, or to masquerade?
      the destination changes           the source changes
 
-Both directions of a conversation are entries of one table, so replies are translated back. Linux does this
+Both directions of a connection are entries of one table, so replies are translated back. Linux does this
 in its hooks prerouting and postrouting (net/netfilter/nf_nat_core.c).
 """
 
@@ -21,7 +21,7 @@ from . import rewrite
 from .flow import End, Flow, flow_of, quoted_flow
 
 FLOWS_MAX = 65_536
-"""The most entries, two a conversation (Linux with 4 GiB: nf_conntrack_max is 131072 conversations)."""
+"""The size limit, at two entries a connection (Linux with 4 GiB: nf_conntrack_max is 131072 connections)."""
 MASQUERADE_PORTS = range(32_768, 61_000)
 ICMP_S = 30.0
 UDP_S = 120.0
@@ -33,7 +33,7 @@ TCP_ENDING_S = 120.0
 _SWEEP_EVERY_S = 10.0
 
 IsTaken = Callable[[Flow], bool]
-"""Whether a program of the host uses the conversation whose incoming packets have this flow."""
+"""Whether a socket of the host already receives packets of this flow."""
 FindPublished = Callable[[int, End, str], End | None]
 """Takes protocol, destination and incoming interface; returns the container that serves the port, or None."""
 
@@ -50,19 +50,19 @@ class FlowEntry:
     """TCP only: one side has sent FIN or RST."""
     other: FlowEntry | None = None
     is_answer: bool = False
-    """The other direction began the conversation."""
+    """This is the reply direction."""
     has_packets: bool = False
-    """A packet has come in this direction."""
+    """A packet has been seen in this direction."""
 
 
 @dataclass(frozen=True, slots=True)
 class ArrivedPacket:
-    """A packet after its destination was translated, with what is known of its flow."""
+    """A packet after DNAT, with the table entry of its flow."""
 
     packet: Packet
     row: FlowEntry | None = None
     is_known: bool = False
-    """The packet belongs to a conversation that the rules have allowed before."""
+    """The packet belongs to a connection that the rules have allowed before."""
 
 
 class TranslationTableFull(Exception):
@@ -70,7 +70,7 @@ class TranslationTableFull(Exception):
 
 
 class Translator:
-    """Holds the translation table of a host. ``find_published`` decides about new conversations."""
+    """The connection tracking and NAT table of a host. ``find_published`` picks new flows' DNAT targets."""
 
     def __init__(self, find_published: FindPublished, is_taken: IsTaken) -> None:
         self._find_published = find_published
@@ -120,7 +120,7 @@ class Translator:
             return packet
         if about is None:
             return rewrite.with_source(packet, row.source)
-        # The receiver must recognize the quoted packet. The error's own source may be hidden as well.
+        # Restore the quoted packet, so that its sender recognizes it. The error's source may need SNAT too.
         icmp_error = rewrite.error_about(packet, destination=row.source)
         return (
             replace(icmp_error, source=row.source[0])
@@ -129,34 +129,34 @@ class Translator:
         )
 
     def sender_of(self, packet: Packet) -> bytes:
-        """The source that a packet had before it left."""
+        """Return the source address that an outgoing packet had before SNAT."""
         row = self._rows.get(flow.reversed) if (flow := flow_of(packet)) else None
         return row.destination[0] if row and row.destination else packet.source
 
     def original_flow(self, leaving: Flow) -> Flow:
-        """Return what a flow that leaves the host was before its translation."""
+        """Map a flow that leaves the host back to the flow before NAT."""
         row = self._rows.get(leaving.reversed)
         return leaving if row is None or row.other is None else row.other.flow
 
     def conversations(self, now: float) -> list[FlowEntry]:
-        """The first direction of each active conversation, the oldest first."""
+        """Return the original direction of each unexpired connection, oldest first."""
         return [row for row in self._rows.values() if not row.is_answer and row.expiry > now]
 
     def end(self, row: FlowEntry) -> None:
-        """Remove a conversation; its next packet begins a new one."""
+        """Remove a connection's entries; its next packet is treated as new."""
         for gone in (row, row.other):
             if gone is not None and self._rows.get(gone.flow) is gone:
                 del self._rows[gone.flow]
 
     def forget(self, address: bytes) -> None:
-        """Remove all conversations of an address."""
+        """Remove all entries that involve an address."""
         for row in list(self._rows.values()):
             ends = (row.flow.source, row.flow.destination, row.source, row.destination)
             if any(end is not None and end[0] == address for end in ends):
                 self._rows.pop(row.flow, None)
 
     def _arrive_error(self, packet: Packet, quoted: Flow, now: float) -> ArrivedPacket:
-        """Translate an ICMP error by the conversation of the packet that it quotes."""
+        """Translate an ICMP error according to the connection of the packet that it quotes."""
         row = self._find(quoted.reversed, now)
         if row is None:
             return ArrivedPacket(packet)
@@ -166,7 +166,7 @@ class Translator:
         return ArrivedPacket(packet, row, is_known=True)
 
     def _follow(self, packet: Packet, now: float) -> FlowEntry | None:
-        """Add a conversation that is not translated, so that its replies are not translated either."""
+        """Track a connection without NAT, so that its replies are not translated either."""
         flow = flow_of(packet)
         if flow is None or flow.reversed in self._rows:
             return None
@@ -175,7 +175,7 @@ class Translator:
         return row
 
     def _masquerade(self, packet: Packet, host: bytes, now: float) -> FlowEntry | None:
-        """Begin a masqueraded conversation, with the same port if that is free."""
+        """Track a new masqueraded connection, keeping its source port if that is free."""
         flow = flow_of(packet)
         if flow is None:
             return None
@@ -224,7 +224,7 @@ class Translator:
 
     @staticmethod
     def _extend(row: FlowEntry, packet: Packet, now: float) -> None:
-        """Set the expiry of both directions again, after a packet."""
+        """Refresh the timeout of both directions after a packet."""
         row.has_packets = True
         lifetime = UDP_S
         if packet.protocol == ipv4.PROTOCOL_ICMP:
