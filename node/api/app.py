@@ -1,6 +1,6 @@
-"""Answers the Engine API requests of one node, without sockets.
+"""Dispatches the Engine API requests of one node, without any socket I/O.
 
-version prefix checked and cut off --> route found --> handler --> answer
+API version checked and stripped ----> route found --> handler --> response
                                            NodeError ---'--> status table
 """
 
@@ -59,7 +59,7 @@ STATUSES: dict[type[errors.NodeError], int] = {
 
 
 class App:
-    """Answers requests of the Engine API."""
+    """The Engine API application: routes each request to its handler, and maps errors to HTTP statuses."""
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
         inspector = ContainerInspector(backend, clock)
@@ -88,15 +88,15 @@ class App:
         return self._router.routes
 
     def streams(self, request: Request) -> bool:
-        """Whether the body of a request is to be given piece by piece."""
+        """Return whether the request's route takes its body as a stream rather than buffered."""
         try:
             found = self._router.find(_without_version(request))
         except InvalidParameter:
-            return False  # the answer says why
+            return False  # `handle` will report the error
         return found is not None and found[0].streams
 
     async def handle(self, request: Request) -> Answer:
-        """Answer a request; errors become answers too. The caller closes a Stream or Hijack."""
+        """Handle a request; a NodeError becomes an error response. The caller closes a Stream or Hijack."""
         try:
             answer = await self._answer(_without_version(request))
         except NodeError as error:
@@ -133,7 +133,7 @@ def _without_version(request: Request) -> Request:
 
 
 def error_response(error: errors.NodeError) -> Response:
-    """Build the answer to a request that failed."""
+    """Build the HTTP error response for a NodeError."""
     status = next((status for kind, status in STATUSES.items() if isinstance(error, kind)), 500)
     if status == 304:
         return Response(status)

@@ -1,6 +1,6 @@
-"""Names the parts of a node that the Engine API uses. Tests have the same parts in memory.
+"""The node components that the Engine API's routes call. Tests use the same components in memory.
 
-Their methods raise the errors of node/errors.py with the engine's text; app.py maps them to HTTP statuses.
+Their methods raise the errors of node/errors.py with Docker's messages; app.py maps them to HTTP statuses.
 """
 
 from __future__ import annotations
@@ -33,27 +33,29 @@ Item = TypeVar("Item", covariant=True)
 
 
 class ItemStream(Protocol[Item]):
-    """Delivers items one by one, until it ends.
+    """A closable asynchronous stream of items.
 
-    It collects items from the moment when it is returned, not from the first read. The receiver always
-    closes it, even if it did not read to the end.
+    It buffers items from the moment it is created, not from the first read. The consumer must always close
+    it, even without reading to the end.
     """
 
     def __aiter__(self) -> AsyncIterator[Item]: ...
 
     def close(self) -> None:
-        """End the flow. A second call has no effect."""
+        """Close the stream. This is idempotent."""
 
 
 class Terminal(ItemStream[Output], Protocol):
-    """Connects a user to a program's input and output. It ends when the program has ended and all its
-    output was read, or when the container that it waits for fails to start."""
+    """A client's connection to a program's input and output.
+
+    The stream ends once the program has exited and its output is read, or if the container fails to start.
+    """
 
     async def write(self, data: bytes) -> None:
-        """Send input to the program, and wait while its buffer is full. Input after its end is ignored."""
+        """Write to the program's stdin, blocking while its buffer is full. Ignored after it exits."""
 
     def close_stdin(self) -> None:
-        """End this user's input. The program's stdin stays open if the container serves further users."""
+        """Signal EOF from this client. The program's stdin stays open if other clients may still attach."""
 
 
 @dataclass(frozen=True, slots=True)

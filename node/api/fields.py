@@ -1,7 +1,7 @@
-"""Reads a request's JSON object as Go's decoder does.
+"""Reads a request's JSON object with the semantics of Go's decoder.
 
-Upper and lower case of keys are the same (docker-py sends "replicated" for "Replicated"). Null means
-absent. A value of a wrong type is refused. Fields that nobody reads are not checked.
+Keys are case-insensitive (docker-py sends "replicated" for "Replicated"). Null means absent. A value of the
+wrong type is rejected. Fields that are never read are not validated.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _NAMES = {
 class Fields:
     """Reads typed fields of a JSON object.
 
-    ``where`` is the object's name in messages; empty for the body itself.
+    ``where`` is the object's name in error messages; empty for the body itself.
     """
 
     def __init__(self, raw: Mapping[str, Any], where: str = "") -> None:
@@ -42,7 +42,7 @@ class Fields:
         return value  # type: ignore[no-any-return] # _is has checked its type
 
     def name_of(self, key: str) -> str:
-        """Return a field's name for messages."""
+        """Return a field's dotted path for error messages."""
         return f"{self._where}.{key}" if self._where else key
 
     def given(self, key: str) -> bool:
@@ -58,7 +58,7 @@ class Fields:
         return self.get(key, bool, default)
 
     def number(self, key: str, default: int = 0) -> int:
-        """Read a whole number."""
+        """Read an integer."""
         return self.get(key, int, default)
 
     def object(self, key: str) -> Fields:
@@ -66,7 +66,7 @@ class Fields:
         return Fields(self.get(key, dict, {}), self.name_of(key))
 
     def raw(self, key: str) -> dict[str, Any]:
-        """Return a nested object unchanged, because its keys are names that users chose."""
+        """Return a nested object as a plain dict, keeping the case of its user-defined keys."""
         return self.get(key, dict, {})
 
     def objects(self, key: str) -> list[Fields]:
@@ -74,7 +74,7 @@ class Fields:
         return [Fields(item, self.name_of(key)) for item in self.items(key, dict, "objects")]
 
     def named_objects(self, key: str) -> dict[str, Fields]:
-        """Read objects whose keys are names that users chose; null means an empty object."""
+        """Read a map from user-defined names to objects; a null value means an empty object."""
         items = self.get(key, dict, {})
         if not all(item is None or isinstance(item, dict) for item in items.values()):
             raise InvalidParameter(f"invalid JSON: {self.name_of(key)} must hold objects")
@@ -90,18 +90,18 @@ class Fields:
         return (value,) if isinstance(value, str) else self.texts(key)
 
     def numbers(self, key: str) -> tuple[int, ...]:
-        """Read a list of whole numbers."""
+        """Read a list of integers."""
         return tuple(self.items(key, int, "whole numbers"))
 
     def items(self, key: str, kind: type[Value], what: str) -> list[Value]:
-        """Read a list of values of type ``kind``. ``what`` names them in the message."""
+        """Read a list of values of type ``kind``. ``what`` names them in the error message."""
         items = self.get(key, list, [])
         if not all(_is(item, kind) for item in items):
             raise InvalidParameter(f"invalid JSON: {self.name_of(key)} must be a list of {what}")
         return items
 
     def mapping(self, key: str) -> dict[str, str]:
-        """Read strings whose keys are names that users chose; null means an empty string."""
+        """Read a map from user-defined names to strings; a null value means an empty string."""
         items = self.get(key, dict, {})
         if not all(value is None or isinstance(value, str) for value in items.values()):
             raise InvalidParameter(f"invalid JSON: {self.name_of(key)} must hold strings")
@@ -109,7 +109,7 @@ class Fields:
 
 
 def _is(value: object, kind: type) -> bool:
-    """Return True if a value has this type. A whole number must also fit into 64 bits."""
+    """Return True if a value has this type. An integer must also fit into an int64."""
     if kind is int:
         return isinstance(value, int) and not isinstance(value, bool) and -(2**63) <= value < 2**63
     return isinstance(value, kind)

@@ -1,4 +1,4 @@
-"""Reads the `filters` parameter of a request, and matches objects with it.
+"""Parses the `filters` query parameter, and matches objects against it.
 
 The CLI sends a JSON map of maps, {"name": {"web": true}}, docker-py a map of lists, {"name": ["web"]}.
 A filter for names is a regular expression in Go's syntax (RE2). It may match any part of the name.
@@ -32,7 +32,7 @@ def parse(text: str, known: Collection[str] | None = None) -> Filters:
 
 
 def truth(filters: Filters, name: str) -> bool | None:
-    """Read a filter that is true or false; None if it is not set. Raises InvalidParameter."""
+    """Parse a boolean filter; None if it is not set. Raises InvalidParameter."""
     if name not in filters:
         return None
     values = filters[name]

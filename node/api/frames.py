@@ -1,8 +1,8 @@
-"""Puts stdout and stderr into one stream: a header before each piece names its stream (moby: pkg/stdcopy).
+"""Multiplexes stdout and stderr into one stream, with a header before each chunk (moby: pkg/stdcopy).
 
      0        1  2  3      4  5  6  7      8 ...
     +--------+---------+----------------+----------+
-    | stream |  zeros  | length, big e. | the data |
+    | stream |  zeros  | length (BE32)  | the data |
     +--------+---------+----------------+----------+
 
 Programs on a terminal have only one stream, which has no headers. LogLines does this for `docker logs`.
@@ -18,22 +18,22 @@ from ..model.output import Output
 _HEAD = struct.Struct(">BxxxL")
 _LINES = re.compile(rb"[^\n]*\n|[^\n]+")
 SYSTEM_ERROR = 3
-"""The stream for what the engine says itself."""
+"""The stream id for the engine's own error messages."""
 
 
 def framed(output: Output) -> bytes:
-    """Put the header before a piece of output."""
+    """Return a chunk of output with its multiplexing header."""
     return _HEAD.pack(output.stream, len(output.data)) + output.data
 
 
 def system_error(text: str, *, tty: bool) -> bytes:
-    """Encode a message of the engine itself. The docker command ends with it as an error."""
+    """Encode an error message from the engine itself. The docker CLI exits with it as its error."""
     data = text.encode()
     return data if tty else _HEAD.pack(SYSTEM_ERROR, len(data)) + data
 
 
 def text_of(data: bytes | bytearray) -> str:
-    """Return the text in a stream of pieces, without their headers."""
+    """Demultiplex a stream: strip the frame headers, and decode the payloads as text."""
     pieces, at = [], 0
     while at + _HEAD.size <= len(data):
         end = at + _HEAD.size + _HEAD.unpack_from(data, at)[1]
@@ -43,9 +43,9 @@ def text_of(data: bytes | bytearray) -> str:
 
 
 class LogLines:
-    """Encodes a log piece by piece, and puts the time before each line if the client asks for it.
+    """Encodes a log chunk by chunk, prefixing each line with a timestamp if ``timestamps`` is set.
 
-    With ``details`` also the attributes of the log driver: containers have none, so a space is left.
+    ``details`` adds the log attributes to the prefix; containers have none, which leaves a single space.
     """
 
     def __init__(self, *, tty: bool, timestamps: bool, details: bool, attributes: str = "") -> None:
@@ -55,7 +55,7 @@ class LogLines:
         self._unfinished: dict[int, bool] = {}
 
     def encode(self, output: Output) -> bytes:
-        """Encode one piece of the log."""
+        """Encode one chunk of the log."""
         if self._timestamps or self._details:
             output = Output(output.stream, self._with_prefixes(output), output.time)
         return output.data if self._tty else framed(output)
@@ -70,6 +70,6 @@ class LogLines:
 
 
 def fixed(time: str) -> str:
-    """Give an RFC 3339 time all nine digits of its nanoseconds (moby: jsonmessage.RFC3339NanoFixed)."""
+    """Pad the fraction of an RFC 3339 time to nine digits (moby: jsonmessage.RFC3339NanoFixed)."""
     stem, _, fraction = time.removesuffix("Z").partition(".")
     return f"{stem}.{fraction:0<9}Z"

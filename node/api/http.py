@@ -1,7 +1,7 @@
-"""Defines the request that a route receives, and the three kinds of answer that it returns.
+"""Defines the request that a route receives, and the three kinds of response that it returns.
 
     Response   status, headers, the whole body
-    Stream     the head at once, then the body piece by piece
+    Stream     the headers at once, then the body in chunks
     Hijack     the connection becomes a two-way stream of bytes (attach, exec)
 
 node/edge/http/engine_server.py reads and writes the sockets.
@@ -26,7 +26,7 @@ RAW_STREAM = "application/vnd.docker.raw-stream"
 MULTIPLEXED_STREAM = "application/vnd.docker.multiplexed-stream"
 
 OBJECT_BYTES_MAX = 256 * 1024
-"""Limit for a request's JSON. A record is up to three times as long, and the store takes 1 MiB at once."""
+"""The size limit of a JSON body: its record can be three times as large, and the store's limit is 1 MiB."""
 
 _FALSE = ("", "0", "no", "false", "none")
 _NUMBER_MAX = 2**63
@@ -42,11 +42,11 @@ class Request:
     headers: Mapping[str, str]
     body: bytes = b""
     pieces: AsyncIterator[bytes] | None = None
-    """The body piece by piece, for routes that take one of any size; ``body`` is empty then."""
+    """The body as a stream of chunks, for routes that accept any size; ``body`` is then empty."""
     version: tuple[int, int] = API_VERSION
     """The API version that the client uses."""
     pairs: Sequence[tuple[str, str]] = ()
-    """The query with all values of each name."""
+    """The query as (name, value) pairs, including repeated names."""
 
     @classmethod
     def of(cls, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Request:
@@ -67,12 +67,12 @@ class Request:
         return [value for key, value in self.pairs if key == name]
 
     def flag(self, name: str, *, default: bool = False) -> bool:
-        """Read a parameter as a boolean: all but a few words mean True (moby: httputils.BoolValue)."""
+        """Parse a query parameter as a boolean: True unless it is in _FALSE (moby: httputils.BoolValue)."""
         value = self.query.get(name)
         return default if value is None else value.strip().lower() not in _FALSE
 
     def number(self, name: str) -> int | None:
-        """Read a parameter as a whole number; None if it is not set. Raises InvalidParameter."""
+        """Parse a query parameter as an integer; None if it is not set. Raises InvalidParameter."""
         text = self.text(name)
         if not text:
             return None
@@ -103,7 +103,7 @@ class Request:
         return value or {}
 
     async def content(self) -> AsyncGenerator[bytes, None]:
-        """Give the body piece by piece."""
+        """Yield the body in chunks, whether it is streamed or buffered."""
         if self.pieces is None:
             yield self.body
             return
@@ -112,7 +112,7 @@ class Request:
 
     @property
     def upgrades(self) -> bool:
-        """Whether the client asks to turn the connection into a stream of bytes."""
+        """Whether the request has an Upgrade header, as attach and exec clients send."""
         return "upgrade" in self.headers
 
 
@@ -122,7 +122,7 @@ def _nothing() -> None:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """Holds a complete answer."""
+    """An HTTP response with a complete body."""
 
     status: int
     body: bytes = b""
@@ -131,9 +131,9 @@ class Response:
 
 @dataclass(frozen=True, slots=True)
 class Stream:
-    """Holds an answer that is sent piece by piece. The headers are sent before the first piece is read.
+    """An HTTP response with a streamed body. The headers are sent before the first chunk is produced.
 
-    The receiver always calls ``close`` at the end, even if it read nothing.
+    The server must always call ``close`` at the end, even if it read nothing.
     """
 
     pieces: AsyncGenerator[bytes, None]
@@ -145,7 +145,7 @@ class Connection(Protocol):
     """Reads and writes the bytes of a hijacked connection."""
 
     async def read(self) -> bytes:
-        """Return the next data from the client; b"" after the last. Raises ConnectionError."""
+        """Return the next bytes from the client; b"" at EOF. Raises ConnectionError."""
 
     async def write(self, data: bytes) -> None:
         """Send data, and wait while the client is slow. Raises ConnectionError if it has disconnected."""
@@ -156,18 +156,18 @@ class Connection(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Hijack:
-    """Gives the connection to ``talk``, and ends it when ``talk`` returns.
+    """A response that hands the raw connection to ``talk``, and closes it when ``talk`` returns.
 
-    The receiver always calls ``close`` at the end, even if it never called ``talk``.
+    The server must always call ``close`` at the end, even if it never called ``talk``.
     """
 
     content_type: str
     talk: Callable[[Connection], Awaitable[None]]
     close: Callable[[], object]
     upgrades: bool = True
-    """Whether the client asked for an upgrade: it gets status 101, others get 200 and the same stream."""
+    """Whether the client requested an upgrade: if so the status is 101, else 200, with the same stream."""
     websocket: bool = False
-    """Whether the client asked for a websocket. Each piece is then one message."""
+    """Whether the client requested a WebSocket. Each chunk is then one message."""
 
 
 Answer = Response | Stream | Hijack
@@ -179,5 +179,5 @@ def json_bytes(value: Any) -> bytes:
 
 
 def json_response(value: Any, status: int = 200) -> Response:
-    """Build an answer with a JSON body."""
+    """Build a response with a JSON body."""
     return Response(status, json_bytes(value), {"Content-Type": JSON_TYPE})

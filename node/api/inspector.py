@@ -1,4 +1,4 @@
-"""Collects the data that the JSON of a container shows."""
+"""Collects the data needed to render a container's JSON."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .docker_json.containers import ContainerDetails
 
 
 class ContainerInspector:
-    """Collects the data that the JSON of a container shows from the parts of the node."""
+    """Builds ContainerDetails by querying the node's components."""
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
         self._backend = backend
@@ -51,7 +51,7 @@ class ContainerInspector:
         )
 
     async def with_size(self, shown: ContainerDetails) -> ContainerDetails:
-        """Add how many bytes the container's programs have written."""
+        """Return the details with ``written_bytes``, the size of the writable layer, filled in."""
         size = await self._backend.programs.files(shown.container.id).size()
         return replace(shown, written_bytes=size)
 

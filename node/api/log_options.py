@@ -1,4 +1,4 @@
-"""Reads what a client wants of a log, of a container or a service."""
+"""Parses the query parameters of container and service log requests."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ MULTIPLEXED_SINCE = (1, 42)
 
 
 def log_spec(request: Request, now: float) -> LogSpec:
-    """Read the options. ``now`` is in seconds since 1970. Raises InvalidParameter."""
+    """Parse a log request's options. ``now`` is in seconds since 1970. Raises InvalidParameter."""
     stdout, stderr = request.flag("stdout"), request.flag("stderr")
     if not stdout and not stderr:
         raise InvalidParameter("Bad parameters: you must choose at least one stream")
@@ -26,10 +26,10 @@ def log_spec(request: Request, now: float) -> LogSpec:
 
 
 def _tail(text: str) -> int | None:
-    """Read a number of lines. Any other text, such as "all", means all lines (moby: daemon/logs.go)."""
+    """Parse `tail`, a line count. Anything else, such as "all", means all lines (moby: daemon/logs.go)."""
     return int(text) if text.isascii() and text.isdecimal() and len(text) < 10 else None
 
 
 def stream_type(request: Request, *, tty: bool) -> str:
-    """Return the content type of output: raw, or with headers that name the stream."""
+    """Return the content type of an output stream: raw or multiplexed."""
     return RAW_STREAM if tty or request.version < MULTIPLEXED_SINCE else MULTIPLEXED_STREAM

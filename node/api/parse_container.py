@@ -1,6 +1,6 @@
-"""Turns the JSON of container and exec requests into specs, and refuses values that it cannot read.
+"""Parses the JSON of container and exec requests into specs, rejecting malformed values.
 
-node/containers/defaults.py refuses values that contradict each other or existing objects.
+Values that conflict with each other or with existing objects are rejected in node/containers/defaults.py.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ KEPT_WHEN_EMPTY: tuple[tuple[str, Any], ...] = (
     ("MaskedPaths", []),
     ("ReadonlyPaths", []),
 )
-"""Fields of HostConfig in which an empty value is a wish."""
+"""HostConfig values that are in UNSET but meaningful for their field, so they are kept."""
 PROTOCOLS = ("tcp", "udp", "sctp")
 
 RUNTIME: Shape = {"Runtime": HOST_CONFIG["Runtime"]}
-"""docker-py sends it outside of HostConfig."""
+"""The Runtime field, which docker-py sends outside of HostConfig."""
 _PORTS = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?")
 
 

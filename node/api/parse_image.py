@@ -1,4 +1,4 @@
-"""Reads the options of pulls, builds and commits. All functions raise InvalidParameter."""
+"""Parses the options of pulls, builds and commits. All functions raise InvalidParameter."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _TEXTS = {
     "cpusetmems": "CpusetMems",
     "cgroupparent": "CgroupParent",
 }
-"""Options of a build that are options of its containers, with their names in HostConfig."""
+"""Build query parameters that apply to the build's containers, with their names in HostConfig."""
 
 
 def registry_of(address: str) -> str:
@@ -42,12 +42,12 @@ def registry_of(address: str) -> str:
 
 
 def credentials_in(fields: Fields) -> Credentials:
-    """Read an AuthConfig."""
+    """Parse an AuthConfig object into Credentials."""
     return Credentials(*map(fields.text, ("username", "password", "identitytoken", "registrytoken")))
 
 
 def credentials_of(request: Request) -> Credentials:
-    """Read the header X-Registry-Auth."""
+    """Parse the credentials in the X-Registry-Auth header."""
     return credentials_in(Fields(_header(request, "x-registry-auth")))
 
 

@@ -39,7 +39,7 @@ def network_spec(body: Fields) -> NetworkSpec:
 
 
 def _enabled(body: Fields, key: str, options: dict[str, str], option: str, *, default: bool) -> bool:
-    """Read a field of the body, or else the driver option that means the same. The field wins."""
+    """Read a boolean field, falling back to the equivalent driver option."""
     if body.given(key):
         options.pop(option, None)
         return body.flag(key)

@@ -1,4 +1,4 @@
-"""Turns the JSON of a service into its spec, so that the same wish always has the same form."""
+"""Parses a service's JSON into a normalized spec, so that equivalent requests compare equal."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _VERSION = re.compile(r"[0-9]{1,19}")
 
 
 class _Part(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename=docker_name):
-    """Is shown without its empty fields."""
+    """Base class for parts of a spec: serialized with Docker's field names, omitting empty fields."""
 
 
 class _Driver(_Part, frozen=True):
@@ -78,14 +78,14 @@ class _Seccomp(_Part, frozen=True):
 
 
 class _Privileges(_Part, frozen=True):
-    """Holds what means something here, of all that the engine knows."""
+    """The subset of Docker's Privileges fields that has an effect here."""
 
     seccomp: _Seccomp | None = None
     no_new_privileges: bool = False
 
 
 class _OldNetworks(_Part, frozen=True):
-    """Holds the networks where old clients write them: beside the template of the tasks."""
+    """The deprecated Networks field, which old clients send beside TaskTemplate instead of in it."""
 
     networks: tuple[NetworkAttachment, ...] = ()
 
@@ -108,13 +108,13 @@ def service_spec(body: Mapping[str, Any]) -> ServiceSpec:
 
 
 def driver(raw: dict[str, Any]) -> dict[str, Any]:
-    """Return what a driver is called and its options, as the engine shows them."""
+    """Normalize a Driver object (name and options) to the form that Docker returns."""
     return _shown(raw, _Driver)
 
 
 def _container(container: TaskContainerSpec) -> TaskContainerSpec:
     check = container.healthcheck
-    read_struct(container.privileges or {}, _Privileges)  # refuses values of wrong types
+    read_struct(container.privileges or {}, _Privileges)  # only validates the types
     return replace(
         container,
         mounts=tuple(_shown(mount, _Mount) for mount in container.mounts),
@@ -124,13 +124,13 @@ def _container(container: TaskContainerSpec) -> TaskContainerSpec:
 
 
 def _shown(raw: dict[str, Any], kind: type[_Part]) -> dict[str, Any]:
-    """Return an object as the engine shows it."""
+    """Normalize a JSON object through ``kind``: canonical key spelling, no unknown or empty fields."""
     shown: dict[str, Any] = msgspec.to_builtins(read_struct(raw, kind))
     return shown
 
 
 def version_of(request: Request, kind: str) -> int:
-    """Read the version that an update names. Raises InvalidParameter."""
+    """Parse the `version` parameter of an update (optimistic locking). Raises InvalidParameter."""
     text = request.text("version")
     if not _VERSION.fullmatch(text):
         raise InvalidParameter(

@@ -1,7 +1,7 @@
-"""Answers a request whose work takes long with lines of JSON (moby: pkg/jsonmessage).
+"""Streams the progress of a long-running request as JSON lines (moby: pkg/jsonmessage).
 
-An error before the first line is an ordinary answer with its status. A later one is the last line. When the
-client leaves, the work ends.
+An error before the first line becomes an ordinary error response; a later one becomes the last line. The work
+is cancelled when the client disconnects.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from ..tasks import start_task
 from .http import JSON_TYPE, Stream, json_bytes
 
 WAITING_MAX = 256
-"""So many lines wait for a slow client; then the work waits."""
+"""How many lines are buffered for a slow client before the work blocks."""
 
 
 def error_line(error: NodeError) -> dict[str, Any]:
-    """The line that makes the docker command fail."""
+    """Return the JSON line that reports an error, and makes the docker CLI fail."""
     code = {"code": error.code} if isinstance(error, CommandFailed) else {}
     return {"errorDetail": {**code, "message": str(error)}, "error": str(error)}
 
 
 async def progress(work: Callable[[ReportProgress], Awaitable[object]]) -> Stream:
-    """Begin some work, and return what it tells. Raises what it raises before its first line."""
+    """Start ``work``, and return a stream of its progress. An error before its first line is raised here."""
     lines: asyncio.Queue[dict[str, Any] | Exception | None] = asyncio.Queue(WAITING_MAX)
 
     async def run() -> None:
@@ -60,13 +60,13 @@ async def progress(work: Callable[[ReportProgress], Awaitable[object]]) -> Strea
 
 
 def quietly(build: Callable[[ReportProgress], Awaitable[str]]) -> Callable[[ReportProgress], Awaitable[None]]:
-    """`docker build --quiet`: tell only the id of the image, or the last lines before a failure."""
+    """Wrap a build for `--quiet`: report only the image id, or on failure the last lines of output."""
     held: deque[dict[str, Any]] = deque(maxlen=WAITING_MAX)
 
     async def work(report_progress: ReportProgress) -> None:
         async def hold(line: dict[str, Any]) -> None:
             if not held:
-                await report_progress({"aux": {}})  # only a stream that has begun ends when its client leaves
+                await report_progress({"aux": {}})  # start the stream, so a disconnect cancels us
             held.append(line)
 
         try:

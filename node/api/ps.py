@@ -14,7 +14,7 @@ BY_USE = ("aux", "-aux", "u")
 
 
 def _share(row: ProcessRow, now: float) -> float:
-    """The processor time of a process since its start, in percent."""
+    """Return a process's average CPU usage since it started, in percent."""
     return 100 * row.cpu_s / max(now - row.started_s, 1.0)
 
 
@@ -53,9 +53,9 @@ _COLUMNS: Mapping[str, Column] = {
 def listing(
     rows: Sequence[ProcessRow], options: str, now: float
 ) -> tuple[Sequence[str], Sequence[Sequence[str]]]:
-    """Titles and lines for the options of ps; ``now`` is in seconds since 1970.
+    """Return the column titles and rows for these ps options. ``now`` is in seconds since 1970.
 
-    Raises InvalidParameter for options that are not known here, and Failed without a column for the pid.
+    Raises InvalidParameter for unsupported options, and Failed if there is no PID column.
     """
     columns = [_COLUMNS[name] for name in _names(options.strip())]
     titles = [title for title, _ in columns]

@@ -1,6 +1,6 @@
-"""Reads a request's JSON object into a struct as Go's decoder does.
+"""Decodes a request's JSON object into a struct with the semantics of Go's decoder.
 
-Upper and lower case of keys are the same, null means absent, and unknown keys are ignored.
+Keys are case-insensitive, null means absent, and unknown keys are ignored.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ..errors import InvalidParameter
 Struct = TypeVar("Struct", bound=msgspec.Struct)
 
 NUMBER_MAX = 2**63
-"""The store and Go's integers end there."""
+"""The exclusive bound of an int64, the limit for both Go and the store."""
 
 
 def read_struct(raw: Mapping[str, Any], kind: type[Struct]) -> Struct:
@@ -34,7 +34,7 @@ def _shape(kind: type) -> inspect.Type:
 
 
 def _tidy(value: Any, shape: inspect.Type) -> Any:
-    """Give known keys their exact names, and leave out nulls."""
+    """Recursively normalize the case of known keys, drop nulls, and reject integers beyond int64."""
     match shape:
         case inspect.UnionType():
             return _tidy(value, next(each for each in shape.types if not isinstance(each, inspect.NoneType)))

@@ -22,13 +22,13 @@ class Route:
     pattern: re.Pattern[str]
     handler: Handler
     streams: bool = False
-    """Whether the handler reads the body piece by piece."""
+    """Whether the handler reads the request body as a stream."""
 
 
 def route(method: str, *paths: str, streams: bool = False) -> Callable[[Method], Method]:
-    """Let a method answer requests for paths such as "/networks/{name}". See Route for ``streams``.
+    """Return a decorator that registers a handler method for paths such as "/networks/{name}".
 
-    A name may contain slashes, as images do.
+    A path parameter may contain slashes, as image names do. With ``streams``, the body is not buffered.
     """
     patterns = [re.compile(re.sub(r"\{\w+\}", "(.+)", path)) for path in paths]
 
@@ -40,7 +40,7 @@ def route(method: str, *paths: str, streams: bool = False) -> Callable[[Method],
 
 
 def routes_of(subject: object) -> Iterator[Route]:
-    """Yield the routes of an object's methods, in their order."""
+    """Yield the routes of an object's decorated methods, in definition order."""
     for name, handler in vars(type(subject)).items():
         for method, pattern, streams in getattr(handler, "routes", ()):
             yield Route(method, pattern, getattr(subject, name), streams)

@@ -30,7 +30,7 @@ _ACTORS = (
     "secret",
     "config",
 )
-"""Kinds of objects that have a filter for the events of one of them."""
+"""Object kinds that are also event filters, as in `--filter container=web`."""
 _FUZZY_ACTIONS = ("health_status", "exec_create", "exec_start")
 
 
@@ -121,7 +121,7 @@ def nodes(found: Sequence[NodeDetails], filters: Filters) -> list[NodeDetails]:
         if by.begins(filters, "id", seen.record.id)
         and by.begins(filters, "name", seen.record.name)
         and by.labelled(filters, seen.record.labels, "node.label")
-        and by.labelled(filters, {}, "label")  # labels of engines: simulated ones have none
+        and by.labelled(filters, {}, "label")  # engine labels: simulated engines have none
         and by.exactly(roles, "role", seen.record.role)
         and by.exactly(accepted, "membership", "accepted")
     ]

@@ -177,7 +177,7 @@ def _has_mount(container: ContainerRecord, filters: Filters) -> bool:
 
 
 def _in_network(shown: ContainerDetails, filters: Filters) -> bool:
-    """Match the `network` filter with the names of networks and the beginnings of their ids."""
+    """Match the `network` filter against network names and id prefixes."""
     names = tuple(shown.container.networks)
     ids = tuple(shown.network_id(name) for name in names)
     wanted = filters.get("network", ())

@@ -17,11 +17,11 @@ CONFIG_FILTERS = ("id", "label", "name")
 TASK_FILTERS = ("_up-to-date", "desired-state", "id", "label", "name", "node", "runtime", "service")
 
 _NOTHING = ("\0",)
-"""No name begins with it."""
+"""A prefix that matches no name or id."""
 
 
 def services(found: Sequence[ServiceRecord], filters: Filters) -> list[ServiceRecord]:
-    """Select services. All of them run containers."""
+    """Select services by the filters. The runtime of every service is "container"."""
     return [
         service
         for service in found
@@ -34,7 +34,7 @@ def services(found: Sequence[ServiceRecord], filters: Filters) -> list[ServiceRe
 
 
 def shared_files(found: Sequence[SharedFile], filters: Filters) -> list[SharedFile]:
-    """Select secrets or configs. One of the names and ids is enough (swarmkit: controlapi/secret.go)."""
+    """Select secrets or configs. The name and id filters are ORed (swarmkit: controlapi/secret.go)."""
     asked = any(filters.get(name) for name in ("id", "name", "names"))
     return [
         each
@@ -50,13 +50,13 @@ def shared_files(found: Sequence[SharedFile], filters: Filters) -> list[SharedFi
 
 
 Identify = Callable[[str], str]
-"""Returns the id of what a client names by id or name. Raises NotFound."""
+"""A function that resolves an id or name to the full id. Raises NotFound."""
 
 
 def tasks(found: Sequence[TaskDetails], filters: Filters, node: Identify) -> list[TaskDetails]:
-    """Select tasks; ``found`` are those of the services that the client names.
+    """Select tasks by the filters; ``found`` is already narrowed by the `service` filter.
 
-    Their labels are those of their service. Raises Failed, NotFound.
+    The `label` filter matches the labels of a task's service. Raises Failed, NotFound.
     """
     for state in filters.get("desired-state", ()):
         if state.lower() not in TASK_STATES:

@@ -42,7 +42,7 @@ def _plain(name: str) -> bytes:
 
 
 class DetachKeys:
-    """Looks for the detach keys in the user's input, and holds back a possible beginning of them."""
+    """Scans the user's input for the detach key sequence, holding back a partial match."""
 
     def __init__(self, keys: bytes) -> None:
         self._keys = keys
@@ -66,20 +66,20 @@ class DetachKeys:
 
 @dataclass(frozen=True, slots=True)
 class SessionOptions:
-    """Holds the settings of one conversation."""
+    """The settings of one attach or exec session."""
 
     tty: bool
     stdin: bool
     streams: tuple[int, ...]
     """The streams that the user wants: STDOUT, STDERR."""
     detach_keys: bytes
-    """Used on a terminal only, as in the engine."""
+    """The detach key sequence. As in Docker, it applies only with a TTY."""
     framed: bool = True
-    """Whether a header names the stream of each piece of output; never on a terminal."""
+    """Whether output chunks get multiplexing headers; with a TTY they never do."""
 
 
 async def run_session(connection: Connection, terminal: Terminal, options: SessionOptions) -> None:
-    """Pass input and output on until the conversation ends. It does not close the terminal."""
+    """Copy input and output until the session ends. The caller closes the terminal."""
     output_task = start_task(
         _copy_output(connection, terminal, options), "output", raises=(OSError, NodeError)
     )
@@ -117,6 +117,6 @@ async def _copy_input(connection: Connection, terminal: Terminal, options: Sessi
             return
     if (
         options.stdin and not options.tty
-    ):  # a terminal's user only detaches (moby: container/stream/attach.go)
+    ):  # with a TTY, EOF leaves stdin open (moby: container/stream/attach.go)
         terminal.close_stdin()
     await connection.gone()

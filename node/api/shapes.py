@@ -20,7 +20,7 @@ TEXTS, WORDS, MAPPING = Fields.texts, Fields.words, Fields.mapping
 
 
 def _names(fields: Fields, key: str) -> dict[str, dict[str, Any]]:
-    """Read names that users chose, each with an empty object."""
+    """Read a set of user-defined names, which Go encodes as a map to empty objects."""
     return {name: {} for name in fields.named_objects(key)}
 
 
@@ -112,7 +112,7 @@ RESOURCES: Shape = {
     "OomKillDisable": FLAG,
     "Ulimits": ({"Name": TEXT, "Hard": NUMBER, "Soft": NUMBER},),
 }
-"""`update` accepts these fields too."""
+"""The resource fields of HostConfig, which `docker update` accepts too."""
 
 
 def _port_bindings(fields: Fields, key: str) -> dict[str, Any]:

@@ -1,6 +1,6 @@
-"""Reads timestamps of clients: seconds since 1970, a date and time, or a duration (moby: api/types/time).
+"""Parses clients' timestamps: seconds since 1970, a date and time, or a duration (moby: api/types/time).
 
-Also writes durations in words (docker/go-units: HumanDuration).
+Also formats durations for humans (docker/go-units: HumanDuration).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from ..errors import InvalidParameter
 from ..model.times import NANOSECONDS, parse_go_duration
 
 SECONDS_MAX = 10_000_000_000
-"""The year 2286. A later time is a mistake."""
+"""The year 2286; larger numbers are not accepted as Unix timestamps."""
 
 _SECONDS = re.compile(r"\d{1,11}(?:\.\d{1,9})?")
 DAY_H = 24
@@ -22,7 +22,7 @@ YEAR_H = 365 * DAY_H
 
 
 def moment(text: str, now: float) -> float:
-    """Return a time in seconds since 1970; 0 for an empty text. Raises InvalidParameter.
+    """Parse a client's timestamp into seconds since 1970; 0 if it is empty. Raises InvalidParameter.
 
     "10m" means ten minutes before ``now`` (seconds since 1970). A date without a time zone is in UTC.
     """

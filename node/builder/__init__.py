@@ -5,6 +5,6 @@
                                                                        |-- copying.py:  COPY and ADD
                                                                        '-- running.py:  RUN
 
-Source: the Dockerfile reference (docs.docker.com/reference/dockerfile). Instructions mean what they mean to
-BuildKit. The output is that of the classic builder, whose API this is.
+Source: the Dockerfile reference (docs.docker.com/reference/dockerfile). Instructions have BuildKit's
+semantics. The API and the output are those of the classic builder.
 """

@@ -1,7 +1,7 @@
-"""One `docker build`: the stages that its target needs, step by step.
+"""Runs one `docker build`: the stages that its target depends on, step by step.
 
-The key of a step in the cache is the image before it, its instruction, and the files that it reads. The cache
-also keeps the time of each step. So the same build has the same id, on every host.
+A step's cache key is the parent image, the instruction, and the files that it reads. The cache also stores
+each step's timestamp, so the same build yields the same image id on every host.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ from .stages import declared, stages_of, with_position
 from .step import StepContext, Work
 
 PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "NO_PROXY", "ALL_PROXY")
-"""Commands get these build arguments without an ARG, also in small letters."""
+"""Predefined build arguments: RUN gets them without an ARG, in upper or lower case."""
 HISTORY_CHARACTERS_MAX = 2_000
 
 
@@ -48,14 +48,14 @@ class BuildOptions:
     """Holds the options of `docker build`."""
 
     container: ContainerSpec
-    """For the commands of RUN."""
+    """The template for the containers of RUN steps."""
     dockerfile: str = "Dockerfile"
     tags: Sequence[str] = ()
     target: str = ""
     arguments: Mapping[str, str] = field(default_factory=dict)
     labels: Mapping[str, str] = field(default_factory=dict)
     credentials: Mapping[str, Credentials] = field(default_factory=dict)
-    """By registry."""
+    """Registry -> credentials."""
     platform: str = ""
     uses_cache: bool = True
     cache_from: Sequence[str] = ()
@@ -87,7 +87,7 @@ class Build:
         )
 
     async def run(self) -> ImageRecord:
-        """Return the image of the target, or of the last stage."""
+        """Build the target stage, by default the last one, and return its image."""
         options, names = self._options, [stage.name for stage in self._stages]
         if options.target and options.target.lower() not in names:
             known = ", ".join(filter(None, names)) or "none with a name"
@@ -110,7 +110,7 @@ class Build:
         await self._log(f"Step {every.index(instruction) + 1}/{len(every)} : {instruction.text}")
 
     def _earlier(self, number: int, name: str) -> int | None:
-        """The stage that a name means in the stage of this number; None for an image."""
+        """Return the index of the stage before stage ``number`` that ``name`` refers to; None if none."""
         found = (
             at for at, one in enumerate(self._stages[:number]) if name and name.lower() in (one.name, str(at))
         )
@@ -122,7 +122,7 @@ class Build:
         stage = self._stages[number]
         for name in (stage.base, *(name for one in stage.instructions for name in _origins(one))):
             if (earlier := self._earlier(number, name)) is not None:
-                await self._stage(earlier)  # now, so that the steps of a stage stand together
+                await self._stage(earlier)  # build it first, so that stages do not interleave in the output
         await self._announce(stage.first)
         with with_position(stage.first):
             image = await self._image(number, stage.base, stage.platform)
@@ -141,7 +141,7 @@ class Build:
             await (self._log(f"ONBUILD {instruction.text}") if is_trigger else self._announce(instruction))
             has_command |= instruction.verb == "CMD"
             if instruction.verb == "ENTRYPOINT" and not has_command:
-                image = _configured(image, command=())  # those were arguments for another program
+                image = _configured(image, command=())  # the inherited CMD was for the old entrypoint
             source = partial(self._source_of_trigger if is_trigger else self._source, number)
             step = StepContext(instruction, image, arguments, self._files, source)
             with with_position(stage.first if is_trigger else instruction):
@@ -158,7 +158,7 @@ class Build:
         return (await self._image(number, name, "")).files if name else self._context
 
     async def _source_of_trigger(self, number: int, name: str) -> Folder | ImageFiles:
-        """The user has not written this instruction, so it gets nothing of the machine."""
+        """Resolve `--from` in an ONBUILD trigger: it is untrusted, so deny it the machine's files."""
         if name and self._earlier(number, name) is None and parse_reference(name).is_local:
             raise InstructionError(
                 f"an ONBUILD of this image is refused: {name} is in a registry of this machine"
@@ -169,7 +169,7 @@ class Build:
         return source
 
     async def _image(self, number: int, name: str, platform: str) -> ImageRecord:
-        """Return an earlier stage, or an image, which is pulled if it must be."""
+        """Return the image that ``name`` refers to, building an earlier stage or pulling as needed."""
         if (earlier := self._earlier(number, name)) is not None:
             return await self._stage(earlier)
         if name == "scratch":
@@ -185,7 +185,7 @@ class Build:
     async def _fetch(self, term: str, platform: str) -> ImageRecord:
         name, image = parse_reference(term), self._transfers.present(term)
         if image is not None and image.id in catalogue.records():
-            # A Dockerfile means the original, whose package manager it uses.
+            # Prefer the original to the built-in image: a Dockerfile expects the original's package manager.
             is_good = catalogue.has_no_original(name) or catalogue.find(name.repository) is None
         else:
             fits = image is not None and (not platform or image.description.platform.fits(platform))
@@ -238,7 +238,7 @@ def _take_dockerfile(files: BuildFiles, context: Folder, path: str) -> str:
 
 
 def _origins(instruction: Instruction) -> list[str]:
-    """The stages and images from which an instruction takes files."""
+    """Return the stages and images that an instruction names in `--from` or `--mount=from=`."""
     with with_position(instruction):
         options = mounts_of(instruction, str) if instruction.verb == "RUN" else [dict(instruction.flags)]
     return [one["from"] for one in options if "from" in one]

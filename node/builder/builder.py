@@ -73,7 +73,7 @@ class Builder:
         return image.id
 
     async def commit(self, term: str, wanted: ContainerSpec, options: CommitOptions) -> str:
-        """Make an image of a container. What ``wanted`` says wins over the container's own options."""
+        """Create an image from a container. Options in ``wanted`` override the container's own."""
         container = self.containers.find(term)
         parent = self.images.find(container.image_id)
         config = with_changes(config_of(with_image(wanted, config_of(container.spec))), options.changes)
@@ -84,7 +84,7 @@ class Builder:
                 )
             lease.hold(parent)
             if options.pauses and container.state.status == "running":
-                with contextlib.suppress(Conflict):  # it has just ended
+                with contextlib.suppress(Conflict):  # it has just exited
                     await self.containers.pause(container.id)
                     afterwards.push_async_callback(self._unpause, container.id)
             step = HistoryEntry(
@@ -112,8 +112,8 @@ class Builder:
         return image.id
 
     async def remove_left_overs(self) -> None:
-        """Remove containers and files of builds during which this host has crashed."""
-        with contextlib.suppress(Unavailable, Failed):  # then the next pull or build says why
+        """Remove the containers and files left by builds that a crash of this host interrupted."""
+        with contextlib.suppress(Unavailable, Failed):  # the next pull or build will report the error
             await self.content.free(())
         for container in self.containers.list():
             if BUILD_LABEL in container.spec.labels:

@@ -1,4 +1,4 @@
-"""COPY and ADD: files of the context, of other images, of the Dockerfile itself, and of the internet."""
+"""COPY and ADD, from the build context, other stages and images, heredocs, and URLs."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def paths_of(instruction: Instruction) -> Sequence[str]:
 
 
 async def copy_work(step: StepContext) -> Work:
-    """Choose the files of a COPY or ADD. Raises NodeError."""
+    """Select the source files of a COPY or ADD, and return the work for its layer. Raises NodeError."""
     *sources, last = paths_of(step.instruction)
     selections = [await _select(step, source) for source in sources]
     written = step.value_of(last)
@@ -82,9 +82,9 @@ async def select(step: StepContext, origin: str, path: str, *, extracts: bool = 
 
 
 def is_ignored(path: str, dockerignore: str) -> bool:
-    """Whether .dockerignore excludes a path. The last line that fits decides.
+    """Return whether .dockerignore excludes a path. The last matching line wins.
 
-    Clients leave out such files themselves, but they always send the Dockerfile and .dockerignore.
+    Clients omit such files themselves, but they always send the Dockerfile and .dockerignore.
     """
     ignored = False
     for line in map(str.strip, dockerignore.splitlines()):

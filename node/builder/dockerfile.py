@@ -1,4 +1,4 @@
-"""Splits a Dockerfile into instructions, and remembers where each character stood."""
+"""Parses a Dockerfile into instructions, keeping source positions for error messages."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ _DIRECTIVE = re.compile(r"#\s*(syntax|escape|check)\s*=\s*(\S+)\s*", re.IGNORECA
 _SYNTAX = re.compile(r"(docker\.io/)?docker/dockerfile(-upstream)?([:@].*)?")
 _HEREDOC = re.compile(r"""\d*<<(-?)\s*(["']?)([\w.-]+)\2""")
 _ARITHMETIC = re.compile(r"\(\((?:[^()]|\([^()]*\))*+\)\)")
-"""In $(( 1 << 2 )), the shell shifts a number."""
+"""Matches shell arithmetic such as $(( 1 << 2 )), where << is a shift and not a heredoc."""
 
 
 class InstructionError(InvalidParameter):
-    """Something is wrong with an instruction. ``near`` is the text at that place."""
+    """An instruction is invalid. ``near`` is the offending text, used to find the line and column."""
 
     def __init__(self, reason: str, near: str = "") -> None:
         super().__init__(reason)
@@ -41,10 +41,10 @@ class InstructionError(InvalidParameter):
 
 @dataclass(frozen=True, slots=True)
 class Heredoc:
-    """Lines between <<NAME and NAME."""
+    """A here-document: the lines between <<NAME and NAME."""
 
     marker: str
-    """As it stands in the instruction, such as <<-"END"."""
+    """The marker as written in the instruction, such as <<-"END"."""
     name: str
     text: str
     expands: bool
@@ -55,7 +55,7 @@ class Instruction:
     """One instruction, with its lines joined."""
 
     lines: tuple[tuple[int, str], ...]
-    """Number and text of each."""
+    """The line number and text of each source line."""
     verb: str
     flags: tuple[tuple[str, str], ...] = ()
     rest: str = ""
@@ -74,7 +74,7 @@ class Instruction:
 
     @property
     def listed(self) -> tuple[str, ...] | None:
-        """The arguments, if they are a list in JSON."""
+        """The arguments if they are a JSON array (exec form); otherwise None."""
         try:
             value = json.loads(self.rest)
             return tuple(item.encode().decode() for item in value) if isinstance(value, list) else None
@@ -98,7 +98,7 @@ class Instruction:
 
 
 def parse(text: str) -> list[Instruction]:
-    """Read a Dockerfile. Raises InvalidParameter.
+    """Parse a Dockerfile. Raises InvalidParameter.
 
     >>> parse("copy --from=build /a /b")[0].flags
     (('from', 'build'),)
@@ -122,7 +122,7 @@ def parse(text: str) -> list[Instruction]:
 
 
 def _escape(lines: Sequence[str]) -> str:
-    """Read the directives at the top; return the character that continues lines."""
+    """Parse the parser directives at the top of the file, and return the escape character."""
     escape = "\\"
     for number, line in enumerate(lines, start=1):
         if (found := _DIRECTIVE.fullmatch(line)) is None:
@@ -139,7 +139,7 @@ def _escape(lines: Sequence[str]) -> str:
 
 
 def _next_lines(numbered: Iterator[tuple[int, str]], escape: str) -> tuple[tuple[int, str], ...]:
-    """Take the lines of one instruction, without comments and empty lines."""
+    """Consume the lines of one instruction, skipping comments and empty lines."""
     taken = []
     for number, line in numbered:
         if line.strip() in ("", escape) or line.lstrip().startswith("#"):
@@ -193,5 +193,5 @@ def _heredocs(instruction: Instruction, numbered: Iterator[tuple[int, str]]) -> 
 
 
 def with_heredocs(instruction: Instruction) -> str:
-    """Return the arguments and the lines that belong to them, as a shell reads them."""
+    """Return an instruction's arguments followed by its heredocs, as a shell script."""
     return "\n".join([instruction.rest, *(one.text + one.name for one in instruction.heredocs)])

@@ -1,6 +1,6 @@
-"""RUN: a container runs the command, and what it writes is the next layer.
+"""RUN: runs the command in a container, and commits its filesystem changes as the next layer.
 
-It is an ordinary container of this host. So faults and captures apply to it.
+It is an ordinary container of this host, so faults and packet captures apply to it.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _SPELLINGS = {"dst": "target", "destination": "target", "src": "source", "readwr
 
 
 class CommandFailed(Failed):
-    """The command of a RUN has ended with an error."""
+    """The command of a RUN step exited with a non-zero code."""
 
     def __init__(self, command: Sequence[str], code: int) -> None:
         super().__init__(f"The command '{' '.join(command)}' returned a non-zero code: {code}")
@@ -48,11 +48,11 @@ class CommandFailed(Failed):
 
 
 class MountNotOffered(InstructionError):
-    """A mount needs BuildKit. That does not matter in a stage that is not built."""
+    """A `--mount` type or option needs BuildKit. It is an error only in a stage that is built."""
 
 
 def mounts_of(instruction: Instruction, value_of: Expand) -> list[dict[str, str]]:
-    """Read each --mount. Raises InstructionError."""
+    """Parse the `--mount` flags of a RUN, and validate `--network`. Raises InstructionError."""
     mounts = []
     for flag, text in instruction.flags:
         if flag == "network":
@@ -88,11 +88,11 @@ class Runner:
     content: Content
     lease: Lease
     template: ContainerSpec
-    """What the user wants for all its containers: network, limits, variables for proxies."""
+    """The user's options for all containers of the build: network, limits, proxy variables."""
     report_progress: ReportProgress
 
     async def work(self, step: StepContext) -> Work:
-        """Choose the files that a RUN mounts. Raises NodeError."""
+        """Select the files that a RUN bind-mounts, and return the work for its layer. Raises NodeError."""
         mounts = mounts_of(step.instruction, step.value_of)
         bound = {
             mount["target"]: await select(step, mount.get("from", ""), mount.get("source", "."))
@@ -101,7 +101,7 @@ class Runner:
         }
 
         async def make() -> Layer | None:
-            async with self.content.lease() as brief:  # it holds the folders for this one command
+            async with self.content.lease() as brief:  # holds the mount sources for this command only
                 spec = await self._spec(step, brief.build_files, mounts, bound)
                 return await self._run(spec, _bare(step.image))
 
@@ -116,7 +116,7 @@ class Runner:
     ) -> ContainerSpec:
         config, heredocs = step.image.config, step.instruction.heredocs
         binds, memory = [], {}
-        for mount in sorted(mounts, key=lambda one: one.get("id", one["target"])):  # all lock in one order
+        for mount in sorted(mounts, key=lambda one: one.get("id", one["target"])):  # consistent lock order
             target = absolute(mount["target"], config)
             if mount["type"] == "tmpfs":
                 memory[target] = f"exec,size={mount['size']}" if "size" in mount else "exec"
@@ -150,7 +150,7 @@ class Runner:
         )
 
     async def _run(self, spec: ContainerSpec, image: ImageRecord) -> Layer | None:
-        # A build can be cancelled at any moment, but the change of a container must come to its end.
+        # A build can be cancelled at any time, but creating, starting or removing a container must finish.
         creating = start_task(self.containers.create("", spec, image), "build step", raises=(NodeError,))
         starting = None
         try:
@@ -177,7 +177,7 @@ class Runner:
     async def _remove(self, creating: asyncio.Future[Any], starting: asyncio.Future[None] | None) -> None:
         await asyncio.gather(creating, starting or creating, return_exceptions=True)  # _run reports them
         if creating.exception() is None:
-            with contextlib.suppress(NotFound):  # a user was quicker
+            with contextlib.suppress(NotFound):  # a user has already removed it
                 await self.containers.remove(creating.result()[0], force=True, volumes=True)
 
 
@@ -186,7 +186,7 @@ def _bind(source: str, target: str, is_writable: bool) -> dict[str, Any]:
 
 
 def _bare(image: ImageRecord) -> ImageRecord:
-    """The image without what is meant for its later containers: entrypoint, volumes, health check ..."""
+    """Return the image without the settings that RUN ignores: entrypoint, volumes, health check ..."""
     config = image.config
     left = ImageConfig(
         user=config.user, environment=config.environment, working_directory=config.working_directory

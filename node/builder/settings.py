@@ -1,4 +1,4 @@
-"""The instructions that change no files, but what containers get: ENV, CMD, EXPOSE ..."""
+"""The instructions that change an image's configuration rather than its files: ENV, CMD, EXPOSE ..."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from .dockerfile import Instruction, InstructionError, parse, with_heredocs
 from .words import expand
 
 Expand = Callable[[str], str]
-"""Replaces the variables in a word."""
+"""A function that expands the variables in a word."""
 
 DEFAULT_SHELL = ("/bin/sh", "-c")
 PORTS_MAX = 16_384
-"""Of one EXPOSE. The configuration of an image has room for few more."""
+"""The limit for one EXPOSE. Many more would exceed the size limit of an image's configuration."""
 _PORTS = re.compile(r"(?:[0-9]+:)?([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 
 
@@ -31,18 +31,18 @@ def variables_of(config: ImageConfig) -> dict[str, str]:
 
 
 def command_of(instruction: Instruction, config: ImageConfig) -> tuple[str, ...]:
-    """Return the arguments of RUN, CMD or ENTRYPOINT: a list as it is, a text for the shell."""
+    """Return the argv of RUN, CMD or ENTRYPOINT: the exec form as is, the shell form wrapped in the shell."""
     listed = instruction.listed
     return listed if listed is not None else (*(config.shell or DEFAULT_SHELL), with_heredocs(instruction))
 
 
 def absolute(path: str, config: ImageConfig) -> str:
-    """Return a path as seen from the working directory."""
+    """Resolve a path against the image's working directory."""
     return "/" + posixpath.normpath(posixpath.join("/", config.working_directory, path)).lstrip("/")
 
 
 def changed(config: ImageConfig, instruction: Instruction, value_of: Expand) -> ImageConfig:
-    """Apply one instruction. Raises InstructionError."""
+    """Return the configuration with one instruction applied. Raises InstructionError."""
     match instruction.verb:
         case "ENV":
             variables = variables_of(config) | dict(_pairs(instruction, value_of))
@@ -90,7 +90,7 @@ def with_changes(config: ImageConfig, changes: Sequence[str]) -> ImageConfig:
 
 
 def trigger(text: str) -> Instruction:
-    """Read what follows ONBUILD. Raises InstructionError."""
+    """Parse the instruction that follows ONBUILD. Raises InstructionError."""
     try:
         found = parse(text)
     except InvalidParameter as error:
@@ -140,7 +140,7 @@ def _healthcheck(instruction: Instruction) -> Healthcheck:
 
 
 def _number(flag: str, text: str) -> int:
-    """Read the number of retries, or a duration as nanoseconds."""
+    """Parse a HEALTHCHECK flag: the number of retries, or a duration in nanoseconds."""
     if flag == "retries" or text == "0":
         if not re.fullmatch("[0-9]{1,9}", text):
             raise InstructionError(f'expected a number, not "{text}"', f"--{flag}")

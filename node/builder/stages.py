@@ -1,4 +1,4 @@
-"""Groups instructions into stages, and finds mistakes before the first step runs."""
+"""Groups instructions into build stages, and validates them before the first step runs."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ class Stage:
     platform: str
     instructions: list[Instruction] = field(default_factory=list)
     arguments: dict[str, str] = field(default_factory=dict)
-    """The variables of its ARG instructions, as far as it is built."""
+    """The ARG variables declared so far while building the stage."""
 
 
 @contextmanager
 def with_position(instruction: Instruction) -> Iterator[None]:
-    """Give each InstructionError its line and column."""
+    """Add the instruction's line and column to any InstructionError raised in the block."""
     try:
         yield
     except InstructionError as error:
@@ -61,7 +61,7 @@ def declared(
 def stages_of(
     instructions: Sequence[Instruction], given: Mapping[str, str], architecture: str
 ) -> tuple[list[Stage], dict[str, str]]:
-    """Return the stages, and the variables from before the first one. Raises InvalidParameter."""
+    """Return the stages, and the global ARGs from before the first FROM. Raises InvalidParameter."""
     platform = {"PLATFORM": f"linux/{architecture}", "OS": "linux", "ARCH": architecture, "VARIANT": ""}
     outer = {side + key: value for side in ("BUILD", "TARGET") for key, value in platform.items()}
     stages: list[Stage] = []
@@ -96,7 +96,7 @@ def _stage(instruction: Instruction, outer: Mapping[str, str], before: Sequence[
 
 
 def _check(instruction: Instruction) -> None:
-    """Raise what is a InstructionError whatever the variables are."""
+    """Raise InstructionError for the errors that do not depend on the values of variables."""
     if instruction.verb in ("COPY", "ADD"):
         paths_of(instruction)
     elif instruction.verb == "RUN":

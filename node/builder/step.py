@@ -1,4 +1,4 @@
-"""What a step of a build gets, and what it returns."""
+"""The input (StepContext) and the result (Work) of a build step."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from .words import expand
 
 @dataclass(frozen=True, slots=True)
 class StepContext:
-    """An instruction, and all that it can use."""
+    """An instruction, with the image, variables and files available to it."""
 
     instruction: Instruction
     image: ImageRecord
-    """The result of the step before."""
+    """The image produced by the previous step."""
     arguments: Mapping[str, str]
     """The variables of ARG."""
     files: BuildFiles
@@ -28,29 +28,29 @@ class StepContext:
 
     @property
     def variables(self) -> dict[str, str]:
-        """Those of ARG and ENV."""
+        """The ARG and ENV variables; ENV takes precedence."""
         return {**self.arguments, **variables_of(self.image.config)}
 
     def value_of(self, word: str) -> str:
-        """Replace the variables in a word. Raises InstructionError."""
+        """Expand the variables in a word. Raises InstructionError."""
         return expand(word, self.variables, self.instruction.escape)
 
     def flag(self, name: str) -> str:
-        """The value of a flag; "" if it is not given."""
+        """Return the expanded value of a flag; "" if it is not given."""
         return self.value_of(dict(self.instruction.flags).get(name, ""))
 
 
 @dataclass(frozen=True, slots=True)
 class Work:
-    """How to make the layer of a step, unless the cache has it."""
+    """The deferred work of a build step: ``make`` creates its layer, and runs only on a cache miss."""
 
     inputs: object = None
-    """What the layer depends on, beside the instruction and the image before it."""
+    """The part of the cache key that the step adds to the instruction and the parent image."""
     make: Callable[[], Awaitable[Layer | None]] | None = None
 
 
 def mode_of(text: str) -> int:
-    """Read the permissions of a file. Raises InstructionError."""
+    """Parse an octal file mode. Raises InstructionError."""
     if not re.fullmatch("0?[0-7]{1,4}", text):
         raise InstructionError(f'expected permissions as a number such as 755, not "{text}"', text)
     return int(text, 8)

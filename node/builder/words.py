@@ -1,4 +1,4 @@
-"""Replaces variables and removes quotes, as a Dockerfile does outside of commands.
+"""Variable expansion and quote removal for the arguments of Dockerfile instructions.
 
 Source: the Dockerfile reference, "Environment replacement".
 """
@@ -19,7 +19,7 @@ _OPERATOR = re.compile(r"\}|:?[-+?]|##?|%%?")
 
 
 def expand(text: str, variables: Mapping[str, str], escape: str = "\\", *, has_quotes: bool = True) -> str:
-    """Return a text with the values of its variables. Raises InstructionError.
+    """Expand the variables in ``text`` and remove its quotes. Raises InstructionError.
 
     >>> expand('"${NAME:-nobody} lives in $HOME"', {"HOME": "/root"})
     'nobody lives in /root'
@@ -33,7 +33,7 @@ class _Reader:
         self._at = 0
 
     def until(self, end: str, depth: int, *, is_quoted: bool = False) -> str:
-        """Read up to a character, or to the end of the text."""
+        """Read and expand up to the character ``end``; if it is "", up to the end of the text."""
         begun, result = self._at, ""
         while (character := self._next()) != end:
             if not character:
@@ -90,7 +90,7 @@ class _Reader:
 
 
 def _trimmed(value: str, operator: str, pattern: str) -> str:
-    """Remove the shortest (#) or longest (##) beginning that fits a pattern, or such an end (%, %%)."""
+    """Remove the shortest (#) or longest (##) prefix that matches a pattern, or such a suffix (%, %%)."""
     if len(value) > TRIMMED_CHARACTERS_MAX:
         raise InstructionError(
             f"expected at most {TRIMMED_CHARACTERS_MAX} characters before {operator}", operator

@@ -1,7 +1,7 @@
 """`docker network connect` and `disconnect`: changes the networks of an existing container.
 
-A running container is connected or disconnected at once. The container's record says which networks it gets
-at its next start. The errors are the engine's (moby: daemon/container_operations.go).
+A running container is connected or disconnected at once. Its record lists the networks that it joins
+at its next start. The error messages are Docker's (moby: daemon/container_operations.go).
 """
 
 from __future__ import annotations
@@ -96,24 +96,24 @@ class ContainerNetworks:
                 await self._records.change(container.id, lambda c: self._with(c, left))
 
     async def leave_swarm(self) -> None:
-        """Disconnect all containers from the networks of the swarm, because the node leaves it.
+        """Disconnect all containers from swarm-scoped networks, because the node is leaving the swarm.
 
-        The containers of services go with it (moby: daemon/cluster/noderunner.go, daemon/network.go).
+        This includes task containers (moby: daemon/cluster/noderunner.go, daemon/network.go).
         """
         for container in self._records.all():
             for name in container.networks:
-                with contextlib.suppress(NodeError):  # it may be gone, or be removed at this moment
+                with contextlib.suppress(NodeError):  # it may be removed concurrently
                     if self._find_network(name).scope == "swarm":
                         await self.disconnect(name, container.id, force=True)
 
     def _with(self, container: ContainerRecord, networks: dict[str, EndpointSpec]) -> ContainerRecord:
-        """The container's record with these networks, and with the ports that it publishes now."""
+        """Return the container's record with these networks and its currently published ports."""
         state = msgspec.structs.replace(container.state, ports=self._sandboxes.ports(container))
         return msgspec.structs.replace(container, networks=networks, state=state)
 
 
 def _check_not_removing(container: ContainerRecord, instance: ContainerInstance) -> None:
-    """Raises Failed for a container that is being removed."""
+    """Raise Failed if the container is being removed."""
     if instance.removing:
         raise Failed(
             f"Container {container.id} is marked for removal and cannot be connected or disconnected "
@@ -122,7 +122,7 @@ def _check_not_removing(container: ContainerRecord, instance: ContainerInstance)
 
 
 def _check_combination(container: ContainerRecord, network: NetworkRecord) -> None:
-    """Raises InvalidParameter if the container cannot have this network beside its others."""
+    """Raise InvalidParameter if the network conflicts with the container's network mode or networks."""
     if container.spec.network_mode.startswith(SHARED_MODES):
         raise InvalidParameter(
             "container sharing network namespace with another container or host cannot be connected "

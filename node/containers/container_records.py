@@ -1,4 +1,4 @@
-"""The records of a node's containers, kept in the node's own store: they survive its restart."""
+"""Container records, kept in the node's local store so that they survive a restart of the node."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from ..state.view import View
 from . import volume_records
 
 CONTAINERS_MAX = 10_000
-"""More than that on one node are refused."""
+"""The maximum number of containers on one node."""
 
 
 class ContainerRecords:
@@ -32,20 +32,20 @@ class ContainerRecords:
         self._cache = cache
 
     def all(self) -> list[ContainerRecord]:
-        """Every container, the newest first, as `docker ps` lists them."""
+        """Return all containers, the newest first, as `docker ps` lists them."""
         return sorted(self._cache.view.containers.values(), key=lambda c: (c.created, c.id), reverse=True)
 
     def stored_ids(self) -> set[str]:
-        """The ids of all containers, also of those whose record cannot be read: their files must stay."""
+        """Return all container ids, including those of undecodable records, whose files must be kept."""
         view = self._cache.view
         return {*view.containers, *(key.removeprefix(keys.CONTAINERS) for key in view.undecodable)}
 
     def get(self, identity: str) -> ContainerRecord | None:
-        """The container with this full id; None if it has been removed."""
+        """Return the container with this full id; None if it has been removed."""
         return self._cache.view.containers.get(identity)
 
     def find(self, term: str) -> ContainerRecord:
-        """Find a container by full id, by name or link ("web/store"), or by the beginning of an id.
+        """Find a container by full id, by name or link ("web/store"), or by id prefix.
 
         Raises NotFound, InvalidParameter.
         """
@@ -66,12 +66,12 @@ class ContainerRecords:
         return begun[0]
 
     def _linked(self, name: str) -> ContainerRecord | None:
-        """The container that another one links by this name, "web/store"."""
+        """Return the target of the link with this name, such as "web/store"; None if there is none."""
         named = names_by_target(self._cache.view.containers.values())
         return next((self.get(target) for target, names in named.items() if name in names), None)
 
     async def add(self, container: ContainerRecord, volumes: Sequence[VolumeRecord]) -> list[VolumeRecord]:
-        """Add a container with its volumes; returns those that are new. Raises Conflict."""
+        """Add a container and its volumes in one transaction. Return the new volumes. Raises Conflict."""
         new: list[VolumeRecord] = []
 
         def plan(view: View) -> Transaction:
@@ -89,7 +89,7 @@ class ContainerRecords:
     async def change(
         self, identity: str, edit: Callable[[ContainerRecord], ContainerRecord]
     ) -> ContainerRecord:
-        """Replace a container's record by what ``edit`` makes of the current one. Raises NotFound."""
+        """Replace a container's record with ``edit(record)``, and return the result. Raises NotFound."""
         edited: list[ContainerRecord] = []
 
         def plan(view: View) -> Transaction:
@@ -115,7 +115,7 @@ class ContainerRecords:
     async def record_start(
         self, identity: str, *, pid: int, ports: tuple[PublishedPort, ...], started: str, restarts: int
     ) -> ContainerRecord:
-        """Record that a container runs. Raises Unavailable: then it must not run."""
+        """Record that a container is running. Raises Unavailable; the caller must then stop it."""
         return await self.change_state(
             identity,
             status="running",
@@ -146,7 +146,7 @@ class ContainerRecords:
         return await self.change(identity, edit)
 
     async def rename(self, identity: str, name: str) -> None:
-        """Give a container another name. Raises Conflict, InvalidParameter."""
+        """Rename a container, and update the links to it. Raises Conflict, InvalidParameter."""
         check_name(name, shown=f"/{name}")
 
         def plan(view: View) -> Transaction:
@@ -171,7 +171,7 @@ class ContainerRecords:
     async def remove(self, identity: str, *, volumes: bool) -> list[VolumeRecord]:
         """Remove a container, with ``volumes`` also the anonymous volumes that no other container mounts.
 
-        Returns the removed volumes. It is no error that the container does not exist.
+        Return the removed volumes. A missing container is not an error.
         """
         removed: list[VolumeRecord] = []
 
@@ -188,9 +188,9 @@ class ContainerRecords:
 
 
 def check_name(name: str, shown: str = "") -> None:
-    """Raises InvalidParameter for a name that the engine refuses (moby: daemon/names.go).
+    """Raise InvalidParameter if Docker would reject this container name (moby: daemon/names.go).
 
-    ``shown``: the name as the error shows it.
+    ``shown``, if given, replaces the name in the error message.
     """
     if not re.fullmatch(f"{NAME_PATTERN}+", name):
         raise InvalidParameter(f"Invalid container name ({shown or name}), only {NAME_PATTERN} are allowed")

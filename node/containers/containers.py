@@ -1,4 +1,4 @@
-"""The container commands of a node: create, start, stop, kill, rename, remove ..., in the engine's words."""
+"""A node's container commands (create, start, stop, kill, rename, remove ...), with Docker's errors."""
 
 from __future__ import annotations
 
@@ -49,12 +49,12 @@ from .supervisor import ContainerSupervisor
 from .volumes import Volumes
 
 STOP_TIMEOUT_S = 10
-"""How long `docker stop` waits for the program before it is killed."""
+"""The default grace period of `docker stop` before it sends SIGKILL."""
 KILL_TIMEOUT_S = 10.0
 
 
 class Containers:
-    """Does what a user asks of a container: checks it, does it, and emits the event.
+    """Implements the container commands: each validates the request, applies it, and emits an event.
 
     ``find_network`` finds a network by name or id, or raises NotFound.
     """
@@ -81,18 +81,18 @@ class Containers:
         self._clock = clock
         self._rng = rng
         self._shown_notices: set[str] = set()
-        """Notices that users have got: once is enough to know, and again would be a nuisance."""
+        """The notices already returned to users; each is shown only once."""
 
     def list(self) -> Sequence[ContainerRecord]:
-        """All containers, the newest first."""
+        """Return all containers, the newest first."""
         return self._records.all()
 
     def find(self, term: str) -> ContainerRecord:
-        """Find a container by id, name or beginning of an id. Raises NotFound, InvalidParameter."""
+        """Find a container by id, name or id prefix. Raises NotFound, InvalidParameter."""
         return self._records.find(term)
 
     def endpoints(self, container: ContainerRecord) -> Mapping[str, EndpointRecord]:
-        """The endpoints of a running container, by network name, without the one on the gateway bridge."""
+        """Return a running container's endpoints by network name, except the one on docker_gwbridge."""
         running = self._instances.of(container).running_sandbox
         if running is None:
             return {}
@@ -101,7 +101,7 @@ class Containers:
     async def create(
         self, name: str, spec: ContainerSpec, unlisted: ImageRecord | None = None
     ) -> tuple[str, Sequence[str]]:
-        """Create a container; returns its id, and warnings. ``unlisted`` is a half-built image."""
+        """Create a container; return its id and warnings. ``unlisted`` is a build's intermediate image."""
         check_spec(spec, self._find_network)
         record = unlisted or self._images.find(spec.image)
         image = catalogue.image_with(record.files, spec.image)
@@ -146,16 +146,16 @@ class Containers:
         instance.removing = True
         try:
             while not await self._removed(container, instance, force=force, volumes=volumes):
-                pass  # a start was under way
+                pass  # raced with a start: try again
         finally:
             instance.removing = False
 
     async def _removed(
         self, container: ContainerRecord, instance: ContainerInstance, *, force: bool, volumes: bool
     ) -> bool:
-        """Stop and remove a container; False if it has started again meanwhile.
+        """Remove a container, killing it first if ``force``. Return False if it was restarted meanwhile.
 
-        Raises Conflict if it runs and ``force`` is not given.
+        Raises Conflict if it is running and ``force`` is not set.
         """
         if force:
             await self._supervisor.stop(container, instance, SIGKILL, KILL_TIMEOUT_S)
@@ -170,7 +170,7 @@ class Containers:
             return not instance.running
 
     async def _remove_link(self, term: str) -> None:
-        """Remove the link of this name, "web/store". Raises NotFound, and Failed for a container's name."""
+        """Remove a link such as "web/store". Raises NotFound, or Failed if ``term`` names a container."""
         self._records.find(term)
         name, _, alias = term.removeprefix("/").partition("/")
         if not alias:
@@ -182,7 +182,7 @@ class Containers:
                 await self._sandboxes.unlink(source, instance.running_sandbox)
 
     async def rename(self, term: str, name: str) -> None:
-        """Give a container another name."""
+        """Rename a container."""
         container = self._records.find(term)
         if not name:
             raise InvalidParameter("Neither old nor new names may be empty")
@@ -226,7 +226,7 @@ class Containers:
         self._supervisor.emit(container, "stop")
 
     async def kill(self, term: str, signal: int) -> None:
-        """Send a signal to a container's program; after SIGKILL, wait for its end."""
+        """Send a signal to a container's main program. For SIGKILL, wait until it exits."""
         container, instance = await self._instances.find_settled(term)
         for_good = cancels_restart_policy(container, signal)
         if instance.restart is not None:
@@ -263,7 +263,7 @@ class Containers:
     async def update(
         self, term: str, limits: Mapping[str, Any], restart: RestartPolicy | None
     ) -> Sequence[str]:
-        """Change a container's limits, and its restart policy unless it is None; returns warnings."""
+        """Update a container's resource limits, and its restart policy unless None. Return warnings."""
         check_resources(limits, updates=True)
         container = self._records.find(term)
         asked = msgspec.structs.replace(container.spec, host_config=dict(limits))
@@ -292,7 +292,7 @@ class Containers:
             self._supervisor.emit(container, "pause")
 
     async def unpause(self, term: str) -> None:
-        """Let the programs of a paused container go on."""
+        """Unfreeze the programs of a paused container."""
         container, instance = self._instances.find(term)
         async with instance.lock:
             if instance.task is None or self._records.find(container.id).state.status != "paused":
@@ -303,7 +303,7 @@ class Containers:
 
 
 def _version_notice(reference: str, image: catalogue.Image) -> str:
-    """Tell who asks for a version of an image that it is no version of the original; "" without a version."""
+    """Return the stand-in warning if ``reference`` names a specific version of a built-in image; else ""."""
     name = parse_reference(reference)
     return (
         image.warning
@@ -313,14 +313,14 @@ def _version_notice(reference: str, image: catalogue.Image) -> str:
 
 
 def _new_notices(shown: set[str], *notices: str) -> Sequence[str]:
-    """Choose notices that nobody has got yet, and remember them."""
+    """Return the non-empty notices that are not in ``shown``, and add them to it."""
     new = [notice for notice in notices if notice and notice not in shown]
     shown.update(new)
     return new
 
 
 def _is_running(container: ContainerRecord) -> Conflict:
-    """The engine's error for a container that runs and is removed without force."""
+    """Return Docker's error for removing a running container without force."""
     status = container.state.status
     reason = f"{status}: stop the container before removing or force remove"
     if status == "paused":

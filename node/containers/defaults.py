@@ -1,6 +1,6 @@
-"""Completes the options of `docker create`: a free name, the networks, the command to run.
+"""Validates the options of `docker create`, and fills in defaults: name, networks, command.
 
-Refuses those that contradict each other (moby: runconfig/hostconfig.go, hostconfig_unix.go).
+Conflicting options are rejected as by Docker (moby: runconfig/hostconfig.go, hostconfig_unix.go).
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from .log_drivers import check_log, with_driver
 from .resources import check_resources, with_swap
 
 BUILD_LABEL = "shoal.build"
-"""Marks the containers of builds, which a host removes when it starts. So no image can give it."""
+"""Marks build containers, which a host removes on startup. So it is never inherited from an image."""
 LINKING_MODES = ("bridge", "none")
 """Network modes in which `--link` works on the default bridge, and not by DNS."""
 HOST_AND_LINKS = (
@@ -49,7 +49,7 @@ def free_name(records: ContainerRecords, rng: random.Random) -> str:
 
 
 def check_spec(spec: ContainerSpec, find: Callable[[str], NetworkRecord]) -> None:
-    """Raises InvalidParameter for options that contradict each other, or the networks that they name."""
+    """Raise InvalidParameter for options that conflict with each other or with the networks they name."""
     validate_modes(spec)
     endpoints = {_real(name): endpoint for name, endpoint in spec.endpoints.items()}
     check_endpoints((_known(name, find), name, endpoint) for name, endpoint in endpoints.items())
@@ -67,9 +67,9 @@ def _check_program(spec: ContainerSpec) -> None:
 
 
 def links_by_id(spec: ContainerSpec, records: ContainerRecords) -> tuple[LinkRecord, ...]:
-    """Find the containers that `--link` names now (moby: registerLinks). Raises InvalidParameter.
+    """Resolve the `--link` options to container ids (moby: registerLinks). Raises InvalidParameter.
 
-    Only for the default bridge: on networks that users create, links belong to the endpoint's options.
+    This applies only to the default bridge: on user-defined networks, links are endpoint options.
     """
     if _real(spec.network_mode) not in LINKING_MODES:
         return ()
@@ -87,9 +87,9 @@ def links_by_id(spec: ContainerSpec, records: ContainerRecords) -> tuple[LinkRec
 
 
 def _linked(name: str, records: ContainerRecords) -> ContainerRecord:
-    """Find the container that a link names; if it shares a sandbox, the owner of that.
+    """Find a link's target container; if that shares another container's sandbox, the sandbox's owner.
 
-    Raises InvalidParameter, for a client would take NotFound for a missing image (moby#39823).
+    Raises InvalidParameter, because a client would read NotFound as a missing image (moby#39823).
     """
     try:
         target = records.find(name)
@@ -107,7 +107,7 @@ def with_defaults(spec: ContainerSpec) -> ContainerSpec:
 
 
 def with_joined_by_id(spec: ContainerSpec, records: ContainerRecords) -> ContainerSpec:
-    """Replace names in `--network container:NAME` and `--pid container:NAME` by ids, which stay."""
+    """Resolve the names in `--network container:NAME` and `--pid container:NAME` to ids, which are stable."""
     host = spec.host_config
     if (joined := joined_container(host.get("PidMode", ""), records)) is not None:
         host = {**host, "PidMode": f"container:{joined.id}"}
@@ -118,18 +118,18 @@ def with_joined_by_id(spec: ContainerSpec, records: ContainerRecords) -> Contain
 
 
 def joined_container(mode: str, records: ContainerRecords) -> ContainerRecord | None:
-    """The container that a mode "container:NAME" means; None for other modes."""
+    """Return the container that a mode "container:NAME" names; None if missing, or for other modes."""
     kind, _, term = mode.partition(":")
     if kind != "container":
         return None
     try:
         return records.find(term)
     except NotFound:
-        return None  # the start reports the error, as with the engine
+        return None  # as in Docker, the error is reported on start
 
 
 def networks_of(spec: ContainerSpec, find: Callable[[str], NetworkRecord]) -> dict[str, EndpointSpec]:
-    """The networks of a new container with their options, by name; that of the network mode comes first."""
+    """Return a new container's endpoint options by network name, adding the network of its network mode."""
     mode = spec.network_mode
     if mode.startswith("container:"):
         return {}
@@ -153,11 +153,11 @@ def _known(term: str, find: Callable[[str], NetworkRecord]) -> NetworkRecord | N
     try:
         return find(term)
     except NotFound:
-        return None  # the start reports the error, as with the engine
+        return None  # as in Docker, the error is reported on start
 
 
 def with_image(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
-    """Take from the image what the user has not said (moby: daemon/commit.go, merge)."""
+    """Fill in the options that the user left unset from the image (moby: daemon/commit.go, merge)."""
     named = {variable.partition("=")[0] for variable in spec.environment}
     inherited = (variable for variable in image.environment if variable.partition("=")[0] not in named)
     ports = itertools.islice(_single_ports(image), IMAGE_PORTS_MAX)
@@ -184,14 +184,14 @@ def with_image(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
 
 
 def _single_ports(image: ImageConfig) -> Iterator[str]:
-    """Other builders also write "8000-8010" and "80/TCP". What is no port is left out."""
+    """Yield an image's exposed ports, normalizing "8000-8010" and "80/TCP" and skipping invalid ones."""
     for found in filter(None, (_PORTS.fullmatch(text.lower()) for text in image.exposed_ports)):
         for number in range(int(found[1]), min(int(found[2] or found[1]), 65_535) + 1):
             yield f"{number}/{found[3] or 'tcp'}"
 
 
 def config_of(spec: ContainerSpec) -> ImageConfig:
-    """The other way: what the image of a committed container says."""
+    """Return the image configuration for committing a container with this spec; see `with_image`."""
     return ImageConfig(
         entrypoint=spec.entrypoint or (),
         command=spec.command,
@@ -208,7 +208,7 @@ def config_of(spec: ContainerSpec) -> ImageConfig:
 
 
 def arguments_of(spec: ContainerSpec) -> tuple[str, ...]:
-    """Entrypoint and command. Raises InvalidParameter, also for what an image has said wrong."""
+    """Return the argv (entrypoint plus command). Raises InvalidParameter, also for bad image settings."""
     _check_program(spec)
     check_health(spec.config)
     arguments = (*(spec.entrypoint or ()), *spec.command)
@@ -218,7 +218,7 @@ def arguments_of(spec: ContainerSpec) -> tuple[str, ...]:
 
 
 def validate_modes(spec: ContainerSpec) -> None:
-    """Raises InvalidParameter for options without sense, and those that contradict each other."""
+    """Raise InvalidParameter for invalid or conflicting options."""
     _check_program(spec)
     check_resources(spec.host_config)
     check_log(spec.host_config)
@@ -237,7 +237,7 @@ def validate_modes(spec: ContainerSpec) -> None:
 
 
 def _check_joined(spec: ContainerSpec, other: str) -> None:
-    """A container in another's sandbox has no network settings of its own."""
+    """Reject network options on a container that joins another container's network namespace."""
     if not other:
         raise InvalidParameter("invalid network mode: invalid container format container:<name|id>")
     _refuse(spec.hostname, "hostname and the network mode")

@@ -1,4 +1,4 @@
-"""`docker exec`: runs further commands in running containers."""
+"""`docker exec`: runs additional commands in running containers."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ from .instances import Instances
 from .supervisor import ContainerSupervisor
 
 EXECS_MAX = 1000
-"""Exec instances that a node remembers; beyond it, the oldest that does not run is forgotten."""
+"""How many exec instances a node keeps; beyond that, the oldest that is not running is evicted."""
 
 
 async def _user(container: ContainerRecord, main: Task, spec: ExecSpec) -> User:
-    """The user that a command runs as. Raises InvalidParameter."""
+    """Resolve the user that an exec runs as. Raises InvalidParameter."""
     groups = tuple(container.spec.host_config.get("GroupAdd", ()))
     return await main.find_user(spec.user or container.spec.user, groups)
 
 
 class ExecTerminal:
-    """Connects a client with a command: its output comes in, what the client types goes out."""
+    """A client's connection to an exec: iterate over it for output, and call ``write`` for input."""
 
     def __init__(self, reader: Reader, task: Task) -> None:
         self._reader = reader
@@ -41,20 +41,20 @@ class ExecTerminal:
         return self._reader.__aiter__()
 
     def close(self) -> None:
-        """The client reads no more."""
+        """Stop receiving output."""
         self._reader.close()
 
     async def write(self, data: bytes) -> None:
-        """Give the command input."""
+        """Write to the command's standard input."""
         await self._task.type(data)
 
     def close_stdin(self) -> None:
-        """The client has no more input."""
+        """Close the command's standard input."""
         self._task.close_stdin()
 
 
 class Execs:
-    """Creates and starts exec instances, and remembers how they ended."""
+    """Creates and starts exec instances, and keeps their exit codes."""
 
     def __init__(
         self,
@@ -83,7 +83,7 @@ class Execs:
         return record
 
     async def create(self, term: str, spec: ExecSpec) -> str:
-        """Create an exec instance; returns its id. Raises NotFound, Conflict, InvalidParameter."""
+        """Create an exec instance, and return its id. Raises NotFound, Conflict, InvalidParameter."""
         container, main = self._running_container(term)
         await _user(container, main, spec)
         self._make_room()
@@ -93,7 +93,7 @@ class Execs:
         return record.id
 
     def _running_container(self, term: str) -> tuple[ContainerRecord, Task]:
-        """A container and its main program. Raises NotFound, Conflict."""
+        """Return a running, unpaused container and its main task. Raises NotFound, Conflict."""
         container, instance = self._instances.find(term)
         main = instance.running_task(container.id)
         if container.state.status == "paused":
@@ -107,9 +107,9 @@ class Execs:
                 del self._execs[identity]
 
     async def start(self, identity: str, *, console_size: tuple[int, int]) -> ExecTerminal:
-        """Run the command. ``console_size``: height and width in characters, 0 if unknown.
+        """Start an exec instance. ``console_size`` is height and width in characters, 0 if unknown.
 
-        Raises InvalidParameter if it cannot run; then the exit code says so, too.
+        Raises InvalidParameter if the command cannot be executed; the exec's exit code is then set too.
         """
         record = self.find(identity)
         if record.running or record.exit_code is not None:
@@ -119,9 +119,9 @@ class Execs:
         spec = record.spec
         console = self._consoles[identity] = Console(self._clock)
         reader = console.attach(AttachSpec(stream=True, stdout=True, stderr=True))
-        reader.backlog_bytes_max = LOG_BYTES_MAX  # a program on virtual time writes it all in one moment
+        reader.backlog_bytes_max = LOG_BYTES_MAX  # on virtual time, all output can arrive at once
         self._supervisor.emit(container, f"exec_start: {spec.command_line}", execID=identity)
-        self._change(identity, running=True)  # nobody else may start it meanwhile
+        self._change(identity, running=True)  # set before awaiting, to reject a concurrent start
         try:
             task = await main.exec(spec, await _user(container, main, spec), console)
         except NodeError as error:
@@ -148,12 +148,12 @@ class Execs:
             self._execs[identity] = msgspec.structs.replace(record, **fields)
 
     def consoles(self, container: str) -> list[tuple[Console, bool]]:
-        """The output of each command that runs in a container, and whether it is a terminal."""
+        """Return the console of each running exec in a container, and whether it has a TTY."""
         running = ((self._execs[identity], console) for identity, console in self._consoles.items())
         return [(console, record.spec.tty) for record, console in running if record.container == container]
 
     def resize(self, identity: str, height: int, width: int) -> None:
-        """Tell a command the size of its terminal, in characters."""
+        """Resize an exec's terminal, in characters."""
         self.find(identity)
         if identity in self._running:
             self._running[identity].resize(height, width)

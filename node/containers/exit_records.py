@@ -1,8 +1,7 @@
-"""Writes to the node's own store how programs ended, again and again until the store accepts it.
+"""Records the exits of containers in the node's local store, retrying until the write succeeds.
 
-A program that has ended has ended, even if the disk is full: clients that wait for it are told at once. Until
-the store accepts the change, the container's record says that it still runs, and a container that is to be
-removed after its end is still listed.
+Waiting clients are notified of an exit at once, even if the disk is full. Until the write succeeds, the
+container's record still shows it as running, and a `--rm` container is still listed.
 """
 
 from __future__ import annotations
@@ -24,9 +23,9 @@ Remove = Callable[[ContainerRecord, ContainerInstance], Awaitable[None]]
 
 
 class ExitRecords:
-    """Writes the state of ended containers; the caller holds the container's lock.
+    """Writes the state of exited containers, with retries. The caller holds the container's lock.
 
-    ``remove`` removes a container that does not run.
+    ``remove`` is the callback that removes a stopped container.
     """
 
     def __init__(self, records: ContainerRecords, remove: Remove, clock: Clock, tasks: TaskScope) -> None:
@@ -40,7 +39,7 @@ class ExitRecords:
     async def write(
         self, container: ContainerRecord, instance: ContainerInstance, **state: object
     ) -> ContainerRecord:
-        """Write fields of the state of a container that has ended, now or later; returns the new record."""
+        """Write an exited container's state, retrying in the background on failure. Return the new record."""
         state = {"pid": 0, "ports": (), **state}
         try:
             return await self._records.change_state(container.id, **state)
@@ -49,7 +48,7 @@ class ExitRecords:
             return msgspec.structs.replace(container, state=msgspec.structs.replace(container.state, **state))
 
     async def remove(self, container: ContainerRecord, instance: ContainerInstance) -> None:
-        """Remove a container after its end (`docker run --rm`), now or later."""
+        """Remove an exited `--rm` container, retrying in the background if the store is unavailable."""
         if container.id not in self._unwritten:
             try:
                 return await self._remove(container, instance)
@@ -67,7 +66,7 @@ class ExitRecords:
             self._tasks.start(self._retry(container, instance), f"ending of {container.name}")
 
     async def _retry(self, container: ContainerRecord, instance: ContainerInstance) -> None:
-        """Try until the state is written, or the container runs again: then its start has written it."""
+        """Retry until the state is written, or until the container runs again and so has a newer state."""
         while container.id in self._unwritten:
             await self._clock.sleep(RETRY_S)
             async with instance.lock:

@@ -44,7 +44,7 @@ class HealthCheck(msgspec.Struct, frozen=True):
 
 
 def check_health(config: Mapping[str, Any]) -> None:
-    """Raises InvalidParameter for durations below 1 ms, and for negative retries."""
+    """Raise InvalidParameter for durations below 1 ms, and for negative retries."""
     given = config.get("Healthcheck") or {}
     for name in DURATIONS:
         if given.get(name, 0) != 0 and given[name] < SHORTEST_NS:
@@ -54,7 +54,7 @@ def check_health(config: Mapping[str, Any]) -> None:
 
 
 def health_check(container: ContainerRecord) -> HealthCheck | None:
-    """The health check of a container; None if it has none."""
+    """Return a container's health check with defaults filled in; None if it has none."""
     config = container.spec.config
     given = config.get("Healthcheck") or {}
     kind, *words = given.get("Test") or ["NONE"]
@@ -73,7 +73,7 @@ def health_check(container: ContainerRecord) -> HealthCheck | None:
 
 
 def after(health: Health, probe: Probe, check: HealthCheck, *, running_s: float) -> Health:
-    """The health after one more probe, which began ``running_s`` seconds after the container's start."""
+    """Return the health after a probe that began ``running_s`` seconds after the container started."""
     log = (*health.log, probe)[-LOG_MAX:]
     if probe.exit_code == 0:
         return Health("healthy", 0, log)
@@ -95,7 +95,7 @@ class HealthMonitor:
         self._emit = emit
 
     async def run(self, container: ContainerRecord, instance: ContainerInstance, check: HealthCheck) -> None:
-        """Check a container until it ends; no check runs while it is paused."""
+        """Probe a container periodically until it exits, skipping probes while it is paused."""
         clock, main, begun = self._clock, instance.task, self._clock.now()
         while instance.health is not None:
             is_new = instance.health.status == "starting" and clock.now() - begun < check.start_period_s

@@ -1,4 +1,4 @@
-"""Says which name servers a host has, and which containers may use them."""
+"""Decides which upstream DNS servers a host has, and which containers may use them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..networks.running_sandbox import RunningSandbox
 
 @dataclass(frozen=True, slots=True)
 class HostNames:
-    """Without arguments, it is that of a host with no way out."""
+    """A host's upstream DNS settings. The defaults describe a host with no outside connectivity."""
 
     gateway: str = ""
     """The address of the LAN's gateway, which is a name server, too; "" if there is none."""
@@ -26,9 +26,9 @@ class HostNames:
         return f"nameserver {self.gateway}\n" if self.gateway else ""
 
     def servers_for(self, running: RunningSandbox, name: str) -> tuple[str, ...]:
-        """Who is asked for a name that the networks of a container do not have.
+        """Return the upstream DNS servers for a name that the container's networks do not resolve.
 
-        Nobody for internal networks: a question could carry data out (CVE-2024-29018).
+        There are none if all its networks are internal: a query could exfiltrate data (CVE-2024-29018).
         """
         is_internal = all(one.network.internal for one in running.attachments.values())
         if self.gateway and not is_internal and (self.has_internet or name.lower() in MACHINE_NAMES):
@@ -38,6 +38,6 @@ class HostNames:
         return ()
 
     def extra_host(self, text: str, host_gateway: str) -> tuple[str, str]:
-        """Read an --add-host. With host.docker.internal:host-gateway, projects mean the real machine."""
+        """Parse an --add-host. For host.docker.internal, host-gateway can mean the real machine."""
         means_machine = self.has_host_ports and text.partition(":")[0] in MACHINE_NAMES
         return files.parse_extra_host(text, self.gateway if means_machine else host_gateway)

@@ -1,7 +1,7 @@
-"""Containers in memory: the lock, sandbox and program of each, and who waits for it.
+"""The in-memory state of containers: each one's lock, sandbox, task and waiters.
 
-A ContainerRecord (node/model/container.py) is what the store keeps of a container. A ContainerInstance is
-what exists only while the node runs.
+A ContainerRecord (node/model/container.py) is a container's persistent state. A ContainerInstance exists only
+while the node runs.
 """
 
 from __future__ import annotations
@@ -28,23 +28,23 @@ class ContainerInstance:
 
     console: Console
     files: ContainerFiles
-    """Its file system, which stays when its program ends."""
+    """The container's filesystem, which outlives its program."""
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
-    """Held while the container starts, stops or is removed: one such change at a time."""
+    """Serializes state changes: held while the container starts, stops or is removed."""
     running_sandbox: RunningSandbox | None = None
     task: Task | None = None
     restarts_in_a_row: int = 0
     restart: asyncio.Task[None] | None = None
-    """Starts the container again after a pause, as its restart policy says."""
+    """The pending restart under its restart policy, which is waiting out the back-off."""
     waiting: dict[asyncio.Future[Ended], WaitCondition] = field(default_factory=dict)
     starting: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when a start has succeeded or failed: clients that attached before the start wait for it."""
     removing: bool = False
-    """A client is removing the container: every other change is refused."""
+    """Whether a removal is in progress; other changes are then refused."""
     health: Health | None = None
     """The result of its health check; None without one."""
     health_listeners: list[Callable[[], None]] = field(default_factory=list)
-    """They are called when the status of its health changes."""
+    """Callbacks that run when the health status changes."""
     private_files: Sequence[PrivateFile] = ()
     """Secrets and configs of its service, while the program needs them."""
     stdin_closed: bool = False
@@ -52,11 +52,11 @@ class ContainerInstance:
 
     @property
     def running(self) -> bool:
-        """Its program runs or is paused."""
+        """Whether its program is running or paused."""
         return self.task is not None
 
     def running_task(self, identity: str) -> Task:
-        """Its program; ``identity`` is the container's id. Raises Conflict while it does not run."""
+        """Return the main task, or raise Conflict if not running. ``identity`` is the id for the message."""
         if self.restart is not None:
             raise Conflict(f"Container {identity} is restarting, wait until the container is running")
         if self.task is None:
@@ -79,11 +79,11 @@ class ContainerInstance:
         """Return a future that is done when the condition comes true."""
         future: asyncio.Future[Ended] = asyncio.get_running_loop().create_future()
         self.waiting[future] = condition
-        future.add_done_callback(self.waiting.pop)  # also if who waits gives up
+        future.add_done_callback(self.waiting.pop)  # also if the waiter cancels
         return future
 
     def notify(self, ended: Ended, *conditions: WaitCondition) -> None:
-        """Tell everyone who waits for one of these conditions that it has come true."""
+        """Resolve the futures of all waiters for any of these conditions."""
         for future in [future for future, wanted in self.waiting.items() if wanted in conditions]:
             if not future.done():
                 future.set_result(ended)
@@ -101,9 +101,9 @@ class Instances:
         self._clock = clock
         self._instances: dict[str, ContainerInstance] = {}
         self.listeners: list[Callable[[ContainerRecord, ContainerInstance], None]] = []
-        """They are called with each new instance, before its program starts."""
+        """Callbacks that get each new instance before its program starts."""
         self.restored = asyncio.Event()
-        """Set when the node, after its start, knows how its containers have ended."""
+        """Set once the node has restored the state of its containers after startup."""
 
     @property
     def by_id(self) -> Mapping[str, ContainerInstance]:
@@ -111,7 +111,7 @@ class Instances:
         return self._instances
 
     def of(self, container: ContainerRecord) -> ContainerInstance:
-        """The instance of a container."""
+        """Return a container's instance, creating it on first use."""
         instance = self._instances.get(container.id)
         if instance is None:
             files = self.runtimes.of(container).files(container, catalogue.image_of(container))
@@ -122,12 +122,12 @@ class Instances:
         return instance
 
     def find(self, term: str) -> tuple[ContainerRecord, ContainerInstance]:
-        """A container by id, name or beginning of an id. Raises NotFound, InvalidParameter."""
+        """Find a container and its instance by id, name or id prefix. Raises NotFound, InvalidParameter."""
         container = self._records.find(term)
         return container, self.of(container)
 
     def joined_task(self, container: ContainerRecord) -> Task | None:
-        """The program that `--pid container:ID` names; None without the option. Raises Failed, Conflict."""
+        """Return the task that `--pid container:ID` names; None without it. Raises Failed, Conflict."""
         mode, _, term = container.spec.host_config.get("PidMode", "").partition(":")
         if mode != "container":
             return None
@@ -141,7 +141,7 @@ class Instances:
         return instance.task
 
     async def find_settled(self, term: str) -> tuple[ContainerRecord, ContainerInstance]:
-        """The same, after waiting until the container neither starts nor ends."""
+        """Like `find`, but first wait for any start, exit or removal in progress to finish."""
         container, instance = self.find(term)
         async with instance.lock:
             return self._records.find(container.id), instance

@@ -1,6 +1,6 @@
 """`--link` on the default bridge: lines in /etc/hosts and environment variables (moby: daemon/links).
 
-On networks that users create, a link is an alias in the name server (node/networks/running_sandbox.py).
+On user-defined networks, a link is a DNS alias (node/networks/running_sandbox.py).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _NOT_PASSED_ON = ("HOME", "PATH")
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """A running container, ``target``, that another one, ``source``, reaches by an alias."""
+    """A legacy link: container ``source`` reaches the running container ``target`` under ``alias``."""
 
     alias: str
     source: str
@@ -47,7 +47,7 @@ class Link:
 
     @property
     def environment(self) -> tuple[str, ...]:
-        """The variables that the engine sets: the target's ports, and its own environment."""
+        """The environment variables that the link sets: the target's ports and the target's environment."""
         prefix = self.alias.upper().replace("-", "_")
         lines: list[str] = []
         for number, protocol in self.ports:
@@ -67,7 +67,7 @@ class Link:
 
 
 def links_of(container: ContainerRecord, instances: Instances) -> tuple[Link, ...]:
-    """The links of a container on the default bridge. Raises Failed if a linked container does not run."""
+    """Return a container's links on the default bridge. Raises Failed if a target is not running."""
     if DEFAULT_BRIDGE not in container.networks:
         return ()
     found = []

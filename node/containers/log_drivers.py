@@ -1,4 +1,4 @@
-"""Checks the log driver and its options, in the engine's words.
+"""Validates the log driver and its options, with Docker's error messages.
 
     json-file, local    `docker logs` reads the output
     none                no output is kept
@@ -26,7 +26,7 @@ _OPTIONS: Mapping[str, tuple[str, ...]] = {
     "local": ("max-file", "max-size", "compress"),
 }
 DRIVERS = tuple(_OPTIONS)
-"""As `docker info` lists them."""
+"""The supported log drivers, as `docker info` lists them."""
 _SIZE = re.compile(r"(\d{1,12}(?:\.\d{1,9})?) ?([kKmMgG]?)[bB]?")
 _UNITS = {"": 1, "k": 1_000, "m": 1_000_000, "g": 1_000_000_000}
 _UNKNOWN = {
@@ -36,7 +36,7 @@ _UNKNOWN = {
 
 
 def with_driver(host_config: dict[str, Any]) -> dict[str, Any]:
-    """Fill in the default log driver, also if there are options for it."""
+    """Fill in the default log driver if LogConfig names none, keeping its options."""
     if (given := host_config.get("LogConfig")) is None:
         return host_config
     log = {"Type": given.get("Type") or DEFAULT, "Config": given.get("Config", {})}
@@ -44,7 +44,7 @@ def with_driver(host_config: dict[str, Any]) -> dict[str, Any]:
 
 
 def check_log(host_config: Mapping[str, Any]) -> None:
-    """Raises InvalidParameter for unknown drivers and options."""
+    """Raise InvalidParameter for an unknown log driver or option."""
     log = host_config.get("LogConfig", {})
     driver, options = log.get("Type") or DEFAULT, log.get("Config", {})
     if driver == NONE:
@@ -62,7 +62,7 @@ def check_log(host_config: Mapping[str, Any]) -> None:
 
 
 def kept_bytes(host_config: Mapping[str, Any]) -> int:
-    """The size of the log in bytes: the user's limit, but at most Shoal's own. Raises Failed."""
+    """Return the log's size limit in bytes: max-size times max-file, at most LOG_BYTES_MAX. Raises Failed."""
     options = host_config.get("LogConfig", {}).get("Config", {})
     try:
         size = _size(options["max-size"]) if options.get("max-size") else LOG_BYTES_MAX
@@ -87,6 +87,6 @@ def _size(text: str) -> int:
 
 
 def check_readable(container: ContainerRecord) -> None:
-    """Raises NotImplemented for a container without a log."""
+    """Raise NotImplemented if the container's log driver is "none"."""
     if container.spec.host_config.get("LogConfig", {}).get("Type") == NONE:
         raise errors.NotImplemented("configured logging driver does not support reading")

@@ -1,7 +1,7 @@
-"""Completes the container records that Shoal 0.1.0 and 0.2.0 have stored.
+"""Migrates the container records stored by Shoal 0.1.0 and 0.2.0.
 
-They hold only what the user said: the image's settings and the targets of links were looked up at each use.
-Today's records have both, and the files of their image, by which the two are told apart.
+They hold only the user's options: image defaults and link targets were looked up on each use. Current records
+hold both, and also ``files``, whose absence identifies an old record.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from .defaults import LINKING_MODES, with_image
 
 
 async def migrate_containers(records: ContainerRecords) -> None:
-    """Write each old record again, as `docker create` would write it today. Raises Unavailable."""
+    """Rewrite each old record in the current format. Raises Unavailable."""
     for container in records.all():
         if container.files is None and (image := _image_of(container)) is not None:
             await records.change(container.id, partial(_completed, image, records))
 
 
 def _image_of(container: ContainerRecord) -> catalogue.Image | None:
-    """Find the image by the id that it had then: a user may have named it by that id, too."""
+    """Find the built-in image by its old id, not by name: the user may have specified that id as the name."""
     for image in catalogue.IMAGES:
         if container.image_id == "sha256:" + hashlib.sha256(f"shoal image {image.name}".encode()).hexdigest():
             return image
@@ -46,12 +46,12 @@ def _completed(image: catalogue.Image, records: ContainerRecords, old: Container
 
 
 def _links(old: ContainerRecord, records: ContainerRecords) -> tuple[LinkRecord, ...]:
-    """Find the targets of --link. One that is gone still keeps the container from starting, as it did."""
+    """Resolve the targets of --link. A missing target still prevents the start, as in those releases."""
     links: dict[str, LinkRecord] = {}
     for text in old.spec.links if old.spec.network_mode in ("default", *LINKING_MODES) else ():
         try:
             name, alias = parse_link(text)
-        except ValueError:  # these releases did not check the form
+        except ValueError:  # those releases did not validate the syntax
             name, _, alias = text.partition(":")
         try:
             target = records.find(name)

@@ -1,11 +1,11 @@
-"""Reads what a container is to mount: `-v`, `--mount`, `--tmpfs`, `--volumes-from`, and volumes of the image.
+"""Parses a container's mounts: `-v`, `--mount`, `--tmpfs`, `--volumes-from`, and the image's volumes.
 
     HostConfig, Config ---> [MountRequest, ...], sorted by destination: parents before children
 
 Later sources replace earlier ones at the same destination: first other containers' mounts, then the user's
 own, and an image's volume only where nothing else is.
 
-The errors have the engine's words and kinds, also where it answers 500 for a mistake of the user.
+Error messages and statuses match Docker's, even where Docker returns 500 for a user error.
 Sources: moby volume/mounts/linux_parser.go, daemon/volumes.go (registerMountPoints), daemon/create_unix.go.
 """
 
@@ -27,11 +27,11 @@ PROPAGATIONS = ("rprivate", "private", "rshared", "shared", "rslave", "slave")
 FLAG_GROUPS = (("ro", "rw"), ("z", "Z"), PROPAGATIONS, ("nocopy",), ("consistent", "cached", "delegated"))
 """Options of `-v`. Only one of each group is allowed."""
 FOREIGN_OPTIONS = {"VolumeOptions": "volume", "BindOptions": "bind", "TmpfsOptions": "tmpfs"}
-"""Which type of `--mount` each object belongs to."""
+"""The `--mount` type for which each options object is valid."""
 SIZE_UNITS = (("g", 1 << 30), ("m", 1 << 20), ("k", 1 << 10))
 MODE_MAX = 0o7777
 MOUNTS_MAX = 100
-"""More than that in one container are refused: all its volumes are written in one transaction."""
+"""The limit per container, because all its volumes are written in one transaction."""
 
 _TMPFS_OPTION = re.compile(
     r"(?:size|nr_blocks|nr_inodes)=\d{1,20}[kmgKMG%]?|mode=[0-7]{1,4}|[ug]id=\d{1,10}|"
@@ -41,14 +41,14 @@ _TMPFS_OPTION = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class MountRequest:
-    """One mount, and for a volume how to create it; name and source of the volume are not decided yet."""
+    """A parsed mount and, for a volume, the spec to create it. A volume's name and source are set later."""
 
     mount: MountPoint
     volume: VolumeSpec | None = None
 
 
 def requested_mounts(spec: ContainerSpec, find: Callable[[str], ContainerRecord]) -> list[MountRequest]:
-    """Read all mounts of a new container. Raises NodeError.
+    """Parse all mounts of a new container. Raises NodeError.
 
     ``find`` finds the containers that `--volumes-from` names.
     """
@@ -82,7 +82,7 @@ def _clean(path: str) -> str:
 
 
 def _check_destination(path: str) -> None:
-    """Raises InvalidParameter for a place where nothing can be mounted."""
+    """Raise InvalidParameter if a mount destination is "/" or not a valid absolute path."""
     if _clean(path) == "/":
         raise InvalidParameter("invalid specification: destination can't be '/'")
     _check_absolute(path)
@@ -99,7 +99,7 @@ def _check_absolute(path: str) -> None:
 
 
 def _inherited(texts: Iterable[str], find: Callable[[str], ContainerRecord]) -> dict[str, MountRequest]:
-    """Read `--volumes-from CONTAINER[:ro]`; the mounts by destination."""
+    """Parse `--volumes-from CONTAINER[:ro]`, and return the inherited mounts by destination."""
     found: dict[str, MountRequest] = {}
     for text in texts:
         if not text:
@@ -124,7 +124,7 @@ def _inherited(texts: Iterable[str], find: Callable[[str], ContainerRecord]) -> 
 
 
 def parse_bind(text: str, driver: str) -> MountRequest:
-    """Read "SOURCE:DESTINATION[:OPTIONS]" or "DESTINATION", as `-v` takes it. Raises Failed."""
+    """Parse a `-v` value: "SOURCE:DESTINATION[:OPTIONS]" or "DESTINATION". Raises Failed."""
     parts = text.split(":", 3)
     invalid = f"invalid volume specification: '{text}'"
     if not parts[0] or len(parts) > 3 or (len(parts) == 2 and _flags(parts[1]) is not None):
@@ -152,14 +152,14 @@ def parse_bind(text: str, driver: str) -> MountRequest:
 
 
 def _flags(text: str) -> set[str] | None:
-    """The options of `-v`, "ro,z"; None if one is unknown or contradicts another."""
+    """Parse the options of `-v`, such as "ro,z"; None if one is unknown or conflicts with another."""
     words = text.split(",") if text else []
     groups = [next((group for group in FLAG_GROUPS if word in group), None) for word in words]
     return None if None in groups or len({*groups}) < len(groups) else {*words}
 
 
 def _tmpfs(path: str, text: str) -> MountRequest:
-    """Read "PATH[:OPTIONS]", as `--tmpfs` takes it."""
+    """Parse the path and options of `--tmpfs PATH[:OPTIONS]`."""
     _check_destination(path)
     options = tuple(option for option in text.split(",") if option)
     for option in options:
@@ -223,7 +223,7 @@ def _check_tmpfs(fields: Mapping[str, Any]) -> None:
 
 
 def _mount(fields: Mapping[str, Any]) -> MountRequest:
-    """Read a checked element of HostConfig.Mounts."""
+    """Convert a validated element of HostConfig.Mounts to a MountRequest."""
     kind, source, read_only = fields["Type"], fields.get("Source", ""), fields.get("ReadOnly", False)
     mount = MountPoint(type=kind, destination=_clean(fields["Target"]), read_only=read_only)
     if kind == "bind":
@@ -255,7 +255,7 @@ def _mount(fields: Mapping[str, Any]) -> MountRequest:
 
 
 def _tmpfs_options(options: Mapping[str, Any], *, read_only: bool) -> tuple[str, ...]:
-    """Write a TmpfsOptions object as options of mount(8) (moby: ConvertTmpfsOptions)."""
+    """Convert a TmpfsOptions object to options of mount(8) (moby: ConvertTmpfsOptions)."""
     words = ["ro"] if read_only else []
     if mode := options.get("Mode"):
         words.append(f"mode={mode:o}")

@@ -1,4 +1,4 @@
-"""What happens to containers when their node stops, and when it starts again.
+"""Stops a node's containers on shutdown, and restores them on startup.
 
 Source: moby daemon/daemon.go (Shutdown, restore).
 """
@@ -15,15 +15,15 @@ from .restart_policy import starts_with_node, stop_signal
 from .supervisor import ContainerSupervisor
 
 STOP_TIMEOUT_S = 1.0
-"""How long a program that handles its stop signal may take when its node stops."""
+"""The grace period on node shutdown for a program that handles its stop signal."""
 KILLED_BY_CRASH = 255
-"""The exit code of a container that ran when its node crashed."""
+"""The exit code of a container that was running when its node crashed."""
 
 
 async def stop_containers(
     records: ContainerRecords, instances: Instances, supervisor: ContainerSupervisor
 ) -> None:
-    """Stop all containers at once, as `docker stop` does, and record how each has ended."""
+    """Stop all containers concurrently, as `docker stop` does, and record their exits."""
     supervisor.shut_down()
     known = [container.id for container in records.all() if container.id in instances.by_id]
     await asyncio.gather(*(_stop(identity, instances, supervisor) for identity in known))
@@ -53,8 +53,9 @@ def kill_containers(instances: Instances) -> None:
 async def restore_containers(
     records: ContainerRecords, instances: Instances, supervisor: ContainerSupervisor, wall_s: float
 ) -> None:
-    """After the node has started: record which containers its end has killed, and start those that
-    their restart policy wants. ``wall_s``: seconds since 1970.
+    """On node startup, mark the containers that were running as exited, and apply restart policies.
+
+    ``wall_s`` is the current time in seconds since 1970.
     """
     for container in reversed(records.all()):
         current = container

@@ -1,4 +1,4 @@
-"""Reports all output of a node's containers as it is written, whatever their logs keep of it."""
+"""Reports all output of a node's containers as it is written, regardless of log limits."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def tap_output(
     now: Callable[[], float],
     report: Callable[[OutputEvent], None],
 ) -> None:
-    """Report the events of all containers but those of builds. Call it before the node starts."""
+    """Call ``report`` for each OutputEvent, except from build containers. Call before the node starts."""
 
     def listen(container: ContainerRecord, instance: ContainerInstance) -> None:
         if BUILD_LABEL not in container.spec.labels:
@@ -43,7 +43,7 @@ def tap_output(
 
 
 def named(container: ContainerRecord) -> Named:
-    """Return the event that introduces a container."""
+    """Return the Named event for a container."""
     labels = container.spec.labels
     return Named(
         container.id,

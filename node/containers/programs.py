@@ -26,7 +26,7 @@ from .supervisor import ContainerSupervisor
 
 
 class Terminal:
-    """Connects a client with a program: its output comes in, what the client types goes out."""
+    """A client attached to a main program: iterate over it for output, and call ``write`` for input."""
 
     def __init__(self, reader: Reader, instance: ContainerInstance, *, stdin_once: bool) -> None:
         self._reader = reader
@@ -37,23 +37,23 @@ class Terminal:
         return self._reader.__aiter__()
 
     def close(self) -> None:
-        """The client reads no more."""
+        """Stop receiving output."""
         self._reader.close()
 
     async def write(self, data: bytes) -> None:
-        """Give the program input; wait for its start first."""
+        """Write to the program's standard input, waiting for it to start if necessary."""
         task = await self._instance.started()
         if task is not None:
             await task.type(data)
 
     def close_stdin(self) -> None:
-        """The client has no more input; with ``stdin_once`` the program gets no more either."""
+        """Handle EOF from the client: close the program's standard input only if ``stdin_once`` is set."""
         if self._stdin_once:
             self._instance.close_stdin()
 
 
 class Programs:
-    """Gives clients the output, exit and processes of main programs."""
+    """Implements attach, logs, wait, top, stats and resize for containers' main programs."""
 
     def __init__(self, instances: Instances, supervisor: ContainerSupervisor) -> None:
         self._instances = instances
@@ -63,13 +63,13 @@ class Programs:
         """Return a future that is done when the condition comes true."""
         container, instance = self._instances.find(term)
         future = instance.wait(condition)
-        # The record decides, not the instance: a container has ended when its exit code is written.
+        # Check the record, not the instance: a container counts as exited once its exit code is written.
         if condition == "not-running" and container.state.status not in ("running", "paused", "restarting"):
             instance.notify(Ended(container.state.exit_code, container.state.error), "not-running")
         return future
 
     def attach(self, term: str, spec: AttachSpec) -> Terminal:
-        """Attach a client to a container's program, also before its start."""
+        """Attach a client to a container's main program, which need not have started yet."""
         container, instance = self._instances.find(term)
         if container.state.status == "paused":
             raise Conflict(f"container {term} is paused, unpause the container before attach")
@@ -86,7 +86,7 @@ class Programs:
         return instance.console.read(spec, running=instance.running)
 
     def resize(self, term: str, height: int, width: int) -> None:
-        """Tell a container's program the size of its terminal, in characters."""
+        """Resize a container's terminal, in characters."""
         container, instance = self._instances.find(term)
         instance.running_task(container.id).resize(height, width)
         self._supervisor.emit(container, "resize", height=str(height), width=str(width))
@@ -99,17 +99,17 @@ class Programs:
         return await task.processes()
 
     def files(self, term: str) -> ContainerFiles:
-        """The file system of a container."""
+        """Return a container's filesystem."""
         return self._instances.find(term)[1].files
 
     def health(self, container: ContainerRecord) -> Health | None:
-        """The result of a container's health check; None without one."""
+        """Return a container's health, "unhealthy" unless it is running; None without a health check."""
         health = self._instances.of(container).health
         runs = container.state.status == "running"
         return health if health is None or runs else msgspec.structs.replace(health, status="unhealthy")
 
     async def usage(self, term: str) -> Usage | None:
-        """What a container uses; None while it does not run."""
+        """Return a container's resource usage; None if it is not running."""
         _, instance = self._instances.find(term)
         if instance.task is None or instance.running_sandbox is None:
             return None

@@ -1,6 +1,6 @@
-"""Checks and changes the limits of memory and processors that `docker run` and `update` ask for.
+"""Validates and updates the memory and CPU limits of `docker run` and `docker update`.
 
-Simulated programs need little of either: the limits are checked, stored and shown, but have no effect.
+For simulated programs, the limits are validated, stored and shown, but have no effect.
 Sources: moby daemon/daemon_unix.go (verifyPlatformContainerResources, adaptContainerSettings),
 container/container_unix.go (UpdateContainer).
 """
@@ -38,7 +38,7 @@ UPDATED = (
 
 
 def check_resources(given: Mapping[str, Any], *, updates: bool = False) -> None:
-    """Raises InvalidParameter for limits that the engine refuses, with its message."""
+    """Raise InvalidParameter, with Docker's message, for limits that Docker rejects."""
     wrong = [words for is_wrong, words in _rules(given, updates=updates) if is_wrong]
     if wrong:
         raise InvalidParameter(wrong[0])
@@ -90,7 +90,7 @@ def with_swap(host_config: dict[str, Any]) -> dict[str, Any]:
 def updated(
     container: ContainerRecord, limits: Mapping[str, Any], restart: RestartPolicy | None
 ) -> ContainerRecord:
-    """The container's record after `update`. Raises Conflict if old and new settings do not fit."""
+    """Return the container's record after `docker update`. Raises Conflict if the settings conflict."""
     spec = container.spec
     if restart is not None and restart.name != "no" and spec.auto_remove:
         raise Conflict("Restart policy cannot be updated because AutoRemove is enabled for the container")

@@ -1,4 +1,4 @@
-"""Decides whether a container is started again after its end, and how soon (moby: restartmanager)."""
+"""Decides whether a container is restarted after it exits, and after what delay (moby: restartmanager)."""
 
 from __future__ import annotations
 
@@ -9,29 +9,30 @@ from ..runtime.signals import SIGKILL, number_of
 BACKOFF_MIN_S = 0.1
 BACKOFF_MAX_S = 60.0
 BACKOFF_RESET_S = 10.0
-"""After a run of this length the next back-off is the shortest again."""
+"""A run at least this long resets the back-off to its minimum."""
 
 
 def stop_signal(container: ContainerRecord) -> int:
-    """The signal that `docker stop` sends to a container."""
+    """Return the signal that `docker stop` sends to a container."""
     return number_of(container.spec.stop_signal or "SIGTERM")
 
 
 def cancels_restart_policy(container: ContainerRecord, signal: int) -> bool:
-    """Whether `docker kill -s SIGNAL` also ends its restart policy: SIGKILL and its own stop signal do
-    (moby: daemon/kill.go).
+    """Return whether `docker kill -s SIGNAL` also suspends the restart policy (moby: daemon/kill.go).
+
+    SIGKILL and the container's stop signal do; if it has no stop signal configured, any signal does.
     """
     own = container.spec.stop_signal
     return signal == SIGKILL or not own or signal == number_of(own)
 
 
 def should_restart(container: ContainerRecord, exit_code: int) -> bool:
-    """Whether a container that has just ended is started again."""
+    """Return whether a container that has just exited is to be restarted."""
     return not container.state.stopped_by_user and _policy_restarts(container, exit_code)
 
 
 def starts_with_node(container: ContainerRecord) -> bool:
-    """Whether a container is started when its node starts: with `always` even after `docker stop`."""
+    """Return whether a container starts with its node. With `always` it does even after `docker stop`."""
     state = container.state
     stays_stopped = container.spec.restart.name == "unless-stopped" and state.stopped_by_user
     return state.started != NEVER and not stays_stopped and _policy_restarts(container, state.exit_code)
@@ -45,5 +46,5 @@ def _policy_restarts(container: ContainerRecord, exit_code: int) -> bool:
 
 
 def backoff_s(restarts_in_a_row: int) -> float:
-    """Seconds until the next start: 0.1 at first, then twice as long each time, at most 60."""
+    """Return the restart delay in seconds: exponential back-off from 0.1 up to 60."""
     return min(BACKOFF_MIN_S * (1 << min(restarts_in_a_row, 16)), BACKOFF_MAX_S)

@@ -1,4 +1,4 @@
-"""Chooses what runs the programs of a container: the user's choice, or else the first runtime that can."""
+"""Chooses a container's runtime: the one the user names, or else the first that can run it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ..runtime.catalogue import Image
 from ..runtime.runtime import Runtime, VolumeFiles
 
 ENGINE_RUNTIMES = ("runc", "io.containerd.runc.v2")
-"""Compose files name these. They mean any runtime that can."""
+"""Docker's runtime names, which Compose files use. Here they mean any suitable runtime."""
 
 NO_REAL_PROGRAMS = "This container runs a small simulated program, because real ones cannot run here"
 
@@ -34,11 +34,11 @@ class Runtimes:
 
     @property
     def volume_files(self) -> Sequence[VolumeFiles]:
-        """Where the files of volumes are: each runtime keeps its own."""
+        """The volume storage of each runtime; each keeps its own files."""
         return [runtime.volumes for runtime in self._runtimes.values()]
 
     def of(self, container: ContainerRecord) -> Runtime:
-        """The runtime of a container. Raises InvalidParameter if the node does not have it any more."""
+        """Return a container's runtime. Raises InvalidParameter if the node no longer has it."""
         return self._find(container.runtime)
 
     def _find(self, name: str) -> Runtime:
@@ -56,8 +56,8 @@ class Runtimes:
     ) -> tuple[Runtime, str]:
         """Choose the runtime of a new container. Raises InvalidParameter if none can run it.
 
-        ``joined`` is the container whose network it shares: both need the same runtime. Also returns what the
-        user should know about the choice, in a sentence; "" if nothing.
+        ``joined`` is the container whose network it shares: both need the same runtime. The second result is
+        a notice for the user about the choice, or "".
         """
         wanted = spec.host_config.get("Runtime") or ""
         if wanted in ENGINE_RUNTIMES:

@@ -1,4 +1,4 @@
-"""Builds the sandbox of a container that starts, step by step, and removes it when the program has ended.
+"""Builds the sandbox of a container that starts, step by step, and removes it when the program exits.
 
     sandbox     of its own, the host's (network mode "host"), or another container's ("container:x")
     endpoints   one for each network, in order of name; of a task, in its   networks/endpoints.py
@@ -39,8 +39,8 @@ JOINED_PREFIX = "container:"
 class SandboxBuilder:
     """Builds and removes the sandboxes of containers, and changes them while the containers run.
 
-    ``find_network`` finds a network by name or id, or raises NotFound. ``name_gate`` may delay or drop the
-    DNS queries of containers.
+    ``find_network`` finds a network by name or id, or raises NotFound. ``name_failpoint`` may delay or drop
+    the DNS queries of containers.
     """
 
     def __init__(
@@ -83,7 +83,7 @@ class SandboxBuilder:
             self._link(container, running)
             self.write_files(container, running)
             await running.apply()
-        except Exception:  # also a bug: nothing may be left behind
+        except Exception:  # even after a bug, leave nothing behind
             await self.remove(running)
             raise
         return running
@@ -93,12 +93,12 @@ class SandboxBuilder:
         await self._port_mapper.unpublish(running.container)
         await self._endpoints.disconnect_all(running)
         if running.sandbox.is_shared and not running.shared:
-            with contextlib.suppress(Failed):  # then the network has gone, and its other containers with it
+            with contextlib.suppress(Failed):  # the network is gone, and so are its containers
                 await running.apply()
         running.close()
 
     def _sandbox(self, container: ContainerRecord) -> RunningSandbox:
-        """The host's sandbox, or a new one that has no network yet."""
+        """Return the host's sandbox in host mode, or else a new one with no networks yet."""
         if container.spec.network_mode == "host":
             host = self._instances.runtimes.of(container).host_sandbox(self._host, short(container.id))
             host.expose = self._port_mapper.exposer(container.id)
@@ -109,7 +109,7 @@ class SandboxBuilder:
         )
 
     def _join_container(self, container: ContainerRecord) -> RunningSandbox:
-        """The sandbox of another container, with a copy of its files. Raises Conflict, Failed."""
+        """Share another container's sandbox, with a copy of its /etc files. Raises Conflict, Failed."""
         term = container.spec.network_mode.removeprefix(JOINED_PREFIX)
         try:
             other, instance = self._instances.find(term)
@@ -143,7 +143,7 @@ class SandboxBuilder:
         return network
 
     def _link(self, container: ContainerRecord, running: RunningSandbox) -> None:
-        """Let the container reach the ones that it links. Raises Failed if one of them does not run."""
+        """Set up the container's legacy links. Raises Failed if a link's target is not running."""
         links = links_of(container, self._instances)
         for link in links:
             self._endpoints.link(running, link.endpoint, link.ports)
@@ -192,7 +192,7 @@ class SandboxBuilder:
         )
 
     def _host_gateway(self) -> str:
-        """The address that `host-gateway` means on every network: the gateway of the default bridge."""
+        """Return the address of `host-gateway`: on every network, the gateway of the default bridge."""
         return self._find_network(DEFAULT_BRIDGE).subnets[0].gateway
 
     # -- while the container runs -----------------------------------------------------------------
@@ -200,7 +200,7 @@ class SandboxBuilder:
     async def connect(
         self, container: ContainerRecord, running: RunningSandbox, network: NetworkRecord, spec: EndpointSpec
     ) -> None:
-        """Connect a running container to one more network. Raises NodeError, leaving all as it was."""
+        """Connect a running container to another network. On NodeError, the change is rolled back."""
         if network.scope == "swarm" and not network.attachable:
             raise not_attachable(network)
         await self._endpoints.connect(running, container, network, spec)
@@ -217,7 +217,7 @@ class SandboxBuilder:
     ) -> None:
         """Disconnect a running container from a network.
 
-        It is disconnected even if this raises NodeError, because no other network can publish its ports.
+        Raises NodeError if no remaining network can publish its ports; it is disconnected even then.
         """
         await self._endpoints.disconnect(running, network)
         self.write_files(container, running)
@@ -226,7 +226,7 @@ class SandboxBuilder:
         await self._port_mapper.publish(container, running)
 
     async def unlink(self, container: ContainerRecord, running: RunningSandbox) -> None:
-        """Remove all links of a running container until its next start, as the engine does if one goes."""
+        """Drop all links of a running container until its next start, as Docker does if one is removed."""
         running.link_hosts = ()
         self._endpoints.unlink(running)
         self.write_files(container, running)
@@ -239,11 +239,11 @@ class SandboxBuilder:
     # -- ports ------------------------------------------------------------------------------------
 
     def ports(self, container: ContainerRecord) -> tuple[PublishedPort, ...]:
-        """The ports that a container publishes now."""
+        """Return the ports that a container currently publishes."""
         return self._port_mapper.ports(container)
 
     def port_warnings(self, container: ContainerRecord) -> Sequence[str]:
-        """Sentences about the container's ports that programs outside the simulation could not reach now."""
+        """Return warnings about published ports that would be unreachable from the real machine."""
         try:
             network = self._find_network(next(iter(container.networks), ""))
             return self._port_mapper.warnings(container.spec, network)
@@ -252,7 +252,7 @@ class SandboxBuilder:
 
 
 def not_attachable(network: NetworkRecord) -> Failed:
-    """The engine's error for a container on a swarm network that is made for services only."""
+    """Return Docker's error for attaching a container to a swarm network that is not attachable."""
     return Failed(
         f"Could not attach to network {network.name}: rpc error: code = PermissionDenied "
         f"desc = network {network.name} not manually attachable"
@@ -260,8 +260,8 @@ def not_attachable(network: NetworkRecord) -> Failed:
 
 
 def unknown_network(name: str, *, in_swarm: bool) -> NodeError:
-    """The engine's error for a network that does not exist when a container starts."""
-    if in_swarm:  # then the engine asks a manager, and passes the answer on
+    """Return Docker's error for a network that does not exist when a container starts."""
+    if in_swarm:  # Docker then queries a manager, and relays its gRPC error
         return Failed(
             f"Could not attach to network {name}: rpc error: code = NotFound desc = network {name} not found"
         )

@@ -1,11 +1,11 @@
 """Starts, stops and restarts the containers of a node.
 
-                 start                     the program ends
+                 start                     the program exits
     created ------------> running ----------------------------> exited
                           ^   |  pause, unpause                   |   ^
                           |   v                                   |   | stop, or a start that fails
                           |  paused                restart policy v   |
-                          '------------ a pause, start ------- restarting
+                          '----------- back-off, start ------- restarting
 
 Every change happens under the container's own lock and is written to the node's own store, so that a
 node that restarts knows the state of its containers (moby: daemon/start.go, monitor.go, restartmanager).
@@ -39,7 +39,7 @@ from .volumes import Volumes
 
 
 class ContainerSupervisor:
-    """Runs the program of each container, notices its end, and follows the restart policy."""
+    """Runs each container's main program, waits for its exit, and applies the restart policy."""
 
     def __init__(
         self,
@@ -63,7 +63,7 @@ class ContainerSupervisor:
         self._exit_records = ExitRecords(records, self.remove, clock, tasks)
         self._health_monitor = HealthMonitor(clock, rng, self.emit)
         self._shutting_down = False
-        self.before_start: list[Callable[[str], None]] = []  # they get the id of the container
+        self.before_start: list[Callable[[str], None]] = []  # callbacks that take the container's id
 
     # -- start ------------------------------------------------------------------------------------
 
@@ -72,7 +72,7 @@ class ContainerSupervisor:
     ) -> None:
         """Start a container that does not run; the caller holds its lock. Raises NodeError.
 
-        ``restarts`` counts the starts by its restart policy; 0 if a user or the node starts it.
+        ``restarts`` is the restart count under its restart policy; 0 if a user or the node starts it.
         """
         self._cancel_restart(instance)
         try:
@@ -90,7 +90,7 @@ class ContainerSupervisor:
                 started=rfc3339(self._clock.wall()),
                 restarts=restarts,
             )
-        except Exception as error:  # also a bug: clients that wait for the container must not wait for ever
+        except Exception as error:  # even after a bug, waiting clients must not hang
             await self._undo_start(container, instance, error)
             raise
         if not restarts:
@@ -128,7 +128,7 @@ class ContainerSupervisor:
     async def _undo_start(
         self, container: ContainerRecord, instance: ContainerInstance, error: Exception
     ) -> None:
-        """Undo a start that has failed: only the reason stays, in the container's record."""
+        """Roll back a failed start, and store the error and exit code in the container's record."""
         if instance.task is not None:
             task, instance.task = instance.task, None
             task.kill(SIGKILL)
@@ -137,13 +137,13 @@ class ContainerSupervisor:
             await self._sandboxes.remove(running)
         code = exit_code_of(error)
         if code == CANNOT_START_CODE:
-            code = container.state.exit_code or code  # the exit code of its last run says more
+            code = container.state.exit_code or code  # the last run's exit code is more useful
         try:
             container = await self._records.change_state(
                 container.id, error=str(error) or repr(error), exit_code=code
             )
         finally:
-            # Clients that attached before the start learn that it failed; who waits for an exit waits on.
+            # Clients that attached before the start get EOF; those waiting for an exit keep waiting.
             instance.console.end()
             instance.starting.set()
         if container.spec.auto_remove:
@@ -154,7 +154,7 @@ class ContainerSupervisor:
     async def stop(
         self, container: ContainerRecord, instance: ContainerInstance, signal: int, timeout_s: float
     ) -> None:
-        """Send a signal, wait for the program's end, and kill it after the timeout; below 0 there is none."""
+        """Send a signal and wait for the exit; after ``timeout_s`` (negative: never), send SIGKILL."""
         task = instance.task
         if task is None:
             return
@@ -182,7 +182,7 @@ class ContainerSupervisor:
     async def _clean_up(
         self, container: ContainerRecord, instance: ContainerInstance, exit_code: int, *, out_of_memory: bool
     ) -> None:
-        """After the program's end: remove the sandbox, record the exit, and follow the restart policy."""
+        """Handle the program's exit: remove the sandbox, record the exit, and apply the restart policy."""
         instance.task = None
         instance.starting.clear()
         instance.stdin_closed = False
@@ -221,10 +221,10 @@ class ContainerSupervisor:
     def restart_later(
         self, container: ContainerRecord, instance: ContainerInstance, *, with_node: bool = False
     ) -> None:
-        """Start a container again after a pause.
+        """Schedule a container's restart after the back-off delay.
 
-        ``with_node``: because its node has started. Then a start that fails is tried again, for what the
-        container needs may still be starting.
+        ``with_node`` means that the restart is due to node startup. A failed start is then retried, because
+        the container's dependencies may still be starting.
         """
         delay = backoff_s(instance.restarts_in_a_row)
         instance.restarts_in_a_row += 1
@@ -255,7 +255,7 @@ class ContainerSupervisor:
     async def stop_restarting(
         self, container: ContainerRecord, instance: ContainerInstance, **state: object
     ) -> None:
-        """Cancel the restart that a container waits for; it is "exited" from now on."""
+        """Cancel a container's pending restart, and mark it as "exited"."""
         self._cancel_restart(instance)
         current = await self._exit_records.write(container, instance, status="exited", **state)
         instance.notify(Ended(current.state.exit_code, current.state.error), "next-exit", "not-running")
@@ -266,7 +266,7 @@ class ContainerSupervisor:
             instance.restart = None
 
     def shut_down(self) -> None:
-        """The node stops: start no container any more, and do not take its stops for the user's."""
+        """Begin node shutdown: restart no more containers, and do not record stops as made by the user."""
         self._shutting_down = True
 
     # -- remove -----------------------------------------------------------------------------------

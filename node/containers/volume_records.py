@@ -1,4 +1,4 @@
-"""Records of volumes: how a new one is made, and the changes that create and remove them.
+"""Builds and validates volume records, and the store operations that add and remove them.
 
 Source: moby volume/local (local.go, local_unix.go).
 """
@@ -20,7 +20,7 @@ from ..state.codec import encode
 from ..state.view import View
 
 VOLUMES_MAX = 10_000
-"""More than that on one node are refused."""
+"""The maximum number of volumes on one node."""
 
 OPTIONS_NEED = {"device": ("type",), "type": ("device",), "o": ("device", "type"), "size": ()}
 """The options of the driver, and which others each of them needs."""
@@ -29,7 +29,7 @@ Changes = tuple[tuple[Compare, ...], tuple[Put | Delete, ...]]
 
 
 def new_volume(spec: VolumeSpec, name: str, created: str, directory: Path) -> VolumeRecord:
-    """The record of a new volume. ``directory`` holds all volumes. Raises InvalidParameter, NotFound."""
+    """Build a new volume's record. ``directory`` holds all volumes. Raises InvalidParameter, NotFound."""
     if spec.driver not in ("", VOLUME_DRIVER):
         raise NotFound(
             f'create {name}: error looking up volume plugin {spec.driver}: plugin "{spec.driver}" not found'
@@ -83,14 +83,14 @@ def _check_options(options: Mapping[str, str]) -> None:
 
 
 def users_of(name: str, containers: Iterable[ContainerRecord]) -> list[str]:
-    """The ids of the containers that mount this volume."""
+    """Return the ids of the containers that mount this volume."""
     return [each.id for each in containers if any(mount.name == name for mount in each.mounts)]
 
 
 def adding(view: View, volumes: Iterable[VolumeRecord]) -> Changes:
-    """Write the volumes of a new container, also those that exist: a removal at the same time then fails.
+    """Return the compares and puts that store these volumes. Raises Conflict if there are too many.
 
-    Raises Conflict if there are too many.
+    Existing volumes are rewritten too, so that a concurrent removal fails its compare.
     """
     written = [view.volumes.get(volume.name, volume) for volume in volumes]
     new = sum(volume.name not in view.volumes for volume in written)
@@ -102,13 +102,13 @@ def adding(view: View, volumes: Iterable[VolumeRecord]) -> Changes:
 
 
 def removing(view: View, volumes: Iterable[VolumeRecord]) -> Changes:
-    """Remove volumes."""
+    """Return the compares and deletes that remove these volumes."""
     removed = list(volumes)
     return _compares(view, removed), tuple(Delete(keys.VOLUMES + volume.name) for volume in removed)
 
 
 def only_anonymous(view: View, container: ContainerRecord) -> list[VolumeRecord]:
-    """The anonymous volumes that only this container mounts."""
+    """Return the anonymous volumes that only this container mounts."""
     names = dict.fromkeys(mount.name for mount in container.mounts if mount.is_anonymous)
     containers = view.containers.values()
     return [

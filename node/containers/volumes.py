@@ -1,8 +1,8 @@
 """The volumes of a node: `docker volume` and what containers need of them.
 
 A volume is a record in the node's own store, and files that the runtimes keep. A container that mounts a
-volume writes the volume's record again in the transaction that creates the container. So a removal at the
-same moment meets a conflict, and no container ever misses its volume.
+volume writes the volume's record again in the transaction that creates the container. So a concurrent
+removal fails with a conflict, and no container ever refers to a missing volume.
 
 Sources: moby volume/service (store.go, service.go), volume/local (local.go, local_unix.go).
 """
@@ -43,7 +43,7 @@ class Volumes:
         rng: random.Random,
         directory: Path,
     ) -> None:
-        """``directory``: the node's own."""
+        """``directory`` is the node's data directory; volumes go into its subdirectory "volumes"."""
         self._cache = cache
         self._runtimes = runtimes
         self._events = events
@@ -54,22 +54,22 @@ class Volumes:
     # -- `docker volume` ---------------------------------------------------------------------------------
 
     def list(self) -> Sequence[VolumeRecord]:
-        """All volumes, sorted by name."""
+        """Return all volumes, sorted by name."""
         return [volume for _, volume in sorted(self._cache.view.volumes.items())]
 
     def find(self, name: str) -> VolumeRecord:
-        """Find a volume by its whole name. Raises NotFound."""
+        """Find a volume by its exact name. Raises NotFound."""
         volume = self._cache.view.volumes.get(name)
         if volume is None:
             raise NotFound(f"get {name}: no such volume")
         return volume
 
     def users(self, name: str) -> Sequence[str]:
-        """The ids of the containers that mount a volume, running or not."""
+        """Return the ids of the containers that mount a volume, running or not."""
         return users_of(name, self._cache.view.containers.values())
 
     async def size(self, volume: VolumeRecord) -> int:
-        """How many bytes its files have."""
+        """Return the total size of a volume's files in bytes."""
         return sum([await files.size(volume) for files in self._runtimes.volume_files])
 
     async def create(self, spec: VolumeSpec) -> VolumeRecord:
@@ -84,7 +84,7 @@ class Volumes:
     async def remove(self, name: str, *, force: bool) -> None:
         """Remove a volume and its files. Raises Conflict if a container mounts it.
 
-        With ``force`` it is no error that the volume does not exist.
+        With ``force`` a missing volume is not an error.
         """
         if force and name not in self._cache.view.volumes:
             return
@@ -99,7 +99,7 @@ class Volumes:
         await self.delete_files([volume])
 
     async def prune(self, wanted: Callable[[VolumeRecord], bool]) -> tuple[Sequence[str], int]:
-        """Remove the unused volumes for which ``wanted`` returns True; return their names and their bytes."""
+        """Remove the unused volumes that ``wanted`` selects. Return their names and the bytes freed."""
         removed, reclaimed = [], 0
         for volume in self.list():
             if volume.options or self.users(volume.name) or not wanted(volume):
@@ -119,9 +119,9 @@ class Volumes:
     def choose(
         self, requests: Iterable[MountRequest]
     ) -> tuple[tuple[MountPoint, ...], tuple[VolumeRecord, ...]]:
-        """Choose the volumes of a new container: those that exist, and records for the others.
+        """Resolve a new container's mount requests to existing volumes, or to records for new ones.
 
-        Returns the mounts with names and sources, and the volumes.
+        Return the mounts with their names and sources filled in, and the volumes.
         """
         mounts: list[MountPoint] = []
         volumes: dict[str, VolumeRecord] = {}
@@ -135,7 +135,7 @@ class Volumes:
         return tuple(mounts), tuple(volumes.values())
 
     def _record(self, spec: VolumeSpec) -> VolumeRecord:
-        """The volume of this name, or a record for a new one. Raises InvalidParameter, NotFound."""
+        """Return the existing volume of this name, or a new record. Raises InvalidParameter, NotFound."""
         known = self._cache.view.volumes.get(spec.name)
         if known is not None and spec.driver in ("", VOLUME_DRIVER):
             return known
@@ -143,7 +143,7 @@ class Volumes:
         return new_volume(spec, spec.name or local_id(self._rng), created, self._directory)
 
     async def make_files(self, volumes: Iterable[VolumeRecord]) -> None:
-        """Make the folders of new volumes, whose records exist already."""
+        """Create the directories of new volumes, whose records are already stored."""
         for volume in volumes:
             for files in self._runtimes.volume_files:
                 await files.create(volume)

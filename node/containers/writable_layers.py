@@ -28,14 +28,14 @@ from ..state import keys
 from ..tasks import TaskScope
 
 VOLUMES = "volumes"
-"""The layer with the files of all volumes; the others have the id of their container."""
+"""The id of the layer that holds the files of all volumes; other layers use their container's id."""
 WRITE_AFTER_S = 0.2
 """Changes within this time are written together."""
 RETRY_S = 1.0
-"""Time until the next attempt, if the store is away or full."""
+"""The retry interval while the store is unavailable or full."""
 SEGMENT_BYTES_MAX = 16_384
 SEGMENT_LINES_MAX = 1_000
-"""A log is saved in segments of this size. A new line writes the last segment again."""
+"""A log is saved in segments of at most this size. Each new line rewrites the last segment."""
 
 _LOG = "log/"
 _FILES = "files/"
@@ -44,17 +44,17 @@ _segments = msgspec.msgpack.Decoder(list[Output])
 
 @dataclass(slots=True, eq=False)
 class WritableLayer:
-    """The files and log of one container, and what the store has of them."""
+    """The files and log of one container, and the version of them that is in the store."""
 
     console: Console
     files: SavedFiles
     saved: dict[str, bytes]
-    """What the store has, by the end of the key."""
+    """The values currently in the store, by key suffix."""
     segments: dict[int, bytes] = field(default_factory=dict)
     """The log in segments, by the number of their first line; the last one still grows."""
 
     def content(self) -> dict[str, bytes]:
-        """What the store should have, by the end of the key."""
+        """Return the values that the store should hold, by key suffix."""
         written = {_FILES + quoted(name): data for name, data in self.files.written().items()}
         return written | {f"{_LOG}{number:012}": data for number, data in self._log().items()}
 
@@ -74,7 +74,7 @@ class WritableLayer:
         return self.segments
 
     def restore(self) -> None:
-        """Fill new files and a new console from the store."""
+        """Load the saved files and log into the newly created ``files`` and ``console``."""
         self.files.restore(
             {
                 unquoted(name.removeprefix(_FILES)): data
@@ -98,10 +98,10 @@ class WritableLayers:
         self._tasks = tasks
         self._layers: dict[str, WritableLayer] = {}
         self._loaded: dict[str, dict[str, bytes]] = {}
-        """What the store had when the node started, by container."""
+        """The values read from the store at startup, by container id."""
         self._changed: dict[str, None] = {}
         self._removed: dict[str, dict[str, bytes]] = {}
-        """What the store still has of removed containers."""
+        """The stored values of removed containers that are yet to be deleted."""
         self._lock = asyncio.Lock()
         self._writing = False
         self._closed = False
@@ -140,7 +140,7 @@ class WritableLayers:
                 self._write_soon()
 
     def close(self) -> None:
-        """The node stops: write nothing any more."""
+        """Schedule no more writes, because the node is stopping."""
         self._closed = True
 
     def _write_soon(self) -> None:
@@ -156,7 +156,7 @@ class WritableLayers:
         self._writing = False
 
     async def write(self) -> bool:
-        """Write all changes; False if the store is away or full."""
+        """Flush all pending changes. Return False if the store is unavailable or full."""
         async with self._lock:
             try:
                 while self._changed:
@@ -180,7 +180,7 @@ class WritableLayers:
             raise
 
     async def _commit(self, identity: str, saved: dict[str, bytes], content: Mapping[str, bytes]) -> None:
-        """Change what the store has of one container, ``saved``, to ``content``."""
+        """Write the difference between ``saved`` and ``content`` to the store, updating ``saved``."""
         for names in portions(saved, content):
             changes = [
                 Put(keys.disk(identity) + name, content[name])
@@ -201,7 +201,7 @@ class WritableLayers:
 
 
 def portions(saved: Mapping[str, bytes], content: Mapping[str, bytes]) -> Iterator[list[str]]:
-    """Names whose content has changed or is gone, in groups that fit into one transaction."""
+    """Yield the changed and deleted key suffixes, in batches that each fit into one transaction."""
     changed = [name for name, data in content.items() if saved.get(name) != data]
     portion: list[str] = []
     size = 0
@@ -217,7 +217,7 @@ def portions(saved: Mapping[str, bytes], content: Mapping[str, bytes]) -> Iterat
 
 
 def segment_length(lines: list[Output]) -> int:
-    """How many of these lines fit into one segment."""
+    """Return how many of these lines fit into one segment."""
     size = 0
     for number, line in enumerate(lines[:SEGMENT_LINES_MAX]):
         size += len(line.data)
@@ -227,10 +227,10 @@ def segment_length(lines: list[Output]) -> int:
 
 
 def quoted(name: str) -> str:
-    """Encode a path for use in a key."""
+    """Percent-encode a path for use in a store key."""
     return quote(name, errors="surrogateescape")
 
 
 def unquoted(name: str) -> str:
-    """Decode such a path."""
+    """Decode a path that `quoted` has encoded."""
     return unquote(name, errors="surrogateescape")

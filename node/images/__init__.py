@@ -1,4 +1,4 @@
-"""The images of a host: their names (images.py), and how they come and go (transfers.py).
+"""A host's images: naming and removal (images.py), and pull, push, load and save (transfers.py).
 
-Their files lie behind the interfaces of content.py.
+Their files are accessed through the interfaces in content.py.
 """

@@ -1,12 +1,12 @@
 """The interfaces to the files of images, and to registries. node/edge/images/ implements them.
 
-All hosts of a user share one store of layers. A layer stays while a host keeps it, or a lease holds it:
+All hosts of a user share one layer store. A layer is retained while a host or a lease references it:
 
-    async with content.lease() as lease:      nobody can delete what this work finds or makes
+    async with content.lease() as lease:      protects the layers found or created in this block
         image = await lease.pull(...)
-        await images.add(image)               now the host keeps it
+        await images.add(image)               now the host references them
 
-All methods raise NodeError. Unavailable means that no registry, or no store, is in reach.
+All methods raise NodeError. Unavailable means that the registry or the layer store cannot be reached.
 """
 
 from __future__ import annotations
@@ -25,20 +25,20 @@ from ..model.image import ImageFiles, ImageRecord, Layer
 from ..model.reference import Reference
 
 ReportProgress = Callable[[dict[str, Any]], Awaitable[None]]
-"""Takes a message about progress, as the docker command reads it (moby: pkg/jsonmessage)."""
+"""A callback that takes a progress message in the docker CLI's format (moby: pkg/jsonmessage)."""
 Folder = str
-"""The path of files that exist as long as their lease."""
+"""The path of a temporary directory that is deleted when its lease ends."""
 Permissions = int | str | None
-"""A number, or a change such as "u+x,go-w". None leaves them as they are."""
+"""A numeric mode, or a symbolic one such as "u+x,go-w". None keeps the existing permissions."""
 
 
 class RateLimited(Failed):
-    """A registry has had too many requests."""
+    """A registry refused a request because of its rate limit."""
 
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """What `docker login` has saved. The docker command sends it with each request; no host keeps it."""
+    """Registry credentials from `docker login`. The CLI sends them with each request; no host stores them."""
 
     username: str = ""
     password: str = field(default="", repr=False)
@@ -51,7 +51,7 @@ ANONYMOUS = Credentials()
 
 @dataclass(frozen=True, slots=True)
 class Unused:
-    """Files that no host keeps. A later pull or build may find them."""
+    """A layer or other cached data that no host references. A later pull or build may reuse it."""
 
     id: str
     size: int
@@ -65,40 +65,40 @@ class Selection:
 
     archive: str
     digest: str
-    """Of names, modes, owners and contents, but not of times."""
+    """The digest of the files' names, modes, owners and contents, but not of their timestamps."""
     matches: int
-    """How many paths the pattern has named."""
+    """How many paths the pattern matched."""
     is_file: bool
-    """It named one file, which can get another name."""
+    """Whether the pattern matched a single file, which the copy may rename."""
 
 
 class BuiltStep(msgspec.Struct, frozen=True):
-    """What the cache knows of one step of a build."""
+    """The build cache's entry for one step: its creation time and its layer."""
 
     created: datetime
     layer: Layer | None
 
 
 class BuildFiles(Protocol):
-    """Does what a build needs with files."""
+    """The file operations of a build: context, COPY sources, RUN mounts and the build cache."""
 
     async def receive(self, archive: AsyncIterator[bytes]) -> Folder:
         """Unpack a tar archive, which may be compressed."""
 
     def read(self, folder: Folder, path: str) -> bytes | None:
-        """Return a small file; None if there is none."""
+        """Return the contents of a small file; None if it does not exist."""
 
     def remove(self, folder: Folder, path: str) -> None:
         """Delete a file that `read` has returned."""
 
     def write(self, name: str, data: bytes, mode: int) -> Folder:
-        """Make a folder with one file."""
+        """Create a temporary directory that contains one file."""
 
     async def download(self, url: str, name: str) -> tuple[Folder, str]:
-        """Make a folder with one file from the internet. Return its digest, too."""
+        """Download a URL into a new temporary directory. Return the directory and the file's digest."""
 
     async def select(self, source: Folder | ImageFiles, pattern: str, *, extracts: bool) -> Selection:
-        """Choose files, and the contents of folders. ``extracts``: tar archives count as folders.
+        """Select the files and directory contents that match ``pattern``. ``extracts`` unpacks tar archives.
 
         Raises NotFound if a path without wildcards does not exist.
         """
@@ -117,32 +117,32 @@ class BuildFiles(Protocol):
         """Return the path of a copy that a container may mount and change."""
 
     async def cache_source(self, name: str, owner: str, mode: int, *, is_shared: bool) -> str:
-        """Return a folder that keeps its files from build to build."""
+        """Return the directory of a cache mount, which persists across builds."""
 
     def recall(self, key: str) -> BuiltStep | None:
-        """Find a step that was built before, on any host."""
+        """Look up a step in the build cache, which all hosts share."""
 
     def remember(self, key: str, step: BuiltStep) -> None:
         """Put a step into the cache."""
 
 
 class Lease(Protocol):
-    """Moves layers into and out of the store, and protects them meanwhile (containerd: leases)."""
+    """Moves layers into and out of the store, and protects them from deletion (containerd: leases)."""
 
     @property
     def build_files(self) -> BuildFiles:
-        """What a build needs."""
+        """The file operations for a build under this lease."""
 
     def hold(self, image: ImageRecord) -> None:
-        """Protect the layers of an image."""
+        """Protect an image's layers from deletion until the lease ends."""
 
     async def pull(
         self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
     ) -> ImageRecord:
-        """Fetch an image. It has one digest, and no tag."""
+        """Pull an image from its registry. The result has one digest and no tag."""
 
     def last_pulled(self, name: Reference, platform: str) -> ImageRecord | None:
-        """Return what `pull` has last returned on any host; None if the store does not have all of it."""
+        """Return the result of the last `pull` of this name on any host; None unless it is fully stored."""
 
     async def push(
         self, image: ImageRecord, name: Reference, credentials: Credentials, report_progress: ReportProgress
@@ -150,7 +150,7 @@ class Lease(Protocol):
         """Send an image to a registry. Return its digest there."""
 
     async def load(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
-        """Read what `docker save` has written."""
+        """Import the images in a `docker save` archive."""
 
     def save(self, images: Sequence[ImageRecord]) -> AsyncIterator[bytes]:
         """Write images, with their tags, as a tar archive."""
@@ -159,11 +159,11 @@ class Lease(Protocol):
         """Make a layer of a tar archive, or of the one at a URL."""
 
     async def commit(self, container: ContainerRecord) -> Layer | None:
-        """Make a layer of what a real container has written; None if that is nothing."""
+        """Create a layer from a real container's filesystem changes; None if there are none."""
 
 
 class Registry(Protocol):
-    """Answers questions about one repository of a registry."""
+    """A client for one repository of a registry."""
 
     async def log_in(self) -> None:
         """Check the credentials."""
@@ -176,51 +176,47 @@ class Registry(Protocol):
 
 
 class Content(Protocol):
-    """Keeps the layers of images, and reaches registries."""
+    """The layer store, and access to registries."""
 
     architecture: str
-    """Of this machine, as registries name it."""
+    """The machine's CPU architecture, as registries name it."""
     asks_docker_hub: bool
-    """Whether the settings let it try Docker Hub, or a mirror."""
+    """Whether the configuration allows pulls from Docker Hub or a mirror."""
 
     def lease(self) -> AbstractAsyncContextManager[Lease]:
-        """Begin some work with layers. Its temporary files go at its end."""
+        """Open a lease. Its temporary files are deleted when it ends."""
 
     def registry(self, name: Reference, credentials: Credentials) -> AbstractAsyncContextManager[Registry]:
         """Connect to the registry of an image."""
 
     def keep(self, layers: Collection[str]) -> None:
-        """Say which layers this host needs from now on."""
+        """Replace the set of layers that this host references."""
 
     async def unused(self) -> Sequence[Unused]:
-        """List what no host needs."""
+        """List the layers and cached data that no host references."""
 
     async def free(self, ids: Collection[str]) -> Sequence[Unused]:
-        """Delete these layers, or other things that `unused` lists, if nobody needs them. Return those."""
+        """Delete these layers or other items from `unused`, unless referenced. Return the deleted ones."""
 
 
 class NoContent:
-    """Has no layers: a simulated world has only built-in images. See Content."""
+    """The Content of a simulated world, which has only built-in images: no layers and no registries."""
 
     architecture = "amd64"
     asks_docker_hub = False
     _REASON = "a simulated cluster has only built-in images; `shoal up` without --simulated has all"
 
     def lease(self) -> AbstractAsyncContextManager[Lease]:
-        """See Content."""
         raise Unavailable(self._REASON)
 
     def registry(self, name: Reference, credentials: Credentials) -> AbstractAsyncContextManager[Registry]:
-        """See Content."""
         raise Unavailable(self._REASON)
 
     def keep(self, layers: Collection[str]) -> None:
-        """See Content."""
+        """Do nothing: there are no layers to retain."""
 
     async def unused(self) -> Sequence[Unused]:
-        """See Content."""
         return ()
 
     async def free(self, ids: Collection[str]) -> Sequence[Unused]:
-        """See Content."""
         return ()

@@ -1,8 +1,8 @@
-"""Decides which image a name means on this host, and gives and takes names.
+"""Resolves image references on this host, and adds and removes tags. A reference means, in this order:
 
     1. what was pulled, loaded, built, committed or tagged under this name
-    2. the built-in image of this name; for a version such as nginx:1.27, only if Docker Hub is out of reach
-    3. an image whose id begins so
+    2. the built-in image of this name; for a version such as nginx:1.27, only if Docker Hub is disabled
+    3. an image whose id has this prefix
 
 Source: moby daemon/images (image.go, image_delete.go).
 """
@@ -31,7 +31,7 @@ from .content import Content, Unused
 
 IMAGES_MAX = 1_000
 NAMES_MAX = 1_000
-"""Of one image."""
+"""The maximum number of tags and digests per image."""
 _ID = re.compile(r"(?:sha256:)?([0-9a-f]{1,64})")
 
 
@@ -45,7 +45,7 @@ class Images:
         self._changing = asyncio.Lock()
 
     def list(self) -> Sequence[ImageRecord]:
-        """All images, the newest first."""
+        """Return all images: the stored ones, newest first, then the built-in ones."""
         stored = self._cache.view.images
         own = [image for image in stored.values() if image.id not in catalogue.records()]
         built_in = [
@@ -55,11 +55,11 @@ class Images:
         return [*sorted(own, key=lambda image: -image.created_s), *built_in]
 
     def get(self, identity: str) -> ImageRecord | None:
-        """Return the image with this whole id, perhaps without some names; None if it was removed."""
+        """Return the image with this full id, possibly without some of its names; None if it was removed."""
         return self._cache.view.images.get(identity) or catalogue.records().get(identity)
 
     def find(self, term: str) -> ImageRecord:
-        """Find an image by name, id or beginning of an id. Raises NotFound, InvalidParameter."""
+        """Find an image by name, id or id prefix. Raises NotFound, InvalidParameter."""
         name, images = parse_reference(term), self.list()
         if named := [image for image in images if str(name) in image.names]:
             return named[0]
@@ -73,11 +73,11 @@ class Images:
         raise NotFound(f"No such image: {name}")
 
     def users(self, image: ImageRecord) -> Sequence[ContainerRecord]:
-        """The containers of an image."""
+        """Return the containers created from an image."""
         return [one for one in self._cache.view.containers.values() if one.image_id == image.id]
 
     async def add(self, image: ImageRecord, names: Sequence[str], action: str) -> None:
-        """Keep an image, and give it further names, which other images lose. ``action`` names the event."""
+        """Store an image and add ``names`` to it, untagging other images. ``action`` is the event to emit."""
         if any(name.endswith(f":{catalogue.TAG}") for name in names):
             raise InvalidParameter(f"the tag {catalogue.TAG} belongs to the images of Shoal: choose another")
         async with self._changing:
@@ -96,15 +96,15 @@ class Images:
         self._events.emit("image", action, image.id, {"name": names[0] if names else image.id})
 
     async def tag(self, term: str, name: Reference) -> None:
-        """Give an image a further name."""
+        """Add a tag to an image."""
         if name.digest:
             raise InvalidParameter("refusing to create a tag with a digest reference")
         await self.add(self.find(term), [str(name)], "tag")
 
     async def remove(self, term: str, *, force: bool) -> tuple[Sequence[dict[str, str]], int]:
-        """Take a name from an image, and delete it with its last one. Raises NotFound, Conflict.
+        """Untag an image, and delete it if no name is left (`docker rmi`). Raises NotFound, Conflict.
 
-        Return what happened, as "Untagged" and "Deleted", and how many bytes are free now.
+        Return the "Untagged" and "Deleted" entries of the response, and the number of bytes freed.
         """
         async with self._changing:
             found, name = self.find(term), str(parse_reference(term))
@@ -131,13 +131,13 @@ class Images:
         return report, sum(one.size for one in freed)
 
     async def unused(self) -> Sequence[Unused]:
-        """List the files that no host of this user needs: the build cache."""
+        """List the build cache: the layers and cached data that none of this user's hosts references."""
         async with self._changing:
             self._keep()
         return await self._content.unused()
 
     async def free(self, ids: Collection[str]) -> Sequence[Unused]:
-        """Delete those of these files that no host needs, and return them."""
+        """Delete those of these layers or cache items that no host references, and return them."""
         async with self._changing:
             self._keep()
         return await self._content.free(ids)
@@ -163,7 +163,7 @@ def _without_names(image: ImageRecord, names: Collection[str]) -> ImageRecord:
 
 
 def _lost_names(image: ImageRecord, term: str, users: Sequence[ContainerRecord], *, force: bool) -> list[str]:
-    """The names that `docker rmi TERM` takes from an image. Raises Conflict."""
+    """Return the names that `docker rmi TERM` removes from an image. Raises Conflict."""
     name, digits = parse_reference(term), short_digest(image.id)
     if str(name) in image.names:
         same = [one for one in image.names if parse_reference(one).repository == name.repository]

@@ -1,4 +1,4 @@
-"""Brings images to a host and away: pull, push, load and save."""
+"""Transfers images to and from a host: pull, push, load and save."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 
 
 class NoRegistry(NotFound):
-    """The host does not have an image, and reaches no registry."""
+    """The host does not have the image, and no registry is reachable."""
 
 
 class Transfers:
@@ -38,7 +38,7 @@ class Transfers:
     async def pull(
         self, name: Reference, platform: str, credentials: Credentials, report_progress: ReportProgress
     ) -> ImageRecord:
-        """Fetch an image. Without a registry, its last pull stands for it, or else a built-in image."""
+        """Pull an image. If the registry is unavailable, fall back to its last pull or a built-in image."""
         before = self.present(str(name))
         if before is not None and catalogue.has_no_original(name):
             await report_progress({"status": f"Status: Image is up to date for {name}"})
@@ -76,7 +76,7 @@ class Transfers:
         return self._images.find(str(name))
 
     async def pull_quietly(self, term: str) -> ImageRecord:
-        """Fetch the image of a service's task."""
+        """Pull an image anonymously and without progress messages, as for a service's task."""
 
         async def ignore_progress(_: object) -> None:
             pass
@@ -84,17 +84,17 @@ class Transfers:
         return await self.pull(parse_reference(term), "", ANONYMOUS, ignore_progress)
 
     async def versions(self, name: Reference, credentials: Credentials) -> Sequence[Reference]:
-        """Return what `docker pull` fetches: without tag and digest, that is all tags."""
+        """Return the references that `docker pull` fetches: all tags if ``name`` has no tag or digest."""
         if name.tag or name.digest:
             return [name]
         try:
             async with self._content.registry(name, credentials) as registry:
                 return [parse_reference(name.repository, tag) for tag in await registry.tags()]
         except Unavailable:
-            return [name]  # its pull says why
+            return [name]  # the pull will report the error
 
     async def describe(self, name: Reference, credentials: Credentials) -> dict[str, Any]:
-        """Return digest and platforms of an image, so that all hosts of a service run the same."""
+        """Return an image's digest and platforms, so that a service can pin the same image on all hosts."""
         image, built_in = self.present(str(name)), catalogue.find(name.repository)
         if image is not None and built_in is not None and image.id == built_in.id:
             return {
@@ -110,7 +110,7 @@ class Transfers:
             await registry.log_in()
 
     async def push(self, name: Reference, credentials: Credentials, report_progress: ReportProgress) -> None:
-        """Send an image to its registry; without a tag, all of that repository."""
+        """Push an image to its registry. Without a tag, push all tags of the repository."""
         await report_progress({"status": f"The push refers to repository [{name.registry}/{name.path}]"})
         tags = [tag for tag in self._tags_of(name) if not name.tag or tag == str(name)]
         if not tags:
@@ -127,7 +127,7 @@ class Transfers:
                 await self._images.add(image, [f"{name.repository}@{digest}"], "push")
 
     async def load(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
-        """Take the images of an archive. Return them, with the tags that they have there."""
+        """Load the images in an archive. Return them with the tags that the archive gives them."""
         async with self._content.lease() as lease:
             images = await lease.load(archive)
             for image in images:

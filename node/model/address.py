@@ -1,4 +1,4 @@
-"""Converts hardware and IPv4 addresses between text and bytes in network order, and makes new ones."""
+"""Converts MAC and IPv4 addresses between text and network-order bytes, and generates MAC addresses."""
 
 from __future__ import annotations
 
@@ -53,16 +53,16 @@ def is_group(mac: bytes) -> bool:
 
 
 def address_mac(address: bytes) -> bytes:
-    """Return the hardware address of an overlay endpoint: 02:42, then its IPv4 address.
+    """Return the MAC address of an overlay endpoint: 02:42 followed by its IPv4 address.
 
-    Before engine 28 every endpoint had such a MAC. If another node uses the IPv4 address again, the MAC
-    stays, and only the tunnel endpoint changes (moby: libnetwork/netutils, GenerateMACFromIP).
+    Before Docker Engine 28 every endpoint had such a MAC. If another node reuses the IPv4 address, the MAC
+    stays the same and only the VTEP changes (moby: libnetwork/netutils, GenerateMACFromIP).
     """
     return b"\x02\x42" + address
 
 
 def random_mac(rng: random.Random) -> bytes:
-    """Return a random, locally administered hardware address, as bridges use since engine 28."""
+    """Return a random, locally administered MAC address, as bridges use since Docker Engine 28."""
     number = rng.getrandbits(48)
     number = (number & ~(0x01 << 40)) | (0x02 << 40)
     return number.to_bytes(6, "big")

@@ -1,4 +1,4 @@
-"""Describes captures: which frames a user wants, and the frames that were captured."""
+"""Records for packet capture: the user's filter, and the captured frames."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import msgspec
 
 
 class CaptureFilter(msgspec.Struct, frozen=True, kw_only=True):
-    """Selects the frames to capture. An empty text selects all."""
+    """Selects the frames to capture. An empty string matches everything."""
 
     container: str = ""
     """Selects what this container sends and receives, anywhere on the node."""
@@ -17,7 +17,7 @@ class CaptureFilter(msgspec.Struct, frozen=True, kw_only=True):
     """A tcpdump expression, such as "icmp or port 80"."""
     drops_only: bool = False
     frame_bytes_max: int = 0
-    """How many bytes of each frame are kept; 0: all."""
+    """The snapshot length: how many bytes of each frame are kept; 0 keeps all."""
 
 
 class CaptureInterface(msgspec.Struct, frozen=True, kw_only=True):
@@ -28,7 +28,7 @@ class CaptureInterface(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Outer(msgspec.Struct, frozen=True, kw_only=True):
-    """Holds the outer headers of a frame between two nodes."""
+    """The outer headers of an encapsulated frame between two nodes."""
 
     source: str
     destination: str
@@ -38,7 +38,7 @@ class Outer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CapturePoint(msgspec.Struct, frozen=True, kw_only=True):
-    """Describes what frames of one kind have in common at one place."""
+    """The metadata that captured frames share: interface, stage, direction, outer headers, drop reason."""
 
     interface: str
     stage: str
@@ -53,30 +53,30 @@ class CapturePoint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CapturedFrames(msgspec.Struct, frozen=True, kw_only=True):
-    """Holds captured frames in the order in which they moved. It stores columns, because one record for
-    each frame would cost more than to forward the frame.
+    """A batch of captured frames in chronological order, stored by column.
+
+    One record per frame would cost more than forwarding the frame.
     """
 
     interfaces: tuple[CaptureInterface, ...] = ()
-    """The interfaces that no earlier answer contained."""
+    """The interfaces that no earlier batch has listed."""
     points: tuple[CapturePoint, ...] = ()
     where: list[int] = []
     """For each entry, the index of its point."""
     at: list[float] = []
     """For each entry, the time in seconds of the node's monotonic clock."""
     again: list[bool] = []
-    """For each entry, whether it is the frame before at its next point. Later columns have it only once."""
+    """For each entry, whether it is the previous frame at another point; then the columns below omit it."""
     lengths: list[int] = []
-    """Length of each frame in bytes before it was cut; empty if all frames are whole."""
+    """The length of each frame in bytes before truncation; empty if no frame was truncated."""
     frames: list[bytes] = []
-    """The frames, each cut to ``frame_bytes_max`` of the filter."""
+    """The frames, each truncated to the filter's ``frame_bytes_max``."""
     wall_offset_s: float = 0.0
     """Add this to the monotonic clock to get seconds since 1970 UTC."""
     told_until: float = 0.0
-    """Seconds of the node's monotonic clock. All earlier frames have been sent to the reader, or left out."""
+    """A watermark, in seconds of the node's monotonic clock: all earlier frames were sent or skipped."""
     left_out: dict[str, int] = {}
-    """For each interface, how many frames were left out since the capture began, because the reader was
-    too slow."""
+    """For each interface, how many frames a slow reader has missed since the capture began."""
 
     def rows(self) -> Iterator[tuple[float, CapturePoint, int, bytes]]:
         """Yield each frame at each of its points: time, point, original length in bytes, frame."""

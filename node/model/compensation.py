@@ -16,7 +16,7 @@ class Call(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CompensationRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """Stores a call to make when its owner is removed. For one owner, the highest number is called first."""
+    """A stored call to make when its owner is removed. An owner's calls run by descending ``number``."""
 
     number: int
     owner: str = msgspec.field(name="holder")

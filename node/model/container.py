@@ -1,4 +1,4 @@
-"""Describes containers and execs: what users ask for (spec), and what their node stores (record)."""
+"""Records for containers and execs: the user's options (spec), and what the node stores (record)."""
 
 from __future__ import annotations
 
@@ -31,20 +31,20 @@ class Health(msgspec.Struct, frozen=True):
 
     status: HealthStatus = "starting"
     failures: int = 0
-    """Failed checks in a row."""
+    """The number of consecutive failed checks."""
     log: tuple[Probe, ...] = ()
     """The last few checks, the oldest first."""
 
 
 class RestartPolicy(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Says when to restart: "no", "always", "unless-stopped", "on-failure". ``retries`` 0 means no limit."""
+    """When to restart: "no", "always", "unless-stopped" or "on-failure". ``retries`` 0 means no limit."""
 
     name: str = "no"
     retries: int = 0
 
 
 class ContainerSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Holds the options of `docker create`. In a record, those of the image are among them."""
+    """The options of `docker create`. In a ContainerRecord, the image's defaults are merged in."""
 
     image: str
     command: tuple[str, ...] = ()
@@ -67,7 +67,7 @@ class ContainerSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     restart: RestartPolicy = RestartPolicy()
     auto_remove: bool = False
     exposed_ports: tuple[str, ...] = ()
-    """"80/tcp"."""
+    """Each as port and protocol, such as "80/tcp"."""
     port_bindings: dict[str, tuple[tuple[str, str], ...]] = {}
     """"80/tcp" -> (host address, host port or range), as in the request."""
     publish_all: bool = False
@@ -78,7 +78,7 @@ class ContainerSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     links: tuple[str, ...] = ()
     uts_mode: str = ""
     task: str = ""
-    """The id of the service's task whose container it is. Such a container has only the networks named."""
+    """The id of the swarm task that owns the container, if any. It then joins only the listed networks."""
     config: dict[str, Any] = {}
     """The other fields of Config, such as Healthcheck and Volumes."""
     host_config: dict[str, Any] = {}
@@ -92,7 +92,7 @@ class ContainerState(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     exit_code: int = 0
     error: str = ""
     out_of_memory: bool = False
-    """The kernel killed one of its programs because its memory was full."""
+    """Whether the OOM killer killed one of its processes."""
     pid: int = 0
     started: str = "0001-01-01T00:00:00Z"
     finished: str = "0001-01-01T00:00:00Z"
@@ -100,7 +100,7 @@ class ContainerState(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     ports: tuple[PublishedPort, ...] = ()
     """The ports that it publishes while it runs."""
     stopped_by_user: bool = False
-    """`docker stop` or `kill` ended it. With unless-stopped it then stays stopped when the node restarts."""
+    """Set by `docker stop` or `kill`. With unless-stopped, it then stays stopped when the node restarts."""
 
 
 class LinkRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -123,9 +123,9 @@ class ContainerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
     spec: ContainerSpec
     image_id: str
     files: ImageFiles | None = None
-    """Those of its image. They stay when the image is removed."""
+    """The base and layers of its image, recorded here so that they outlive the image."""
     runtime: str = "simulated"
-    """What runs its programs."""
+    """The name of the runtime that runs it."""
     arguments: tuple[str, ...]
     """The whole command line: entrypoint and command."""
     networks: dict[str, EndpointSpec] = {}
@@ -138,13 +138,13 @@ class ContainerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
 
 
 def dns_names(container: ContainerRecord, spec: EndpointSpec) -> tuple[str, ...]:
-    """Return its name, aliases, short id and hostname, without duplicates (moby: buildEndpointDNSNames)."""
+    """Return a container's DNS names: name, aliases, short id, hostname (moby: buildEndpointDNSNames)."""
     hostname = container.spec.hostname or short(container.id)
     return tuple(dict.fromkeys((container.name, *spec.aliases, short(container.id), hostname)))
 
 
 class Ended(msgspec.Struct, frozen=True):
-    """Says how a container ended."""
+    """The exit status of a container."""
 
     exit_code: int
     error: str = ""
@@ -166,13 +166,13 @@ class ProcessRow(msgspec.Struct, frozen=True, kw_only=True):
     state: str = "S"
     """A letter, as ps(1) shows it: S sleeps, R runs, T is stopped."""
     cpu_s: float = 0.0
-    """The processor time that it has used."""
+    """The CPU time that it has used."""
     children_cpu_s: float = 0.0
-    """The processor time of its children that have ended."""
+    """The CPU time of its children that have exited."""
     virtual_bytes: int = 0
     resident_bytes: int = 0
     shared_bytes: int = 0
-    """Resident memory that others may use, too, such as libraries."""
+    """Resident memory that other processes may share, such as libraries."""
 
 
 class ExecSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -223,10 +223,10 @@ class Traffic(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Usage(msgspec.Struct, frozen=True):
-    """Holds what a container uses at one moment."""
+    """A snapshot of a container's resource usage."""
 
     processes: int
     traffic: tuple[Traffic, ...]
     cpu_s: float = 0.0
-    """The processor time since its start."""
+    """The CPU time used since it started."""
     memory_bytes: int = 0

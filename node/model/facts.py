@@ -10,11 +10,11 @@ from .swarm import SwarmSpec
 from .times import NEVER
 
 ENGINE_VERSION = "28.2.2"
-"""The release whose behaviour is simulated."""
+"""The Docker Engine release whose behaviour is simulated."""
 SYSTEM, ARCHITECTURE = "linux", "x86_64"
-"""The platform of every node, in the kernel's words."""
+"""The platform of every node, in the kernel's naming."""
 CPUS, MEMORY_BYTES = 1, 1024**3
-"""What every node shows as its own. Simulated containers take no memory worth counting."""
+"""The resources that every node reports. Simulated containers use a negligible amount of memory."""
 API_VERSION = (1, 50)
 API_VERSION_MIN = (1, 24)
 
@@ -41,13 +41,13 @@ class NodeFacts(msgspec.Struct, frozen=True, kw_only=True):
     address_pools: tuple[tuple[str, int], ...] = ()
     """Base and subnet size of each pool for local networks, if the node's settings name them."""
     runtimes: tuple[str, ...] = ("simulated",)
-    """What can run the programs of containers, the default first."""
+    """The names of the container runtimes, the default first."""
     limits: tuple[str, ...] = ()
-    """Of what containers can have a limit: "memory", "cpu", "cpuset", "pids"."""
+    """The supported resource limits: "memory", "cpu", "cpuset", "pids"."""
     security_options: tuple[str, ...] = ()
-    """What protects the machine from containers, such as "name=userns"."""
+    """The isolation features in use, such as "name=userns"."""
     warnings: tuple[str, ...] = ()
-    """Problems that the user should solve, one sentence each."""
+    """Warning messages about problems that the user should fix."""
 
 
 class SwarmFacts(msgspec.Struct, frozen=True, kw_only=True):
@@ -56,7 +56,7 @@ class SwarmFacts(msgspec.Struct, frozen=True, kw_only=True):
     state: str = "inactive"
     """"inactive", "pending", "active", "error" or "locked"."""
     error: str = ""
-    """The reason for the state "error", in a sentence."""
+    """The error message if ``state`` is "error"."""
     node_id: str = ""
     node_address: str = ""
     """The node's LAN address."""
@@ -69,7 +69,7 @@ class SwarmFacts(msgspec.Struct, frozen=True, kw_only=True):
     updated: str = NEVER
     spec: SwarmSpec = SwarmSpec()
     authority: str = ""
-    """The certificate of its authority (PEM)."""
+    """The swarm's CA certificate (PEM)."""
     unlock_key: str = ""
     address_pools: tuple[str, ...] = ("10.0.0.0/8",)
     """The pools for overlay networks."""

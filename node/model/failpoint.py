@@ -1,6 +1,6 @@
-"""Describes what faults do at a failpoint: a query or packet passes, is delayed, lost or refused.
+"""Failpoints: hooks at which an injected fault can delay, drop or refuse a query or packet.
 
-Code with a failpoint calls it for every query or packet. It does not know which faults there are.
+Code calls its failpoint for every query or packet, and need not know which faults exist.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Disruption:
-    """Says what happens to one query or packet. If it is not lost or refused, it passes after ``delay_s``."""
+    """A fault's effect on one query or packet. Unless lost or refused, it passes after ``delay_s``."""
 
     lost: bool = False
     refused: bool = False
@@ -24,7 +24,7 @@ OPEN = Disruption()
 Failpoint = Callable[[], Disruption]
 """A failpoint that does not look at the sender."""
 PortFailpoint = Callable[[bytes, bool], Disruption]
-"""(IPv4 address of the sender, whether the packet belongs to an established connection)."""
+"""A failpoint that takes the sender's IPv4 address, and whether the packet's connection is established."""
 
 
 def no_fault() -> Disruption:

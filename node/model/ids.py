@@ -14,7 +14,7 @@ SHORT_LENGTH = 12
 _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 
 NAME_PATTERN = "[a-zA-Z0-9][a-zA-Z0-9_.-]"
-"""Names of containers and volumes: the first character, and the others."""
+"""The character classes for container and volume names: one for the first character, one for the rest."""
 
 MOODS = """
     able agile amber apt awake bold brave bright brisk calm candid clever cool cosy crisp curious daring

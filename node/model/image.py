@@ -1,8 +1,8 @@
 """Describes images (opencontainers/image-spec, config.md).
 
-ImageRecord       what a host keeps: names, and
-  |-- document    JSON, byte for byte as it came; its digest is the image's id. It says:
-  |     |-- config    what containers get: command, variables, ports ...
+ImageRecord       what a host stores: tags and digests, and
+  |-- document    the image's JSON, byte for byte as received; its digest is the image's id
+  |     |-- config    defaults for containers: command, environment, ports ...
   |     '-- history   the steps that made it
   '-- layers      the files, each layer named by the digest of its tar archive
 """
@@ -29,7 +29,7 @@ _ALSO_CALLED = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 class Platform(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Names a kind of machine."""
+    """An OCI platform: operating system, CPU architecture and variant."""
 
     os: str = ""
     architecture: str = ""
@@ -39,14 +39,14 @@ class Platform(msgspec.Struct, frozen=True, omit_defaults=True):
         return "/".join(filter(None, (self.os, self.architecture, self.variant)))
 
     def fits(self, wanted: str) -> bool:
-        """Whether it is what "linux/arm64/v8", "linux/arm64" or "arm64" means."""
+        """Return whether this platform matches a specifier such as "linux/arm64/v8" or "arm64"."""
         variant = self.variant or {"arm64": "v8", "amd64": "v1"}.get(self.architecture)
         parts = (_ALSO_CALLED.get(part, part) for part in wanted.lower().split("/"))
         return self.os == "linux" and all(part in (self.os, self.architecture, variant) for part in parts)
 
 
 class Healthcheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="pascal"):
-    """Says how to check a container. Times are nanoseconds; 0 means the default."""
+    """An image's HEALTHCHECK settings. Times are nanoseconds; 0 means the default."""
 
     test: tuple[str, ...] = ()
     interval: int = 0
@@ -57,7 +57,7 @@ class Healthcheck(msgspec.Struct, frozen=True, omit_defaults=True, rename="pasca
 
 
 class ImageConfig(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename="pascal"):
-    """Holds what a container gets unless its user says something else."""
+    """An image's defaults for its containers, which the user's options override."""
 
     user: str = ""
     exposed_ports: dict[str, dict[str, Any]] = {}
@@ -83,14 +83,14 @@ class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 
 class RootFileSystem(msgspec.Struct, frozen=True):
-    """Names the layers, the lowest first."""
+    """The digests of an image's layers, the lowest first."""
 
     type: str = "layers"
     diff_ids: Annotated[tuple[Digest, ...], Meta(max_length=LAYERS_MAX)] = ()
 
 
 class Description(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Holds what the document of an image says."""
+    """The parsed form of an image's JSON document (the OCI image configuration)."""
 
     architecture: str = ""
     os: str = ""
@@ -106,20 +106,20 @@ class Description(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     @property
     def platform(self) -> Platform:
-        """The machines on which it runs."""
+        """The platform that the image is built for."""
         return Platform(self.os, self.architecture, self.variant)
 
 
 class Layer(msgspec.Struct, frozen=True):
-    """Names the files that one step has added, changed or deleted."""
+    """An image layer: the files that one build step added, changed or deleted."""
 
     id: Digest
     size: int
-    """Bytes of its files."""
+    """The total size of its files in bytes."""
 
 
 class ImageFiles(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Names all files of an image: a built-in image or "", and the ids of layers on it, the lowest first."""
+    """Identifies an image's root filesystem: a built-in image or "", then layer ids, the lowest first."""
 
     base: str = ""
     layers: tuple[str, ...] = ()
@@ -134,23 +134,23 @@ class ImageRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     tags: tuple[str, ...] = ()
     """Such as "nginx:1.27"."""
     digests: tuple[str, ...] = ()
-    """Such as "nginx@sha256:...", with the digest that the registry has for it."""
+    """Such as "nginx@sha256:...", with the image's digest in the registry."""
     parent: str = ""
-    """The id of the image of the container that was committed."""
+    """For an image made by `docker commit`, the id of the container's image."""
 
     @property
     def description(self) -> Description:
-        """What its document says."""
+        """The parsed JSON document."""
         return read_description(self.document)
 
     @property
     def config(self) -> ImageConfig:
-        """What its containers get."""
+        """The defaults for containers of this image."""
         return self.description.config
 
     @property
     def files(self) -> ImageFiles:
-        """What a runtime needs to find its files."""
+        """The base and layer ids from which a runtime assembles the root filesystem."""
         return ImageFiles(self.description.base, tuple(layer.id for layer in self.layers))
 
     @property
@@ -160,28 +160,28 @@ class ImageRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     @property
     def created_s(self) -> float:
-        """Seconds since 1970."""
+        """The creation time in seconds since 1970."""
         return seconds_of(self.description.created)
 
 
 def seconds_of(created: datetime | None) -> float:
-    """Return a time of a document as seconds since 1970; 0 if it is earlier, or not known."""
+    """Return an image's timestamp as seconds since 1970; 0 if it is missing, naive or out of range."""
     return created.timestamp() if created and created.tzinfo and 1970 <= created.year < 9999 else 0.0
 
 
 def digest_of(data: bytes) -> str:
-    """Return "sha256:" and 64 hexadecimal digits."""
+    """Return the SHA-256 digest of ``data``: "sha256:" and 64 hexadecimal digits."""
     return f"sha256:{hashlib.sha256(data).hexdigest()}"
 
 
 def short_digest(digest: str) -> str:
-    """Return the first twelve digits."""
+    """Return the first twelve hexadecimal digits of a digest."""
     return digest.removeprefix("sha256:")[:12]
 
 
 @functools.lru_cache(1024)
 def read_description(document: bytes) -> Description:
-    """Read the document of an image. Raises InvalidParameter."""
+    """Parse the JSON document of an image. Raises InvalidParameter."""
     if len(document) > DOCUMENT_BYTES_MAX:
         raise InvalidParameter(f"the configuration of the image has more than {DOCUMENT_BYTES_MAX} bytes")
     try:
@@ -191,14 +191,14 @@ def read_description(document: bytes) -> Description:
 
 
 def without_nulls(value: Any) -> Any:
-    """Remove the keys of JSON whose value is null: Go writes that for an empty list."""
+    """Recursively remove null-valued keys from decoded JSON: Go serializes a nil slice as null."""
     if isinstance(value, dict):
         return {key: without_nulls(item) for key, item in value.items() if item is not None}
     return [without_nulls(item) for item in value] if isinstance(value, list) else value
 
 
 def new_image(description: Description, layers: tuple[Layer, ...] = ()) -> ImageRecord:
-    """Write the document of an image with these layers. Raises InvalidParameter if it is too large."""
+    """Return a new image with this description and these layers. Raises InvalidParameter if too large."""
     if len(layers) > LAYERS_MAX:
         raise InvalidParameter(f"max depth exceeded: an image has at most {LAYERS_MAX} layers")
     rootfs = RootFileSystem(diff_ids=tuple(layer.id for layer in layers))
@@ -208,7 +208,7 @@ def new_image(description: Description, layers: tuple[Layer, ...] = ()) -> Image
 
 
 def empty_image(architecture: str) -> ImageRecord:
-    """Return what `FROM scratch` begins with."""
+    """Return the empty image that `FROM scratch` starts from."""
     return new_image(Description(architecture=architecture, os="linux", rootfs=RootFileSystem()))
 
 

@@ -1,6 +1,6 @@
 """Makes and parses join tokens. A new node needs one to join the swarm.
 
-    SWMTKN-1-<SHA-256 of the authority's certificate>-<secret>      50 and 25 base-36 digits
+    SWMTKN-1-<SHA-256 of the CA certificate>-<secret>      50 and 25 base-36 digits
 
 The format is that of Docker Swarm (swarmkit: ca/config.go, GenerateJoinToken).
 """
@@ -32,23 +32,23 @@ class JoinTokens(msgspec.Struct, frozen=True):
 
 
 def parse(token: str) -> tuple[str, str] | None:
-    """Return the authority's fingerprint and the secret, or None if the token is invalid."""
+    """Return a join token's CA fingerprint and secret, or None if the token is malformed."""
     found = _TOKEN.fullmatch(token.strip())
     return (found[1], found[2]) if found else None
 
 
 def fingerprint(authority: bytes) -> str:
-    """Return the fingerprint of an authority's certificate (PEM), as join tokens contain it."""
+    """Return the fingerprint of a CA certificate (PEM) in the form used in join tokens."""
     return digits(int.from_bytes(hashlib.sha256(authority).digest()), 50)
 
 
 def new_secret(key_rng: random.Random) -> str:
-    """Return 128 random bits. Nobody may be able to guess what ``key_rng`` gives."""
+    """Return 128 random bits as 25 base-36 digits. ``key_rng`` must be cryptographically secure."""
     return digits(key_rng.getrandbits(128), 25)
 
 
 def digits(number: int, length: int) -> str:
-    """Write a number in base 36, with zeros in front."""
+    """Format a number in base 36, zero-padded to ``length`` digits."""
     digits = ""
     while number:
         number, digit = divmod(number, 36)

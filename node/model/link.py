@@ -1,4 +1,4 @@
-"""Handles legacy links, which give a container its own name for another one (moby: daemon/links.go)."""
+"""Handles legacy links (`--link`), which give a container an alias for another (moby: daemon/links.go)."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def renamed_link(container: ContainerRecord, target: str, name: str) -> Containe
 
 
 def names_by_target(containers: Iterable[ContainerRecord]) -> dict[str, list[str]]:
-    """Return for the id of each linked container the names that links give it, such as "web/store"."""
+    """Map the id of each linked container to its link names, such as "web/store"."""
     names: dict[str, list[str]] = {}
     for container in containers:
         for link in container.links:

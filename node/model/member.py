@@ -1,4 +1,4 @@
-"""Describes nodes of the swarm: a lasting record, and one that exists only while the node is alive."""
+"""Records for swarm nodes: a persistent one, and one that exists only while the node is alive."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     lan_address: str
     """Its address inside the simulation, "192.168.65.2"."""
     public_key: bytes = b""
-    """With it, others seal secrets for this node (X25519)."""
+    """The X25519 key with which other nodes encrypt secrets for this node."""
     port: int = 2377
-    """Where a manager answers nodes that want to join."""
+    """The port on which a manager accepts join requests."""
     availability: str = "active"
     labels: dict[str, str] = {}
 
@@ -43,7 +43,7 @@ class NodeSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Describes a node that is alive. Its key exists as long as the node renews its lease."""
+    """The liveness record of a node. Its key in the store exists as long as the node renews its lease."""
 
     id: str
     name: str
@@ -51,9 +51,9 @@ class Member(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     underlay_address: str
     """The address of its sockets on the real machine, "127.0.0.2"."""
     control_address: str
-    """Other nodes send their calls to this address, "127.0.0.2:2377"."""
+    """The address of its gRPC server, such as "127.0.0.2:2377"."""
     started: str
-    """RFC 3339. It changes with every restart."""
+    """When the node started, RFC 3339. It changes with every restart."""
     data_port: int = 4789
     cable_port: int = 8472
     engine_version: str = "28.2.2"

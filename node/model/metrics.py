@@ -12,26 +12,26 @@ import msgspec
 from .status import DropCount
 
 LATENCY_BOUNDS_S = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5)
-"""Upper bounds of the classes that durations are counted in; one more class takes what is longer."""
+"""Upper bounds of the latency histogram's buckets; one more bucket counts longer durations."""
 
 
 SwarmRole = Literal["manager", "worker", "alone"]
-"""What a node is in its swarm at this moment; alone without one."""
+"""A node's current role in its swarm; "alone" if it is in none."""
 
 
 class Latency(msgspec.Struct, frozen=True, kw_only=True):
-    """How long one kind of request took, whether or not it was answered."""
+    """The latency histogram of one kind of request, including the requests that failed."""
 
     operation: str
     counts: tuple[int, ...]
-    """By class of LATENCY_BOUNDS_S, each for itself; the last one is what took longer."""
+    """One count per bucket of LATENCY_BOUNDS_S, not cumulative; the last is the overflow bucket."""
     sum_s: float
     failures: int = 0
-    """Those that ended with an error."""
+    """The number of requests that failed."""
 
 
 class Frames(msgspec.Struct, frozen=True, kw_only=True):
-    """What went through the node's switchboard (node/datapath/counters.py), and its bytes."""
+    """Frame and byte counters of the node's switchboard (node/datapath/counters.py)."""
 
     transmitted: int
     transmitted_bytes: int
@@ -42,7 +42,7 @@ class Frames(msgspec.Struct, frozen=True, kw_only=True):
     encapsulated: int
     answered: int
     direct: int = 0
-    """Of those transmitted: frames that went through the kernel, past the switchboard."""
+    """How many of the transmitted frames took the kernel fast path, bypassing the switchboard."""
 
 
 class NodeMetrics(msgspec.Struct, frozen=True, kw_only=True):
@@ -56,23 +56,23 @@ class NodeMetrics(msgspec.Struct, frozen=True, kw_only=True):
     frames: Frames
     drops: tuple[DropCount, ...] = ()
     containers: dict[str, int] = {}
-    """How many are in each state: "running", "exited", ..."""
+    """The number of containers in each state: "running", "exited", ..."""
     tasks: dict[str, dict[str, int]] = {}
-    """Service -> state -> how many of its tasks on this node."""
+    """Service -> task state -> number of tasks on this node."""
     revision: int = 0
-    """Of the node's view of the swarm's store; 0 without a swarm."""
+    """The revision of the node's view of the swarm's store; 0 without a swarm."""
     revisions_behind: int = 0
-    """How many its view is behind the newest revision that any member has announced."""
+    """How far that view lags behind the newest revision that any member has announced."""
     store_connected: bool = False
     members: tuple[str, ...] = ()
-    """Nodes whose leases stand, as this node knows."""
+    """The nodes that hold a live lease, according to this node."""
     faults: int = 0
-    """In force here."""
+    """The number of faults active on this node."""
     store: tuple[Latency, ...] = ()
-    """Operations on the swarm's store."""
+    """Latencies of operations on the swarm's store."""
     calls: tuple[Latency, ...] = ()
-    """Calls to other nodes."""
+    """Latencies of RPCs to other nodes."""
     underlay_overruns: int = 0
-    """Datagrams that came faster than they were fetched."""
+    """Underlay datagrams dropped because they arrived faster than the node read them."""
     telemetry_lost: int = 0
-    """Lines and messages that nobody will hear."""
+    """Log lines and MQTT messages that were dropped."""

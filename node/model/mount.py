@@ -9,7 +9,7 @@ import msgspec
 VOLUME_DRIVER = "local"
 """The only driver of volumes."""
 ANONYMOUS_LABEL = "com.docker.volume.anonymous"
-"""Marks the volumes without a name that a user chose."""
+"""The label that marks anonymous volumes."""
 
 
 class MountPoint(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -21,22 +21,22 @@ class MountPoint(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     name: str = ""
     """The name of the volume; empty for other types."""
     source: str = ""
-    """The absolute path on this machine: a volume's folder, or a bind's file or folder. Empty for a tmpfs."""
+    """The absolute path on the machine: a volume's directory, or a bind's source. Empty for a tmpfs."""
     subpath: str = ""
     """The part of the volume that is mounted, below its source; empty for the whole volume."""
     read_only: bool = False
     propagation: str = ""
-    """Of a bind: "rprivate", "rslave" ..., as in mount(8)."""
+    """For a bind mount: "rprivate", "rslave" ..., as in mount(8)."""
     recursive: bool = True
     """Whether a bind contains the mounts below its source."""
     options: tuple[str, ...] = ()
-    """Of a tmpfs: "size=64m", "mode=1777", "exec" ..., as in mount(8)."""
+    """For a tmpfs: "size=64m", "mode=1777", "exec" ..., as in mount(8)."""
     copy_up: bool = False
-    """An empty volume is filled with what the image has at the destination, when the container starts."""
+    """Whether an empty volume is populated from the image's files at the destination on start."""
     create_source: bool = False
-    """A bind's source that does not exist is created as a folder, when the container starts."""
+    """Whether a missing bind source is created as a directory when the container starts."""
     is_anonymous: bool = False
-    """The volume has no name that a user chose. `docker rm -v` and `docker run --rm` remove it."""
+    """Whether the volume has a generated name. `docker rm -v` and `docker run --rm` remove such volumes."""
     flags: str = ""
     """The options as the user wrote them, "ro,z". Only inspect shows them."""
 
@@ -58,11 +58,11 @@ class VolumeRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     created: str
     """RFC 3339."""
     mountpoint: str
-    """The volume's own folder on this machine."""
+    """The volume's own directory on the machine."""
     options: dict[str, str] = {}
     labels: dict[str, str] = {}
 
     @property
     def source(self) -> str:
-        """The folder with the volume's files: its own, or the one that `-o o=bind -o device=...` names."""
+        """The directory with the volume's files: its mountpoint, or the `device` option of a bind volume."""
         return self.options.get("device") or self.mountpoint

@@ -1,4 +1,4 @@
-"""Describes networks, endpoints and ports: what users ask for (spec), and what is stored (record)."""
+"""Records for networks, endpoints and ports: the user's options (spec), and what is stored (record)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ ANY_IPV4, ANY_IPV6 = "0.0.0.0", "::"  # noqa: S104 - as Docker shows them; nothi
 
 
 class PublishedPort(msgspec.Struct, frozen=True):
-    """Describes a port of the host that leads to a container."""
+    """A host port that is forwarded to a container port."""
 
     container_port: int
     protocol: str
@@ -19,7 +19,7 @@ class PublishedPort(msgspec.Struct, frozen=True):
 
 
 class PortRequest(msgspec.Struct, frozen=True):
-    """Asks to publish a port on a host port from ``first`` to ``last``, or on any if they are 0."""
+    """A request to publish a container port on a host port in ``first`` to ``last``; any if they are 0."""
 
     container_port: int
     protocol: str
@@ -30,19 +30,19 @@ class PortRequest(msgspec.Struct, frozen=True):
 
 Scope = Literal["local", "swarm"]
 DEFAULT_IPAM, NULL_IPAM = "default", "null"
-"""The IPAM drivers of the engine. The null driver gives no addresses."""
+"""The built-in IPAM drivers. The null driver allocates no addresses."""
 ANY_SUBNET = "0.0.0.0/0"
-"""The subnet that the null IPAM driver gives, and the subnet of a network without IPv4."""
+"""The subnet that the null IPAM driver returns, and the subnet of a network without IPv4."""
 
 INGRESS_SANDBOX = "ingress-sbox"
-"""Stands for the container id in a node's own endpoint in the ingress network."""
+"""Takes the place of the container id in a node's own endpoint in the ingress network."""
 BALANCER_PREFIX = "lb-"
-"""With the network's name behind it, it does so in other networks."""
+"""Followed by the network's name, it takes the place of the container id in a load balancer's endpoint."""
 
 DEFAULT_BRIDGE = "bridge"
-"""The network of containers whose user chose none."""
+"""The network that containers join by default."""
 GATEWAY_BRIDGE = "docker_gwbridge"
-"""It leads containers of overlay networks outside (moby: libnetwork/default_gateway.go)."""
+"""The bridge that connects overlay containers to the outside (moby: libnetwork/default_gateway.go)."""
 PREDEFINED_NAMES = (DEFAULT_BRIDGE, "host", "none", "default")
 """Names that users cannot give to a network."""
 
@@ -55,17 +55,17 @@ class Subnet(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     range: str = ""
     auxiliary: dict[str, str] = {}
     given: bool = False
-    """The user chose the subnet. Only then can a container ask for an address."""
+    """Whether the user specified the subnet. Only then can a container request a static address."""
     pool: str = ""
     """The pool's id at its IPAM plugin."""
     address_space: str = ""
     """The address space at its IPAM plugin."""
     gateway_given: bool = False
-    """Inspect shows the gateway: the user chose it, or the subnet was chosen automatically."""
+    """Whether inspect shows the gateway: the user specified it, or the subnet was allocated automatically."""
 
 
 class NetworkSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """Holds the options of `docker network create`. ``subnets`` are not checked yet."""
+    """The options of `docker network create`. ``subnets`` are not validated yet."""
 
     name: str
     driver: str = "bridge"
@@ -105,7 +105,7 @@ class NetworkRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     enable_ipv6: bool = False
     options: dict[str, str] = {}
     driver_state: dict[str, str] = {}
-    """What the drivers on all nodes must know: the result of Driver.create."""
+    """The result of Driver.create, shared with the drivers on all nodes."""
     labels: dict[str, str] = {}
     predefined: bool = False
     config_only: bool = False
@@ -120,12 +120,12 @@ class NetworkRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     @property
     def is_gateway_bridge(self) -> bool:
-        """Return whether this is the gateway bridge. Containers without another way outside use it."""
+        """Return whether this is docker_gwbridge, used by containers with no other route to the outside."""
         return self.name == GATEWAY_BRIDGE
 
     @property
     def gives_addresses(self) -> bool:
-        """Return whether IPAM gives its endpoints addresses. Else only the driver can give them some."""
+        """Return whether IPAM allocates addresses for its endpoints. Otherwise only the driver can."""
         return bool(self.subnets) and self.enable_ipv4 and self.ipam_driver != NULL_IPAM
 
 
@@ -173,11 +173,11 @@ class EndpointRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     node: str
     """The name of the node that runs the container."""
     name: str
-    """The container's name; gateway_... and ingress-endpoint for endpoints that no user chose."""
+    """The container's name; "gateway_..." or "ingress-endpoint" for endpoints that the engine creates."""
     container: str
     """The container's id, or the name of a balancer's sandbox."""
     task: str = ""
-    """The id of the service's task whose container it is; "" for all others."""
+    """The id of the swarm task that owns the container; "" if there is none."""
     address: str = ""
     """IPv4 with prefix length, "10.0.1.3/24"; empty on host and none."""
     mac: str = ""
@@ -189,5 +189,5 @@ class EndpointRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
 
     @property
     def is_balancer(self) -> bool:
-        """Return whether it belongs to a balancer of its node, and not to a container."""
+        """Return whether the endpoint belongs to a node's load balancer rather than to a container."""
         return self.container == INGRESS_SANDBOX or self.container.startswith(BALANCER_PREFIX)

@@ -11,7 +11,7 @@ STDERR: Literal[2] = 2
 
 
 class Output(msgspec.Struct, frozen=True):
-    """Holds one piece of output. In a log it is one line with its newline.
+    """A chunk of a program's output. In a log it is one line, including its newline.
 
     A program on a terminal has one stream only: STDOUT.
     """

@@ -1,4 +1,4 @@
-"""Describes what the main programs of containers do and print, for whoever judges them.
+"""Events about the lifecycle and output of containers' main programs, which the judge consumes.
 
 ``container`` is the id of a container. ``at`` is in seconds, on a clock that no fault changes.
 """
@@ -8,11 +8,11 @@ from __future__ import annotations
 import msgspec
 
 CONTAINER_BYTES_MAX = 1 << 27
-"""How much output of one container is kept."""
+"""The maximum number of output bytes kept per container."""
 
 
 class Named(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """A container is new, or has another name. This comes before its other events."""
+    """Event: a container was created or renamed. It precedes the container's other events."""
 
     container: str
     name: str
@@ -24,25 +24,25 @@ class Named(msgspec.Struct, frozen=True, tag=True, array_like=True):
 
 
 class Started(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """Its main program runs. The first output can come before this."""
+    """Event: a container's main program has started. Its first output may precede this event."""
 
     container: str
     at: float
 
 
 class Wrote(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """A piece of output. It can begin and end within a line."""
+    """Event: a container's main program wrote a chunk of output, which may begin or end mid-line."""
 
     container: str
     at: float
     stream: int
     data: bytes
     late_s: float = 0.0
-    """At most so long before ``at``, the program wrote it."""
+    """The uncertainty of ``at``: the write happened at most this many seconds earlier."""
 
 
 class Ended(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """Its main program has ended."""
+    """Event: a container's main program has exited."""
 
     container: str
     at: float

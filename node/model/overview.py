@@ -1,4 +1,4 @@
-"""Describes a node as the live page shows it. One answer has all, so that it costs the node little."""
+"""A node's state as the live page shows it, bundled in one response to keep polling cheap."""
 
 from __future__ import annotations
 
@@ -6,20 +6,20 @@ import msgspec
 
 
 class ContainerOverview(msgspec.Struct, frozen=True, kw_only=True):
-    """Describes a container."""
+    """A container as the live page shows it."""
 
     name: str
     image: str
     status: str
-    """As `docker ps` says it; "unhealthy" for one that runs and fails its health check."""
+    """The status as in `docker ps`; "unhealthy" if it is running but failing its health check."""
     is_simulated: bool
     service: str = ""
     addresses: dict[str, str] = {}
-    """By the name of the network."""
+    """Network name -> the container's address."""
 
 
 class NetworkOverview(msgspec.Struct, frozen=True, kw_only=True):
-    """Describes a network."""
+    """A network as the live page shows it."""
 
     driver: str
     subnet: str = ""
@@ -27,29 +27,29 @@ class NetworkOverview(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class HostOverview(msgspec.Struct, frozen=True, kw_only=True):
-    """Holds what changes seldom."""
+    """The slowly changing part of a node's overview: role, containers, networks and services."""
 
     role: str = ""
     """ "manager" or "worker"; "" without a swarm."""
     address: str = ""
-    """On the hosts' LAN."""
+    """The host's LAN address."""
     has_store: bool = True
     is_behind: bool = False
     """Another node has announced a change of the store that this one has not seen."""
     silent_peers: tuple[str, ...] = ()
     """The members that do not answer its probes."""
     containers: tuple[ContainerOverview, ...] = ()
-    """The oldest first."""
+    """Sorted by age, the oldest first."""
     networks: dict[str, NetworkOverview] = {}
     services: dict[str, int | None] = {}
-    """How many replicas each wants; None for other modes."""
+    """Service -> desired number of replicas; None if the service is not replicated."""
 
 
 class Overview(msgspec.Struct, frozen=True, kw_only=True):
-    """Holds that, and the counters."""
+    """A node's complete overview: the host's state, and its packet and drop counters."""
 
     host: HostOverview
     sent: dict[str, int] = {}
-    """Packets that its running containers have sent, by network; for "lan", those of the host."""
+    """Network -> packets sent by the running containers; "lan" counts the host's own packets."""
     drops: tuple[tuple[str, str, int], ...] = ()
     """Segment, reason and count."""

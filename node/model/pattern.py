@@ -1,6 +1,6 @@
-"""Matches regular expressions of users in linear time (RE2).
+"""Matches user-supplied regular expressions in linear time, using RE2.
 
-Python's own `re` can take practically for ever with ^(a+)+$, and would block the whole node.
+Python's `re` backtracks exponentially on patterns such as ^(a+)+$, which would block the whole node.
 """
 
 from __future__ import annotations
@@ -12,14 +12,14 @@ import re2
 
 TEXT_LENGTH_MAX = 1_000
 STEPS_MAX = 10_000_000
-"""The limit for one match: instructions of the pattern times characters of the text, less than a second."""
+"""The cost limit for one match (RE2 program size times text length); it takes less than a second."""
 KEPT_MAX = 16
-"""Compiled patterns that are kept; each may take 8 MiB."""
+"""The size of the cache of compiled patterns; each may take 8 MiB."""
 _LONE_SURROGATES = re.compile("[\ud800-\udfff]")
 
 
 class BadPattern(ValueError):
-    """The pattern is invalid, or would take too long; the text says which."""
+    """The pattern is invalid or too expensive to match; the message says which."""
 
 
 class Pattern:
@@ -58,7 +58,7 @@ def _clean(text: str) -> str:
 
 
 def wildcard(pattern: str, text: str) -> bool:
-    """Whether a whole text fits a pattern with *, ? and [a-z]. Only ** also stands for slashes.
+    """Return whether the whole text matches a glob with *, ? and [a-z]. Only ** also matches slashes.
 
     >>> wildcard("*.py", "app/main.py"), wildcard("**/*.py", "app/main.py")
     (False, True)

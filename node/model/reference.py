@@ -1,4 +1,4 @@
-"""Reads the names of images: [REGISTRY/]PATH[:TAG][@DIGEST] (distribution/reference: normalize.go)."""
+"""Parses image references: [REGISTRY/]PATH[:TAG][@DIGEST] (distribution/reference: normalize.go)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _REGISTRY = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9.-]*(?::[0-9]{1,5})?")
 
 @dataclass(frozen=True, slots=True)
 class Reference:
-    """Names an image.
+    """A parsed image reference.
 
     >>> str(parse_reference("docker.io/library/nginx"))
     'nginx:latest'
@@ -39,12 +39,12 @@ class Reference:
 
     @property
     def version(self) -> str:
-        """What a registry is asked for. A digest wins over a tag."""
+        """The digest or tag to request from the registry. A digest takes precedence."""
         return self.digest or self.tag or "latest"
 
     @property
     def is_local(self) -> bool:
-        """Whether its registry is on this machine."""
+        """Whether the registry is at a loopback address."""
         return is_loopback(self.registry.partition(":")[0])
 
     def __str__(self) -> str:
@@ -52,12 +52,12 @@ class Reference:
 
 
 def is_loopback(host: str) -> bool:
-    """Whether a name or address means this machine."""
+    """Return whether ``host`` is "localhost" or an IPv4 loopback address."""
     return host.lower() == "localhost" or (host.startswith("127.") and host.replace(".", "").isdecimal())
 
 
 def parse_reference(text: str, version: str = "") -> Reference:
-    """Read a name. ``version`` is a tag or digest that replaces its own. Raises InvalidParameter."""
+    """Parse an image reference. ``version`` overrides its tag or digest. Raises InvalidParameter."""
     if version:
         return parse_reference(f"{parse_reference(text).repository}{'@' if ':' in version else ':'}{version}")
     registry, slash, rest = text.partition("/")

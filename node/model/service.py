@@ -1,10 +1,10 @@
 """Describes services, their tasks, secrets and configs as the store of the swarm holds them.
 
-A **service** says what is wanted. A **task** is one attempt to run one container of it: it is never
+A **service** is a desired state. A **task** is one attempt to run one container of it: it is never
 restarted, only replaced. A **slot** is the n-th replica; its tasks follow each other.
 
-Each task has two states: the desired one, which the leader writes, and the actual one, which whoever did the
-step writes. Both only move forward. Source: swarmkit, api/types.proto.
+Each task has two states: the desired one, which the leader writes, and the actual one, written by whoever
+made the transition. Both only move forward. Source: swarmkit, api/types.proto.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ TaskState = Literal[
     "orphaned",
 ]
 TASK_STATES: tuple[TaskState, ...] = TaskState.__args__  # type: ignore[attr-defined]
-"""In their order: a task only moves forward."""
+"""The states in lifecycle order: a task only moves forward."""
 RANK: dict[str, int] = {state: number for number, state in enumerate(TASK_STATES)}
 
 UpdateState = Literal[
@@ -47,7 +47,7 @@ UpdateState = Literal[
 
 
 class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Says how far an update is. Every new spec removes it. Times are RFC 3339."""
+    """The progress of a rolling update. A new spec resets it. Times are RFC 3339."""
 
     state: UpdateState
     started: str
@@ -56,9 +56,9 @@ class UpdateStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     slots: int = 0
     """How many slots it changes; 0 until the leader has counted them."""
     failures: int = 0
-    """How many of its new tasks have ended too early."""
+    """How many of the update's new tasks have failed."""
     failed: str = ""
-    """The id of the last one."""
+    """The id of the last failed task."""
 
 
 class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -72,10 +72,10 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     previous: ServiceSpec | None = None
     """What `docker service rollback` goes back to."""
     specs: int = 1
-    """Counts the specs that it has had."""
+    """The spec version: how many specs the service has had."""
     update: UpdateStatus | None = None
     iteration: int = 0
-    """Of a job: every update begins the next one."""
+    """For a job, the number of the current run; every update starts a new one."""
     ports: tuple[ServicePort, ...] = ()
     """The published ports, with the numbers that the swarm has chosen."""
     virtual_addresses: dict[str, str] = {}
@@ -93,22 +93,22 @@ class ServiceRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
 
 class TaskStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Says how far a task is, and since when. The clock is that of whoever wrote it."""
+    """A task's state and when it was entered, by the clock of the node that wrote the status."""
 
     state: TaskState
     since: str
     """RFC 3339."""
     message: str = ""
-    """"started"."""
+    """A short status message, such as "started"."""
     error: str = ""
     container: str = ""
     """The container's id."""
     pid: int = 0
     exit_code: int = 0
     ports: tuple[ServicePort, ...] = ()
-    """Those published in host mode, with their numbers."""
+    """The ports published in host mode, with their assigned numbers."""
     leaving: bool = False
-    """Its node is about to stop it, because it is unhealthy: it gets no new connections."""
+    """Whether the task is unhealthy and about to be stopped; it then gets no new connections."""
 
 
 class TaskRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -122,24 +122,24 @@ class TaskRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     slot: int = 0
     """0 for tasks of global services."""
     node: str = ""
-    """The id of its node; "" until it has one."""
+    """The id of its node; "" until it is scheduled."""
     created: str
     spec: TaskSpec
     endpoint: ServiceEndpointSpec | None = None
     """The service's endpoint_spec when the task was made."""
     specs: int = 1
-    """How many specs the service had had."""
+    """The service's spec version (``ServiceRecord.specs``) that the task was made from."""
     iteration: int = 0
-    """Of a job."""
+    """For a job, the run that the task belongs to."""
     desired: TaskState = "running"
     assigned: TaskStatus
-    """What the managers know of it. TaskStatusRecord holds what its node says."""
+    """The status as set by the managers. The status reported by its node is in TaskStatusRecord."""
     run_after: str = NEVER
-    """A replacement stays "ready" until then."""
+    """A replacement task stays "ready" until this time."""
 
     @property
     def is_wanted(self) -> bool:
-        """Return whether it is to live: to be prepared, to run, or to complete a job."""
+        """Return whether the task's desired state is "complete" or earlier, so it need not be shut down."""
         return RANK[self.desired] <= RANK["complete"]
 
     @property
@@ -149,7 +149,7 @@ class TaskRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class TaskStatusRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """Stores what a node says of one of its tasks. Only that node writes it."""
+    """The status that a node reports for one of its tasks. Only that node writes it."""
 
     task: str
     """The task's id."""
@@ -157,14 +157,14 @@ class TaskStatusRecord(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LeaderRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """Names the manager that leads. The key is under its lease; its transactions compare the revision."""
+    """The managers' leader. The key is bound to its lease, and its transactions check the key's revision."""
 
     node: str
     """The id of the node."""
 
 
 class SecretRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Stores a secret. Who has a key for it can read what is ``sealed`` (node/services/sealing.py)."""
+    """A stored secret. ``sealed`` is its data, encrypted with the secret's key (node/services/sealing.py)."""
 
     id: str
     name: str
@@ -177,19 +177,19 @@ class SecretRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 
 class SecretKeyRecord(msgspec.Struct, frozen=True, kw_only=True):
-    """Stores the key of a secret, sealed for one node: a manager, or one with a task that has the secret."""
+    """A secret's key, encrypted for one node: a manager, or a node with a task that uses the secret."""
 
     secret: str
     """The secret's id."""
     node: str
     """The node's id."""
     public_key: bytes
-    """The node's, for which it is sealed."""
+    """The node's public key, to which ``sealed`` is encrypted."""
     sealed: bytes
 
 
 class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Stores a config."""
+    """A stored swarm config (`docker config`)."""
 
     id: str
     name: str
@@ -201,7 +201,7 @@ class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 
 def newest(assigned: TaskStatus, reported: TaskStatus | None) -> TaskStatus:
-    """Return the status that is further on: what the managers know, or what the node has said."""
+    """Return the more advanced of a task's two statuses: the managers' or the one its node reported."""
     if reported is None or RANK[assigned.state] > RANK[reported.state]:
         return assigned
     return reported

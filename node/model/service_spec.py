@@ -1,4 +1,4 @@
-"""Describes what users want of a service, exactly as the Engine API and the store write it.
+"""The service spec, in exactly the JSON form that both the Engine API and the store use.
 
     ServiceSpec
       +-- task_template: TaskSpec             what each task runs; a task restarts if this changes
@@ -6,7 +6,7 @@
       |     +-- resources, restart_policy, placement, networks ...
       +-- mode                                replicated, global, or a job
       +-- update_config, rollback_config
-      '-- endpoint_spec                       published ports, and how names are balanced
+      '-- endpoint_spec                       published ports, and the load-balancing mode
 
 One form serves both places, because Docker compares specs by value: a default that one side fills in and the
 other does not would restart every task. The fields have Docker's names in JSON ("NanoCPUs"). Empty values are
@@ -41,12 +41,12 @@ def docker_name(field: str) -> str:
 
 
 class _Spec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, rename=docker_name):
-    """Is written with Docker's names."""
+    """Base class for specs: serialized with Docker's field names, omitting defaults."""
 
 
 def _written(kind: type) -> Any:
-    """Return an empty default that is written, too: msgspec leaves out only defaults that it can compare."""
-    return msgspec.field(default_factory=lambda: kind())  # noqa: PLW0108 - msgspec knows `dict`
+    """Return an empty default that is serialized despite omit_defaults, by hiding it in a lambda."""
+    return msgspec.field(default_factory=lambda: kind())  # noqa: PLW0108 - msgspec would omit `dict`
 
 
 class FileTarget(_Spec, frozen=True):
@@ -76,7 +76,7 @@ class ConfigReference(_Spec, frozen=True):
 
 
 class DnsConfig(_Spec, frozen=True):
-    """Holds the options of a container's name server."""
+    """A container's resolver settings, as in resolv.conf(5)."""
 
     nameservers: tuple[str, ...] = ()
     search: tuple[str, ...] = ()
@@ -89,7 +89,7 @@ class TaskContainerSpec(_Spec, frozen=True):
     image: str = ""
     labels: dict[str, str] = {}
     command: tuple[str, ...] = ()
-    """The entrypoint. The reverse of what one expects from containers: ``args`` is the command."""
+    """The entrypoint, despite its name; ``args`` is what a container calls its command."""
     args: tuple[str, ...] = ()
     hostname: str = ""
     env: tuple[str, ...] = ()
@@ -122,7 +122,7 @@ class Limits(_Spec, frozen=True):
     """Limits what one task may use."""
 
     nano_cpus: int = 0
-    """Billionths of a processor."""
+    """The CPU limit in billionths of a CPU."""
     memory_bytes: int = 0
     pids: int = 0
 
@@ -143,7 +143,7 @@ class Resources(_Spec, frozen=True):
 
 
 class TaskRestartPolicy(_Spec, frozen=True):
-    """Says whether and when a task that has ended is replaced. None means Docker's default."""
+    """Whether and when a task that has exited is replaced. None means Docker's default."""
 
     condition: str = ""
     """"any", "on-failure", "none"; "" is "any"."""
@@ -175,10 +175,10 @@ class Placement(_Spec, frozen=True):
     """Says on which nodes tasks may run."""
 
     constraints: tuple[str, ...] = ()
-    """"node.role==worker"."""
+    """Expressions such as "node.role==worker"."""
     preferences: tuple[PlacementPreference, ...] = ()
     max_replicas: int = 0
-    """On each node; 0 is no limit."""
+    """The maximum number of replicas per node; 0 means no limit."""
     platforms: tuple[Platform, ...] = ()
 
 
@@ -201,29 +201,29 @@ class TaskSpec(_Spec, frozen=True):
     networks: tuple[NetworkAttachment, ...] = ()
     log_driver: dict[str, Any] | None = None
     force_update: int = _written(int)
-    """`docker service update --force` raises it."""
+    """A counter that `docker service update --force` increments."""
     runtime: str = ""
 
 
 class Replicated(_Spec, frozen=True):
-    """Wants so many tasks; None means one."""
+    """The replicated mode: run ``replicas`` tasks; None means one."""
 
     replicas: int | None = None
 
 
 class ReplicatedJob(_Spec, frozen=True):
-    """Wants so many tasks that end well, some of them at a time."""
+    """The replicated-job mode: ``total_completions`` successful tasks, ``max_concurrent`` at a time."""
 
     max_concurrent: int | None = None
     total_completions: int | None = None
 
 
 class OnEachNode(_Spec, frozen=True):
-    """Wants one task on each node that fits. It has no options."""
+    """The global and global-job modes: one task on each eligible node. They have no options."""
 
 
 class ServiceMode(_Spec, frozen=True):
-    """Says how many tasks a service has. Exactly one field is set."""
+    """The scheduling mode of a service. Exactly one field is set."""
 
     replicated: Replicated | None = None
     global_: OnEachNode | None = msgspec.field(name="Global", default=None)
@@ -232,22 +232,22 @@ class ServiceMode(_Spec, frozen=True):
 
 
 class UpdateConfig(_Spec, frozen=True):
-    """Says how tasks are replaced when their spec changes."""
+    """The settings of a rolling update or rollback."""
 
     parallelism: int = _written(int)
-    """So many slots at a time; 0 means all."""
+    """How many slots are updated at a time; 0 means all."""
     delay: int = 0
     failure_action: str = ""
     """"pause", "continue" or "rollback"; "" is "pause"."""
     monitor: int = 0
-    """So long after its start, the end of a task counts as a failure of the update; 0 is 5 seconds."""
+    """A task that exits within this time of its start counts as an update failure; 0 means 5 seconds."""
     max_failure_ratio: float = _written(float)
     order: str = _written(str)
     """"stop-first" or "start-first"."""
 
 
 class ServicePort(_Spec, frozen=True):
-    """Publishes a port of a service."""
+    """A published port of a service."""
 
     name: str = ""
     protocol: str = ""
@@ -255,11 +255,11 @@ class ServicePort(_Spec, frozen=True):
     published_port: int = 0
     """0: the swarm chooses one."""
     publish_mode: str = ""
-    """"ingress" (every host answers) or "host" (only that of the task)."""
+    """Either "ingress" (published on every host) or "host" (only on the task's host)."""
 
 
 class ServiceEndpointSpec(_Spec, frozen=True):
-    """Says how a service is reached."""
+    """The load-balancing mode and the published ports of a service."""
 
     mode: str = ""
     """"vip" or "dnsrr"."""
@@ -267,7 +267,7 @@ class ServiceEndpointSpec(_Spec, frozen=True):
 
 
 class ServiceSpec(_Spec, frozen=True):
-    """Describes a service."""
+    """The desired state of a service, as the user specifies it."""
 
     name: str = ""
     labels: dict[str, str] = _written(dict)
@@ -279,6 +279,6 @@ class ServiceSpec(_Spec, frozen=True):
 
     @property
     def has_ingress_port(self) -> bool:
-        """Return whether every host answers a port of the service."""
+        """Return whether the service publishes a port in ingress mode, that is, on every host."""
         ports = self.endpoint_spec.ports if self.endpoint_spec is not None else ()
         return any(port.publish_mode == "ingress" for port in ports)

@@ -1,7 +1,7 @@
-"""Describes the status of a node, its tables and drop counters, and what checkers compare with other nodes.
+"""Records for a node's status, forwarding tables and drop counters, and the state that invariants check.
 
-Times called ``..._ago_s`` and ``age_s`` are seconds before the answer was made. So they are also
-correct for a reader whose clock shows another time.
+Fields named ``..._ago_s`` and ``age_s`` are seconds before the response was built, so they are correct even
+if the reader's clock is skewed.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ class MemberStatus(msgspec.Struct, frozen=True, kw_only=True):
     """The round-trip time of the last probe; None if there was no answer, or no probe yet."""
     answered_ago_s: float | None = None
     failures: int = 0
-    """Probes without an answer, in a row."""
+    """The number of consecutive unanswered probes."""
 
 
 class OpenPort(msgspec.Struct, frozen=True, kw_only=True):
-    """Describes an address at which programs of the real machine reach a container or service."""
+    """An address on the real machine that is forwarded to a container or service."""
 
     container: str
     """The name of the container, or of the service."""
@@ -51,7 +51,7 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     revision_ago_s: float = 0.0
     """How long ago its view reached this revision."""
     newest_announced: int = 0
-    """The newest revision that any member said it had committed."""
+    """The newest committed revision that any member has announced."""
     store_connected: bool = False
     store_since_ago_s: float = 0.0
     """How long the store has been connected or disconnected."""
@@ -61,15 +61,15 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     containers: int = 0
     containers_running: int = 0
     now: float = 0.0
-    """The time of this answer, in seconds of the node's monotonic clock."""
+    """The time of this response, in seconds of the node's monotonic clock."""
     open_ports: tuple[OpenPort, ...] = ()
-    """The best address of each port comes first."""
+    """For each port, the preferred address comes first."""
     memory_bytes: int = 0
     """Resident memory of the node's process. Memory that it shares with other processes counts in part."""
 
 
 class ForwardingRow(msgspec.Struct, frozen=True, kw_only=True):
-    """Says where a segment sends frames for a hardware address."""
+    """An entry of a segment's forwarding database: the port or VTEP for a MAC address."""
 
     mac: str
     port: str
@@ -96,7 +96,7 @@ class PortRow(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class BackEndRow(msgspec.Struct, frozen=True, kw_only=True):
-    """Describes a task to which the balancer of a network sends connections."""
+    """A load balancer's back end: a task to which it sends a service's connections."""
 
     service: str
     called: str
@@ -104,7 +104,7 @@ class BackEndRow(msgspec.Struct, frozen=True, kw_only=True):
     task: str
     """The task's address."""
     takes_new: bool
-    """False for a task that is to stop."""
+    """Whether it accepts new connections; False for a task that is being stopped."""
     connections: int
 
 
@@ -117,7 +117,7 @@ class SegmentTables(msgspec.Struct, frozen=True, kw_only=True):
     neighbors: tuple[NeighborRow, ...] = ()
     ports: tuple[PortRow, ...] = ()
     back_ends: tuple[BackEndRow, ...] = ()
-    """What the network's balancer on this node does."""
+    """The back ends of this node's load balancer for the network."""
 
 
 class DropCount(msgspec.Struct, frozen=True, kw_only=True):
@@ -138,7 +138,7 @@ class StoredItem(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CheckerState(msgspec.Struct, frozen=True, kw_only=True):
-    """Holds the names, containers, endpoints and ports of a node, all read at the same moment."""
+    """A consistent snapshot of a node's DNS names, containers, endpoints and ports, for invariant checks."""
 
     revision: int = 0
     """The revision of the node's view of the swarm's store; 0 without a swarm."""

@@ -1,4 +1,4 @@
-"""Describes a swarm itself: what its managers may change, and what was chosen when it was formed.
+"""Records for the swarm itself: the spec that managers can update, and the settings fixed at init.
 
 The spec has Docker's names in JSON, in the Engine API and in the store. Durations are in nanoseconds.
 Source: moby, api/types/swarm/swarm.go.
@@ -16,17 +16,17 @@ DAY_S = 86_400
 
 
 class _Part(msgspec.Struct, frozen=True, kw_only=True, rename=docker_name):
-    """Is written with Docker's names, and whole."""
+    """Base class for parts of the swarm spec: serialized with Docker's field names, including defaults."""
 
 
 class Orchestration(_Part, frozen=True):
-    """How many tasks of a slot are kept, the living one included."""
+    """The task history limit: how many tasks are kept per slot, including the current one."""
 
     task_history_retention_limit: int = 5
 
 
 class Raft(_Part, frozen=True):
-    """The engine's settings of Raft. They have no effect here: etcd has its own."""
+    """Docker's Raft settings. They have no effect here, because etcd has its own."""
 
     snapshot_interval: int = 10_000
     keep_old_snapshots: int = 0
@@ -36,20 +36,20 @@ class Raft(_Part, frozen=True):
 
 
 class Dispatcher(_Part, frozen=True):
-    """How often nodes say that they are alive."""
+    """The dispatcher's settings: the interval between node heartbeats."""
 
     heartbeat_period: int = 5 * NANOSECONDS
 
 
 class CaConfig(_Part, frozen=True, omit_defaults=True):
-    """How long certificates of nodes are valid, and how often the authority was replaced by request."""
+    """The CA's settings: the lifetime of node certificates, and a counter of forced CA rotations."""
 
     node_cert_expiry: int = msgspec.field(default_factory=lambda: 90 * DAY_S * NANOSECONDS)
     force_rotate: int = 0
 
 
 class EncryptionConfig(_Part, frozen=True):
-    """Whether a manager that starts again must be unlocked."""
+    """The autolock setting: whether a manager must be unlocked after a restart."""
 
     auto_lock_managers: bool = False
 
@@ -81,19 +81,19 @@ class SwarmRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The prefix length of each subnet."""
     data_port: int = 4789
     authority: str
-    """The certificate of the swarm's authority (PEM). Join tokens name it."""
+    """The swarm's CA certificate (PEM). Join tokens contain its fingerprint."""
     unlock_key: str = ""
-    """Managers that start again need it; "" if they do not."""
+    """The key that unlocks a manager after a restart; "" if autolock is off."""
 
 
 class Enrolment(msgspec.Struct, frozen=True, kw_only=True):
-    """Stores on a node which swarm its user has chosen. It belongs to none if ``store`` is empty."""
+    """A node's local record of the swarm that it belongs to. ``store`` is empty if there is none."""
 
     store: tuple[str, ...] = ()
     """The addresses of the swarm's store."""
     node: NodeRecord | None = None
-    """This node there."""
+    """This node's record in that swarm."""
     listens_at: tuple[str, int] = ("0.0.0.0", 2377)  # noqa: S104 - inside the simulation
-    """Where it answers nodes that want to join, if it is a manager."""
+    """The address and port on which it accepts join requests, if it is a manager."""
     lock: str = ""
     """The digest of the key that unlocks this node; "" if it is not locked after its start."""

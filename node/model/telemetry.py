@@ -1,11 +1,11 @@
-"""What a node publishes for those who watch it from outside (docs/observing.md).
+"""The telemetry that a node publishes over MQTT (docs/observing.md).
 
-    shoal/CLUSTER/NODE/state          NodeState   retained; its will says "offline"
-                      /recent         Recent      retained: the last events, for those who come late
+    shoal/CLUSTER/NODE/state          NodeState   retained; its last will sets "offline"
+                      /recent         Recent      retained: the last events, for late subscribers
                       /events/KIND    TelemetryEvent   one for each event, as it happens
                       /metrics        NodeMetrics (node/model/metrics.py) every few seconds
 
-A payload is one JSON object. Fields may be added to it; ``version`` counts up when one changes its meaning.
+A payload is one JSON object. Fields may be added to it; ``version`` increases if a field's meaning changes.
 """
 
 from __future__ import annotations
@@ -23,22 +23,22 @@ Value = str | int | float | bool | None
 
 
 class NodeState(msgspec.Struct, frozen=True, kw_only=True):
-    """Who a node is, and whether the broker has a connection to it; who lives, the leases in etcd know."""
+    """A node's identity and its connection to the broker. Liveness is decided by etcd leases, not by this."""
 
     version: Literal[1] = 1
     node: str
     status: Literal["online", "offline"]
     at: str | None
-    """RFC 3339; None where the broker speaks for a node that it has lost."""
+    """RFC 3339; None in the last will, which the broker publishes when it loses the node."""
     role: SwarmRole
     underlay_address: str
     lan_address: str
     started: str
-    """Since when its process runs, RFC 3339."""
+    """When the node's process started, RFC 3339."""
     containers: int = 0
-    """Those that run."""
+    """The number of running containers."""
     revision: int = 0
-    """Of its view of the swarm's store."""
+    """The revision of its view of the swarm's store."""
     telemetry_lost: int = 0
     """Events that it could not publish since it was started."""
 
@@ -49,7 +49,7 @@ class TelemetryEvent(msgspec.Struct, frozen=True, kw_only=True):
     version: Literal[1] = 1
     node: str
     sequence: int
-    """Counts up by one from the start of the node: a gap says how many were lost."""
+    """Increments by one from the node's start, so a gap shows how many events were lost."""
     at: str
     """RFC 3339."""
     kind: str
@@ -57,7 +57,7 @@ class TelemetryEvent(msgspec.Struct, frozen=True, kw_only=True):
     action: str
     """"start", "connect", "joined", "injected", ..."""
     fields: dict[str, Value] = {}
-    """What else is known of it."""
+    """Further attributes of the event."""
 
 
 class Recent(msgspec.Struct, frozen=True, kw_only=True):
@@ -70,7 +70,7 @@ class Recent(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True)
 class MqttMessage:
-    """What is handed to a broker. A retained one is kept there, and given to whoever subscribes later."""
+    """A message to publish. The broker stores a retained message and delivers it to later subscribers."""
 
     topic: str
     payload: bytes
@@ -83,21 +83,21 @@ PAYLOADS: dict[str, type[msgspec.Struct]] = {
     "events/+": TelemetryEvent,
     "metrics": NodeMetrics,
 }
-"""By what follows the node's name in a topic, with MQTT's wildcard for one level."""
+"""The payload type for each topic suffix after the node's name; "+" is MQTT's single-level wildcard."""
 
 
 def topic(cluster: str, node: str, rest: str) -> str:
-    """Where a node publishes; with "+" for a name, what to subscribe to."""
+    """Return a node's MQTT topic. With "+" for a name, the result is a subscription filter."""
     return f"{ROOT}/{cluster}/{node}/{rest}"
 
 
 def cut(text: str) -> str:
-    """Text of an event that floods neither a log nor a broker."""
+    """Truncate an event's text to TEXT_LENGTH_MAX characters, so that it cannot flood a log or broker."""
     return text if len(text) <= TEXT_LENGTH_MAX else f"{text[:TEXT_LENGTH_MAX]}..."
 
 
 def schema() -> dict[str, Any]:
-    """The JSON schema of all payloads, by topic."""
+    """Return the JSON schema of all payloads, by topic."""
     found, definitions = msgspec.json.schema_components(
         tuple(PAYLOADS.values()), ref_template="#/$defs/{name}"
     )

@@ -28,7 +28,7 @@ def rfc3339(wall_s: float) -> str:
 
 
 def stamp(wall_s: float) -> str:
-    """Return seconds since 1970 as text with milliseconds. Its length is fixed, so texts sort by time."""
+    """Format seconds since 1970 as RFC 3339 with milliseconds. The width is fixed, so the strings sort."""
     return datetime.fromtimestamp(wall_s, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 

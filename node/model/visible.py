@@ -1,4 +1,4 @@
-"""Replaces control characters in text from outside, before a terminal shows it."""
+"""Escapes control characters in untrusted text before a terminal shows it."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""What runs the programs of containers, seen from outside.
+"""The container runtime interface, and what its implementations share.
 
-Begin with runtime.py: it defines Runtime and Task, after the interface of OCI runtimes. Two implementations
-do not know each other: node/programs (small programs on simulated stacks) and node/edge/oci (real programs).
-The rest is what both need: the built-in images, users, signals, and the console that keeps the output.
+Start with runtime.py, which defines Runtime and Task, modelled on OCI runtimes. There are two independent
+implementations: node/programs (small programs on simulated stacks) and node/edge/oci (real programs). Both
+use the other modules: the built-in images, users, signals, and the console that buffers the output.
 """

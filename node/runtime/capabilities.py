@@ -17,7 +17,7 @@ DEFAULT = (
     "AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE",
     "NET_RAW", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT",
 )  # fmt: skip
-"""What every container has."""
+"""The capabilities that a container has by default."""
 NON_DEFAULT = (
     "AUDIT_CONTROL", "AUDIT_READ", "BLOCK_SUSPEND", "BPF", "CHECKPOINT_RESTORE", "DAC_READ_SEARCH",
     "IPC_LOCK", "IPC_OWNER", "LEASE", "LINUX_IMMUTABLE", "MAC_ADMIN", "MAC_OVERRIDE", "NET_ADMIN",
@@ -28,7 +28,7 @@ ALL = (*DEFAULT, *NON_DEFAULT)
 
 
 def chosen(host_config: Mapping[str, Any]) -> tuple[str, ...]:
-    """The capabilities that a container asks for, without "CAP_". Raises InvalidParameter."""
+    """Return the capabilities that a HostConfig selects, without "CAP_". Raises InvalidParameter."""
     added, dropped = _known(host_config, "CapAdd"), _known(host_config, "CapDrop")
     if host_config.get("Privileged"):
         return ALL

@@ -1,7 +1,7 @@
-"""The built-in images: they need no registry.
+"""The catalogue of built-in images, which need no registry.
 
-Each stands for real programs or, where none can run, for simulated ones. None of them is the original of its
-name. The image decides what runs when no command is given.
+Each provides real programs or, where those cannot run, simulated ones. They are stand-ins, not the Docker Hub
+images of the same name. The image supplies the default command.
 """
 
 from __future__ import annotations
@@ -27,14 +27,14 @@ from ..model.image import (
 from ..model.reference import Reference
 
 TAG = "built-in"
-"""`docker images` shows it, so that nobody takes an image for the original."""
+"""The tag that `docker images` shows, so that nobody mistakes a built-in image for the original."""
 CREATED = "2025-05-30T12:00:00Z"
 PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """Describes one image. ``description`` says what its default command does here."""
+    """An image as a runtime sees it. ``description`` says what a built-in image's default command does."""
 
     name: str
     command: tuple[str, ...]
@@ -47,15 +47,15 @@ class Image:
     """Paths that are volumes in each container (VOLUME in a Dockerfile)."""
     stop_signal: str = ""
     size: int = 2_000_000
-    """Bytes, about: copies of this machine's programs make most of it."""
+    """The approximate size in bytes; most of it is copies of the machine's programs."""
     is_simulated: bool = True
-    """Whether simulated programs can stand for it."""
+    """Whether the simulated runtime can run it."""
     stored: ImageFiles | None = None
     """Its files, if it is not built in."""
 
     @property
     def files(self) -> ImageFiles:
-        """What a runtime needs to find its files."""
+        """The base and layer ids from which a runtime assembles the root filesystem."""
         return self.stored or ImageFiles(self.name)
 
     @property
@@ -65,14 +65,14 @@ class Image:
 
     @property
     def warning(self) -> str:
-        """Tells who makes a container that the image is not the original of its name; "" if there is none."""
+        """The warning that this is a stand-in for the original image; "" if no warning applies."""
         if self.name == "host" or self.stored:
             return ""
         return f"{self.name} is Shoal's own small image, not the original: {self.description}"
 
     @property
     def os_release(self) -> str:
-        """The file /etc/os-release: it names no distribution, because no image holds a whole one."""
+        """The text of /etc/os-release. It names no distribution, because no image contains a whole one."""
         return f'NAME=Shoal\nID=shoal\nPRETTY_NAME="Shoal\'s own small image {self.name}"\n'
 
 
@@ -149,24 +149,24 @@ def find(reference: str) -> Image | None:
 
 
 def has_no_original(name: Reference) -> bool:
-    """Whether a name can mean only a built-in image, so that no registry is asked."""
+    """Return whether a reference can only mean a built-in image, so that no registry is contacted."""
     return name.tag == TAG or name.repository == "host" or name.digest in records()
 
 
 def image_with(files: ImageFiles, name: str) -> Image:
-    """What a runtime must know of the image with these files."""
+    """Return the Image for these files: the built-in image, or one that refers to stored layers."""
     built_in = None if files.layers else find(files.base)
     return built_in or Image(name, (), "", is_simulated=False, stored=files)
 
 
 def image_of(container: ContainerRecord) -> Image:
-    """The image of a container. The records of older releases have only its name."""
+    """Return a container's image. Records from older releases have only the image's name."""
     return image_with(container.files or ImageFiles(container.spec.image), container.spec.image)
 
 
 @functools.cache
 def records() -> Mapping[str, ImageRecord]:
-    """All images as a host lists them, by id."""
+    """Return the records of all built-in images, by id."""
     return {image.id: _record(image) for image in IMAGES}
 
 
@@ -197,23 +197,23 @@ def _record(image: Image) -> ImageRecord:
 
 
 def all_layers(image: ImageRecord) -> tuple[Layer, ...]:
-    """The layers of any image; a built-in one at the bottom counts as a layer."""
+    """Return an image's layers, counting a built-in base image as the lowest one."""
     base = find(image.files.base)
     return (Layer(base.id, base.size), *image.layers) if base else image.layers
 
 
 def size_of(image: ImageRecord) -> int:
-    """The bytes of all files of any image."""
+    """Return the total size of an image's layers in bytes, including a built-in base."""
     return sum(layer.size for layer in all_layers(image))
 
 
 def names() -> list[str]:
-    """The names of all images."""
+    """Return the names of the built-in images."""
     return [image.name for image in IMAGES]
 
 
 def missing(reference: str, reason: str) -> str:
-    """Tell a user why an image cannot be pulled, and what is there."""
+    """Return the error message for an image that cannot be pulled. It lists the built-in images."""
     return (
         f"No such image: {reference}, and {reason}. These images need no registry: {', '.join(names())}. "
         "Others come from another machine: docker save there, and docker load in a live cluster"

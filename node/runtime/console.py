@@ -18,25 +18,25 @@ from ..model.output import STDERR, STDOUT, AttachSpec, LogSpec, Output
 from ..model.times import rfc3339, seconds
 
 LOG_BYTES_MAX = 16_777_216
-"""The log of one container; when it is full, the oldest lines are dropped."""
+"""The size limit of one container's log; beyond it, the oldest lines are dropped."""
 LOG_LINES_MAX = 200_000
-"""A limit for very short lines: each takes far more memory than its bytes."""
+"""A second limit, for very short lines: each takes far more memory than its bytes."""
 LINE_BYTES_MAX = 16_384
 """A longer line is logged in parts, as by the engine."""
 BACKLOG_BYTES_MAX = 1_048_576
 """A reader with more unread output is disconnected."""
 LOST = "(output lost: this reader is too slow)\n"
-"""The last that such a reader gets."""
+"""The last message that a disconnected slow reader gets."""
 SLOW_BYTES = 4 * LINE_BYTES_MAX
-"""A reader with more unread output makes programs wait, as a full pipe does."""
+"""Backpressure threshold: a reader with more unread output blocks the program, as a full pipe does."""
 
 Stream = Literal[1, 2]
 
 
 class Reader:
-    """Receives output until the program ends, the reader is closed, or it is too far behind.
+    """A subscription to a program's output. It ends when the program exits, on close, or if it lags too far.
 
-    First it gets ``earlier`` lines of the log, however many.
+    It first yields the ``earlier`` log lines, which do not count towards the backlog limit.
     """
 
     def __init__(
@@ -53,7 +53,7 @@ class Reader:
         self._drained.set()
 
     def receive(self, output: Output) -> None:
-        """Add output, if the reader wants its stream."""
+        """Queue output, if the reader subscribed to its stream. Close the reader if its backlog overflows."""
         if self._ended or output.stream not in self._wanted:
             return
         self._backlog += len(output.data)
@@ -65,7 +65,7 @@ class Reader:
             self.close()
 
     def close(self) -> None:
-        """End the output; what was received can still be read."""
+        """Signal EOF; output already queued can still be read."""
         if not self._ended:
             self._ended = True
             self._drained.set()
@@ -73,7 +73,7 @@ class Reader:
             self._queue.put_nowait(None)
 
     async def drained(self) -> None:
-        """Wait until little output is unread, or the reader is closed."""
+        """Wait until the backlog is at most SLOW_BYTES, or the reader is closed."""
         await self._drained.wait()
 
     async def __aiter__(self) -> AsyncIterator[Output]:
@@ -86,7 +86,7 @@ class Reader:
             yield output
 
     async def batches(self, bytes_max: int) -> AsyncGenerator[Sequence[Output], None]:
-        """Yield the same, but together what can be read at once: about so many bytes."""
+        """Yield the output in batches of whatever is ready, each up to about ``bytes_max`` bytes."""
         batch: list[Output] = []
         size = 0
         async for output in self:
@@ -109,11 +109,11 @@ class Console:
         self.forgotten = 0
         """How many lines have been dropped from the log."""
         self.listeners: list[Callable[[], None]] = []
-        """They are called after each new line of the log."""
+        """Callbacks that run after each new log line."""
         self.taps: list[Callable[[Stream, bytes], None]] = []
-        """They get all output as it is written, whatever the log keeps."""
+        """Callbacks that get all output as it is written, regardless of the log's limits."""
         self.pipes: dict[int, Callable[[], None]] = {}
-        """By file descriptor: each writes what waits in one pipe of a real program."""
+        """File descriptor -> callback that drains one pipe of a real program into this console."""
         self.log_bytes_max = LOG_BYTES_MAX
         self._parts: dict[Stream, bytes] = {}
         self._readers: dict[Reader, None] = {}
@@ -139,7 +139,7 @@ class Console:
             begin = end
 
     def pull(self) -> None:
-        """Take all that the program has written so far, without waiting for slow readers."""
+        """Drain the program's pipes now, ignoring backpressure from slow readers."""
         for empty in self.pipes.values():
             empty()
 
@@ -153,27 +153,27 @@ class Console:
             listener()
 
     def logged(self, number: int) -> list[Output]:
-        """The lines from this number on; the first line ever logged has number 0."""
+        """Return the retained log lines from line ``number`` on; the first line ever logged is number 0."""
         return list(islice(self._log, max(0, number - self.forgotten), None))
 
     @property
     def newest(self) -> Output:
-        """The last line of the log. A listener finds there the line that it is called for."""
+        """The last line of the log. In a listener, this is the line that triggered the call."""
         return self._log[-1]
 
     def restore(self, number: int, lines: Iterable[Output]) -> None:
-        """Start with lines of an earlier log; ``number`` is that of the first one."""
+        """Preload the lines of a saved log; ``number`` is the line number of the first one."""
         self.forgotten = number
         self._log.extend(lines)
         self._log_bytes = sum(len(line.data) for line in self._log)
 
     async def drain(self) -> None:
-        """Wait for readers that are slow."""
+        """Wait until slow readers have caught up."""
         for reader in list(self._readers):
             await reader.drained()
 
     def end(self) -> None:
-        """The program has ended: log the last line, even without a newline, and close all readers."""
+        """Handle the program's exit: log any unterminated last line, and close all readers."""
         now = rfc3339(self._clock.wall())
         for stream, part in list(self._parts.items()):
             self._keep(Output(stream, part, now))
@@ -184,7 +184,7 @@ class Console:
     # -- for readers ------------------------------------------------------------------------------
 
     def attach(self, spec: AttachSpec) -> Reader:
-        """Receive output from now on, as `docker attach` does."""
+        """Return a reader for `docker attach`: the log so far, live output, or both."""
         earlier = self._log if spec.logs else ()
         reader = Reader(self._forget, earlier, stdout=spec.stdout, stderr=spec.stderr)
         if spec.stream:
@@ -194,7 +194,7 @@ class Console:
         return reader
 
     def read(self, spec: LogSpec, *, running: bool) -> Reader:
-        """Read the log, as `docker logs` does; with ``follow`` also what the running program writes later."""
+        """Return a reader for `docker logs`. With ``follow`` it also yields a running program's output."""
         is_limited = spec.since_s or spec.until_s
         lines = [line for line in self._log if not is_limited or _within(line, spec)]
         if spec.tail is not None:

@@ -1,4 +1,4 @@
-"""Defines what runs the programs of containers. It has the shape of an OCI runtime.
+"""The interface of a container runtime, modelled on OCI runtimes.
 
     new_sandbox(name)        the container's network: it exists before the program
     files(container)         its file system: it exists also while no program runs
@@ -30,7 +30,7 @@ Limit = Literal["memory", "cpu", "cpuset", "pids"]
 
 
 class NotExecutable(InvalidParameter):
-    """The container has no program of this name, or it cannot run."""
+    """The program does not exist in the container, or cannot be executed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,20 +48,20 @@ class PathStat:
 
 
 class SavedFiles(Protocol):
-    """Files that may be only in memory. The node's store keeps them, so that they survive a crash."""
+    """Files that may exist only in memory. The node's store persists them, so that they survive a crash."""
 
     listeners: list[Callable[[], None]]
-    """They are called after each change that the node's store must keep."""
+    """Callbacks that run after each change that must be persisted."""
 
     def written(self) -> Mapping[str, bytes]:
-        """What the node's store must keep; empty for files on a disk."""
+        """Return the data that the node's store must persist; empty if the files are on disk."""
 
     def restore(self, written: Mapping[str, bytes]) -> None:
-        """Continue with what ``written`` has returned."""
+        """Restore the files from an earlier result of ``written``."""
 
 
 class ContainerFiles(SavedFiles, Protocol):
-    """The file system of one container. It stays when the program ends, and goes with the container.
+    """The filesystem of one container. It outlives the program, and is deleted with the container.
 
     Paths are absolute. Archives are tar files without compression.
     """
@@ -70,37 +70,37 @@ class ContainerFiles(SavedFiles, Protocol):
         """Describe a path; None if it does not exist."""
 
     def pack(self, path: str) -> AsyncGenerator[bytes, None]:
-        """Pack a file, or a directory with all its contents, under its own name, piece by piece."""
+        """Yield a tar archive of a file or directory tree in chunks, with entries under its base name."""
 
     async def unpack(self, path: str, archive: AsyncIterator[bytes]) -> None:
-        """Write the files of an archive into a directory. Raises InvalidParameter, NotFound."""
+        """Extract a tar archive into a directory. Raises InvalidParameter, NotFound."""
 
     async def size(self) -> int:
-        """How many bytes the programs have written."""
+        """Return the size in bytes of the files that the container has written."""
 
     async def changes(self) -> Mapping[str, Change]:
-        """What differs from the image, by path."""
+        """Return the changes relative to the image, by path."""
 
     async def discard(self) -> None:
-        """Delete all files: the container is removed."""
+        """Delete all files. Called when the container is removed."""
 
 
 class VolumeFiles(Protocol):
     """The files of a node's volumes. They outlive the containers that mount them."""
 
     async def create(self, volume: VolumeRecord) -> None:
-        """Make room for a new volume's files. Raises Failed."""
+        """Create the storage for a new volume. Raises Failed."""
 
     async def remove(self, volume: VolumeRecord) -> None:
         """Delete a volume's files. Raises Failed."""
 
     async def size(self, volume: VolumeRecord) -> int:
-        """How many bytes a volume's files have."""
+        """Return the total size of a volume's files in bytes."""
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
 class PrivateFile:
-    """A file that a container can read, but not change. It never lies on a disk."""
+    """A read-only file in a container that is never written to disk, such as a secret."""
 
     path: str
     """Absolute."""
@@ -117,7 +117,7 @@ class ProgramSpec:
     container: ContainerRecord
     image: Image
     environment: tuple[str, ...]
-    """All variables, as NAME=value; the later ones win."""
+    """The whole environment, as NAME=value; later entries override earlier ones."""
     hostname: str
     etc_files: Mapping[str, str]
     """The files that the engine writes, such as /etc/hosts: text by path. They may change later."""
@@ -126,15 +126,15 @@ class ProgramSpec:
     sandbox: Sandbox
     console: Console
     processes_of: Task | None
-    """The program of another container whose process numbers it shares; None for its own numbers."""
+    """The task of another container whose PID namespace it joins; None for a namespace of its own."""
 
 
 class Task(Protocol):
-    """Controls one running program, and the others of its container if it is the main one."""
+    """A handle on a running program. The main program's task also controls the whole container."""
 
     @property
     def pid(self) -> int:
-        """The process number as the host sees it."""
+        """The PID as the host sees it."""
 
     @property
     def user(self) -> User:
@@ -146,37 +146,37 @@ class Task(Protocol):
 
     @property
     def out_of_memory(self) -> bool:
-        """Whether a program of the container was killed because its memory was full; known after ``wait``."""
+        """Whether the OOM killer killed a process of the container; valid after ``wait``."""
 
     async def wait(self) -> int:
-        """Wait until the program ends; return its exit code."""
+        """Wait until the program exits, and return its exit code."""
 
     def kill(self, signal: int) -> None:
         """Deliver a signal."""
 
     async def heeds(self, signal: int) -> bool:
-        """Whether a signal has any effect on the program."""
+        """Return whether a signal would have any effect on the program."""
 
     def pause(self) -> None:
         """Freeze all programs of the container."""
 
     def resume(self) -> None:
-        """Let all programs of the container continue."""
+        """Unfreeze all programs of the container."""
 
     def resize(self, height: int, width: int) -> None:
         """Set the size of the terminal, in characters."""
 
     async def type(self, data: bytes) -> None:
-        """Write to the program's standard input; wait while the program does not read."""
+        """Write to the program's standard input; block while the program is not reading."""
 
     def close_stdin(self) -> None:
-        """End the program's standard input."""
+        """Close the program's standard input."""
 
     async def find_user(self, text: str, groups: tuple[str, ...]) -> User:
         """Find a user of the container by "NAME", "UID" or "NAME:GROUP". Raises InvalidParameter."""
 
     async def exec(self, spec: ExecSpec, user: User, console: Console) -> Task:
-        """Run another program in the container of this main one (`docker exec`). Raises NotExecutable."""
+        """Run another program in this task's container (`docker exec`). Raises NotExecutable."""
 
     async def processes(self) -> list[ProcessRow]:
         """List all processes of the container."""
@@ -190,10 +190,10 @@ class Runtime(Protocol):
 
     @property
     def limits(self) -> Sequence[Limit]:
-        """Of what containers can have a limit."""
+        """The resource limits that this runtime can enforce."""
 
     security_options: Sequence[str]
-    """What protects the machine from containers, as `docker info` names it."""
+    """The isolation features in use, as `docker info` lists them."""
 
     @property
     def volumes(self) -> VolumeFiles:
@@ -201,38 +201,38 @@ class Runtime(Protocol):
 
     @property
     def notice(self) -> str:
-        """What users should know about its programs on this machine, as a sentence; "" if nothing."""
+        """A message for users about how this runtime works on this machine; "" if there is none."""
 
     async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
-        """Why it cannot run an image with these mounts here, as a sentence for the user; "" if it can.
+        """Return a message on why this runtime cannot run an image with these mounts; "" if it can.
 
-        Raises InvalidParameter for a path of this machine that does not exist, or that no container may have.
+        Raises InvalidParameter if a path on the machine does not exist or must not be mounted.
         """
 
     def supported(self, spec: ContainerSpec) -> tuple[ContainerSpec, Sequence[str]]:
-        """The options of a new container without those that have no effect, and warnings for the user.
+        """Return a new container's spec without the options that have no effect, and warnings for the user.
 
         Raises InvalidParameter.
         """
 
     def new_sandbox(self, name: str) -> Sandbox:
-        """Make the network of a container."""
+        """Create the network sandbox of a container."""
 
     def host_sandbox(self, host: Sandbox, name: str) -> Sandbox:
-        """Share the network of the host with a container."""
+        """Return a sandbox that shares the host's network (`--network host`)."""
 
     def files(self, container: ContainerRecord, image: Image) -> ContainerFiles:
-        """The file system of a container. Call it once for each container in the life of a node."""
+        """Return a container's filesystem. Call it only once per container while the node runs."""
 
     async def start(self, program: ProgramSpec) -> Task:
         """Start a container's main program. Raises NotExecutable, Failed."""
 
     async def limit(self, container: ContainerRecord) -> None:
-        """Give a container that runs the limits that its record has now. Raises Failed."""
+        """Apply the resource limits in its record to a running container. Raises Failed."""
 
 
 def cannot_enter(path: str, *, exists: bool) -> str:
-    """Why a program cannot start in a directory, in the engine's words; ``exists``: it is a file."""
+    """Return Docker's error message for a bad working directory. ``exists`` means that the path is a file."""
     reason = "no such file or directory"
     if exists:
         reason = (
@@ -243,7 +243,7 @@ def cannot_enter(path: str, *, exists: bool) -> str:
 
 
 def exit_code_of(error: Exception) -> int:
-    """The exit code of a container or exec that could not start (moby: daemon/start.go)."""
+    """Return the exit code of a container or exec that failed to start (moby: daemon/start.go)."""
     if not isinstance(error, NotExecutable):
         return CANNOT_START_CODE
     reasons = (": is a directory", ": permission denied")

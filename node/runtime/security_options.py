@@ -1,4 +1,4 @@
-"""Reads `--security-opt` (moby: daemon/daemon_unix.go, parseSecurityOpt)."""
+"""Parses `--security-opt` (moby: daemon/daemon_unix.go, parseSecurityOpt)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ BUILT_IN = ("", "builtin")
 
 @dataclass(frozen=True, slots=True)
 class SecurityOptions:
-    """What `--security-opt` asks for."""
+    """The parsed values of `--security-opt`."""
 
     no_new_privileges: bool = False
     seccomp: str = ""
@@ -22,7 +22,7 @@ class SecurityOptions:
 
 
 def security_options(texts: Sequence[str]) -> SecurityOptions:
-    """Read all options; the last one of a kind wins. Raises InvalidParameter with the engine's words."""
+    """Parse the options; the last of each kind wins. Raises InvalidParameter with Docker's message."""
     no_new_privileges, seccomp = False, ""
     for text in texts:
         key, separator, value = text.partition("=" if "=" in text else ":")

@@ -14,7 +14,7 @@ NUMBERS: dict[str, int] = {
 }  # fmt: skip
 """Linux on x86 and ARM (signal(7))."""
 REAL_TIME = range(34, 65)
-"""Signals for programs to use as they like; systemd as process 1 is stopped by RTMIN+3."""
+"""The real-time signals, which have no predefined meaning; systemd as PID 1 stops on RTMIN+3."""
 _MORE_NAMES = {
     "IOT": 6, "CLD": 17, "POLL": 29, "RTMIN": REAL_TIME[0], "RTMAX": REAL_TIME[-1],
     **{f"RTMIN+{number}": REAL_TIME[number] for number in range(1, 16)},

@@ -50,9 +50,9 @@ ROOT = User()
 
 
 def find(text: str, passwd: str, group: str, additional: Iterable[str] = ()) -> User:
-    """Find the user that "NAME", "UID" or "NAME:GROUP" means, and add the ``additional`` groups.
+    """Resolve "NAME", "UID" or "NAME:GROUP" to a user, and add the ``additional`` groups.
 
-    A number needs no entry in the files. Raises InvalidParameter with the engine's words.
+    A numeric id needs no entry in the files. Raises InvalidParameter with Docker's message.
     """
     name, _, group_name = text.partition(":")
     name = name or "0"
@@ -73,7 +73,7 @@ def _group(name: str, group: str) -> int:
 
 
 def _entry(name: str, file: str) -> list[str] | None:
-    """The fields of the line for a user or group, by name or number; missing fields are empty."""
+    """Return the fields of a passwd or group entry, found by name or id; missing fields are empty."""
     for line in file.splitlines():
         fields = (line.split(":") + [""] * FIELDS)[:FIELDS]
         if name in (fields[0], fields[2]) and _is_number(fields[2]):
@@ -99,7 +99,7 @@ def name_of(number: int, file: str) -> str:
 
 
 def described(user: User, passwd: str, group: str) -> str:
-    """Describe a user as id does: "uid=0(root) gid=0(root) groups=0(root)"."""
+    """Format a user as id(1) does: "uid=0(root) gid=0(root) groups=0(root)"."""
 
     def both(number: int, file: str) -> str:
         name = name_of(number, file)
@@ -110,5 +110,5 @@ def described(user: User, passwd: str, group: str) -> str:
 
 
 def all_groups(user: User) -> Sequence[int]:
-    """Return all groups of a user, the main group first."""
+    """Return all groups of a user, the primary group first."""
     return tuple(dict.fromkeys((user.gid, *user.more_groups)))

@@ -1,1 +1,1 @@
-"""Builds the JSON objects of the Engine API exactly as engine 28.2.2 writes them (API 1.50)."""
+"""Builds the JSON objects of the Engine API exactly as Docker Engine 28.2.2 does (API 1.50)."""

@@ -21,7 +21,7 @@ UNNETWORKED = ("host", "none")
 
 @dataclass(frozen=True, slots=True)
 class ContainerDetails:
-    """Holds all data that the JSON of a container shows."""
+    """A container's record, plus the other data needed to render its JSON."""
 
     container: ContainerRecord
     endpoints: Endpoints
@@ -139,7 +139,7 @@ def _open_ports(shown: ContainerDetails) -> list[str]:
 
 
 def inspected(shown: ContainerDetails, execs: Sequence[str] = ()) -> dict[str, Any]:
-    """Build the answer of GET /containers/{name}/json. ``execs`` holds the ids of its running execs."""
+    """Build the response to GET /containers/{name}/json. ``execs`` holds the ids of its running execs."""
     container = shown.container
     return {
         "Id": container.id,

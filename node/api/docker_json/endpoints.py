@@ -37,7 +37,7 @@ def networks(container: ContainerRecord, endpoints: Endpoints, network_id: Netwo
         if name not in PREDEFINED_NAMES and (started != NEVER or spec.connected):
             settings["DNSNames"] = list(dns_names(container, spec))
         if container.spec.task and endpoint is not None and name not in PREDEFINED_NAMES:
-            # The swarm has chosen the address.
+            # The swarm allocated the address, so it is shown as a static one.
             settings["IPAMConfig"] = {"IPv4Address": settings["IPAddress"]}
         shown[name] = settings
     return shown
@@ -46,7 +46,7 @@ def networks(container: ContainerRecord, endpoints: Endpoints, network_id: Netwo
 def networks_in_list(
     container: ContainerRecord, endpoints: Endpoints, network_id: NetworkId
 ) -> dict[str, Any]:
-    """Build the same for GET /containers/json, without names and options."""
+    """Build NetworkSettings.Networks for GET /containers/json, without links, names and options."""
     shown = networks(container, endpoints, network_id)
     for settings in shown.values():
         settings |= {"Links": None, "Aliases": None, "DriverOpts": None, "DNSNames": None}

@@ -37,7 +37,7 @@ MASKED_PATHS = [
     "/sys/firmware",
     "/sys/devices/virtual/powercap",
 ]
-"""Source: moby oci/defaults.go."""
+"""The paths that Docker masks in a container by default (moby: oci/defaults.go)."""
 
 CONFIG_OPTIONAL = ("ExposedPorts", "Healthcheck", "MacAddress", "StopSignal", "StopTimeout", "Shell")
 """Keys of Config that are left out if they are empty."""

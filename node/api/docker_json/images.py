@@ -29,7 +29,7 @@ def listed(image: ImageRecord) -> dict[str, Any]:
 
 
 def inspected(image: ImageRecord) -> dict[str, Any]:
-    """Build the answer of GET /images/{name}/json."""
+    """Build the response to GET /images/{name}/json."""
     description = image.description
     return {
         "Id": image.id,
@@ -52,7 +52,7 @@ def inspected(image: ImageRecord) -> dict[str, Any]:
 
 
 def history(image: ImageRecord) -> list[dict[str, Any]]:
-    """Build the answer of GET /images/{name}/history."""
+    """Build the response to GET /images/{name}/history."""
     sizes, steps = (layer.size for layer in all_layers(image)), image.description.history
     return [
         {
@@ -70,7 +70,7 @@ def history(image: ImageRecord) -> list[dict[str, Any]]:
 def disk_usage(images: Sequence[ImageRecord], used: Sequence[str], cache: Sequence[Unused]) -> dict[str, Any]:
     """Build the part of GET /system/df about images. ``used`` has the image of each container.
 
-    No prune frees the files of a built-in image. So they count as shared, and not in the sum.
+    Built-in images cannot be pruned, so their files count as shared and are left out of LayersSize.
     """
     sharers = Counter(layer for image in images for layer in set(image.layers))
     return {

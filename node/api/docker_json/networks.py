@@ -17,7 +17,7 @@ from ...state.ipam import SERIAL_OPTION
 VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list"
 
 FIRST_MARK = 256
-"""The engine marks the packets to each service in its firewall. Here this is only a number."""
+"""Docker's first firewall mark (fwmark) for a service's packets. Here it is only shown, as LocalLBIndex."""
 
 
 def listed(network: NetworkRecord) -> dict[str, Any]:
@@ -28,7 +28,7 @@ def listed(network: NetworkRecord) -> dict[str, Any]:
 def inspected(
     network: NetworkRecord, attached: Sequence[EndpointRecord], peers: Sequence[tuple[str, str]]
 ) -> dict[str, Any]:
-    """Build the answer of GET /networks/{id}. ``peers`` holds names and addresses of nodes."""
+    """Build the response to GET /networks/{id}. ``peers`` holds names and addresses of nodes."""
     if network.scope == "swarm" and not attached:
         return _of_swarm(network)
     shape = _of_node(network)
@@ -75,7 +75,7 @@ def _of_swarm(network: NetworkRecord) -> dict[str, Any]:
 
 
 def _ipam_options(network: NetworkRecord) -> dict[str, str] | None:
-    """Return the IPAM options; None if not set. In a swarm, {} becomes None; others get SERIAL_OPTION."""
+    """Return the IPAM options, or None. In a swarm, {} becomes None; otherwise SERIAL_OPTION is added."""
     if network.scope == "swarm":
         return {SERIAL_OPTION: "true", **network.ipam_options} if network.ipam_options else None
     return network.ipam_options
@@ -111,7 +111,7 @@ def _endpoint(endpoint: EndpointRecord) -> dict[str, str]:
 
 
 def services(found: Sequence[ServiceInNetwork]) -> dict[str, Any]:
-    """Build the services of a network, by name."""
+    """Build the Services field of `docker network inspect --verbose`, keyed by service name."""
     return {
         each.service.spec.name: {
             "VIP": each.address or "<nil>",

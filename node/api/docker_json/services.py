@@ -16,7 +16,7 @@ from ...state.vni import VNI_OPTION
 
 
 def service(record: ServiceRecord, version: int, counts: TaskCounts | None = None) -> dict[str, Any]:
-    """Build one service. ``counts``: those of its tasks, if the client asks for them."""
+    """Build a service's JSON. ``counts`` are its task counts, if the client requested them."""
     shape: dict[str, Any] = {
         "ID": record.id,
         "Version": {"Index": version},
@@ -42,7 +42,7 @@ def service(record: ServiceRecord, version: int, counts: TaskCounts | None = Non
 
 
 def _endpoint(record: ServiceRecord) -> dict[str, Any]:
-    """Build what the swarm gives a service: ports and addresses."""
+    """Build a service's Endpoint: the published ports and virtual IPs that the swarm has allocated."""
     if not record.ports and not record.virtual_addresses:
         return {"Spec": {}}
     shape: dict[str, Any] = {"Spec": record.spec.endpoint_spec or {"Mode": "vip"}}
@@ -63,7 +63,7 @@ def _update(status: UpdateStatus) -> dict[str, Any]:
 
 
 def task(seen: TaskDetails) -> dict[str, Any]:
-    """Build one task."""
+    """Build a task's JSON."""
     record = seen.record
     shape: dict[str, Any] = {
         "ID": record.id,
@@ -129,7 +129,7 @@ def _attachment(attached: Attached) -> dict[str, Any]:
 
 
 def shared_file(record: SharedFile, version: int) -> dict[str, Any]:
-    """Build a secret, without what it holds, or a config."""
+    """Build the JSON of a secret or config. A secret's data is never included."""
     spec: dict[str, Any] = {"Name": record.name, "Labels": record.labels}
     if isinstance(record, ConfigRecord):
         spec["Data"] = record.data

@@ -1,6 +1,6 @@
-"""Builds the answer of GET /containers/{name}/stats (moby: api/types/container/stats.go).
+"""Builds the response to GET /containers/{name}/stats (moby: api/types/container/stats.go).
 
-Simulated programs use no processor time and no memory.
+Simulated programs use no CPU time and no memory.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from ...model.facts import NodeFacts
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """What a container used at a moment, in seconds since 1970; None: it did not run. 0.0: there was none."""
+    """A container's usage (None if not running) at ``time_s``, seconds since 1970; 0.0 means no sample."""
 
     time_s: float = 0.0
     usage: Usage | None = None
 
 
 def stats(container: ContainerRecord, facts: NodeFacts, sample: Sample, before: Sample) -> dict[str, Any]:
-    """Build one sample, with the one before it, from which clients compute rates."""
+    """Build one stats object from a sample and the previous one, from which clients compute rates."""
     who, usage = {"name": f"/{container.name}", "id": container.id}, sample.usage
     if usage is None:
         return {**who, **_static_fields(facts, Sample(), Sample()), "pids_stats": {}, "memory_stats": {}}
@@ -37,7 +37,7 @@ def stats(container: ContainerRecord, facts: NodeFacts, sample: Sample, before: 
 
 
 def _static_fields(facts: NodeFacts, sample: Sample, before: Sample) -> dict[str, Any]:
-    """Build the fields that containers have also while they do not run."""
+    """Build the fields that are present even if the container is not running."""
     return {
         "read": times.rfc3339(sample.time_s) if sample.time_s else times.NEVER,
         "preread": times.rfc3339(before.time_s) if before.time_s else times.NEVER,
@@ -50,7 +50,7 @@ def _static_fields(facts: NodeFacts, sample: Sample, before: Sample) -> dict[str
 
 
 def _processor(facts: NodeFacts, sample: Sample) -> dict[str, Any]:
-    """The system's time is that since 1970: clients use only differences."""
+    """Build cpu_stats. system_cpu_usage counts from 1970, since clients only use differences."""
     used = int(sample.usage.cpu_s * times.NANOSECONDS) if sample.usage is not None else 0
     return {
         "cpu_usage": {"total_usage": used, "usage_in_kernelmode": 0, "usage_in_usermode": used},

@@ -44,7 +44,7 @@ def cluster(swarm: SwarmFacts) -> dict[str, Any]:
 
 
 def inspected(swarm: SwarmFacts) -> dict[str, Any]:
-    """Build the answer of GET /swarm."""
+    """Build the response to GET /swarm."""
     tokens = swarm.join_tokens
     shown = {
         "Worker": tokens.text("worker") if tokens is not None else "",
@@ -61,7 +61,7 @@ def ping_header(swarm: SwarmFacts) -> str:
 
 
 def node(seen: NodeDetails, facts: NodeFacts, swarm: SwarmFacts) -> dict[str, Any]:
-    """Build one node. Each node shows all resources of the real machine, because they share it."""
+    """Build a node's JSON. Its CPUs and memory are taken from this node's ``facts``."""
     record, alive = seen.record, seen.member is not None
     shape: dict[str, Any] = {
         "ID": record.id,

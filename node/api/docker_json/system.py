@@ -26,19 +26,19 @@ LIMITS = {
     "CPUSet": "cpuset",
     "PidsLimit": "pids",
 }
-"""Fields that say whether a limit works."""
+"""The GET /info fields that report support for a resource limit, and the limit for each."""
 PLATFORM = "Shoal (simulated Docker host)"
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-"""Go's names of processors, by the kernel's names."""
+"""Maps the kernel's architecture names to Go's (GOARCH)."""
 
 
 def dotted(version: tuple[int, int]) -> str:
-    """Write an API version as "1.50"."""
+    """Format an API version as "1.50"."""
     return f"{version[0]}.{version[1]}"
 
 
 def version(facts: NodeFacts) -> dict[str, Any]:
-    """Build the answer of GET /version."""
+    """Build the response to GET /version."""
     common = {
         "ApiVersion": dotted(API_VERSION),
         "Arch": ARCHITECTURES.get(facts.architecture, facts.architecture),
@@ -59,7 +59,7 @@ def version(facts: NodeFacts) -> dict[str, Any]:
 
 
 def info(facts: NodeFacts, containers: Sequence[ContainerRecord], changing: dict[str, Any]) -> dict[str, Any]:
-    """Build the answer of GET /info. ``changing`` holds Images, NEventsListener, SystemTime and Swarm."""
+    """Build the response to GET /info. ``changing`` holds Images, NEventsListener, SystemTime and Swarm."""
     states = [container.state.status for container in containers]
     running, paused = states.count("running") + states.count("restarting"), states.count("paused")
     return {
@@ -98,7 +98,7 @@ def info(facts: NodeFacts, containers: Sequence[ContainerRecord], changing: dict
 
 
 def _address_pools(facts: NodeFacts) -> dict[str, Any]:
-    """Show the address pools only if the settings name them, as the engine does."""
+    """Return the DefaultAddressPools field only if pools are configured, as Docker does."""
     pools = [{"Base": base, "Size": size} for base, size in facts.address_pools]
     return {"DefaultAddressPools": pools} if pools else {}
 

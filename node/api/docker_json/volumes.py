@@ -9,7 +9,7 @@ from ...model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord
 
 
 def inspected(volume: VolumeRecord) -> dict[str, Any]:
-    """Build the answer of GET /volumes/{name}."""
+    """Build the response to GET /volumes/{name}."""
     return {
         "CreatedAt": volume.created,
         "Driver": VOLUME_DRIVER,

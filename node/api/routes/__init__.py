@@ -1,1 +1,1 @@
-"""Handles the requests of the Engine API, one subject in each file."""
+"""The request handlers of the Engine API, one module per subject."""

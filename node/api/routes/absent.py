@@ -1,4 +1,4 @@
-"""Answers requests for features that a simulated host does not have, such as checkpoints."""
+"""Handles requests for features that a simulated host lacks: managed plugins and checkpoints."""
 
 from __future__ import annotations
 
@@ -15,32 +15,32 @@ CHECKPOINTS = (
     "This experimental feature is disabled by default. "
     "Start the Docker daemon in experimental mode in order to enable it."
 )
-"""The engine's text."""
+"""Docker's error message."""
 
 
 class AbsentRoutes:
-    """Answers all these requests."""
+    """Routes for the unsupported plugin and checkpoint endpoints."""
 
     @route("GET", "/plugins")
     async def plugins(self, _request: Request) -> Answer:
-        """Return no plugin: those that the engine would install."""
+        """Return an empty list: managed plugins cannot be installed."""
         return json_response([])
 
     @route("GET", "/plugins/{name}/json")
     @route("POST", *(f"/plugins/{{name}}/{verb}" for verb in ("enable", "disable", "set", "push")))
     @route("DELETE", "/plugins/{name}")
     async def unknown_plugin(self, _request: Request, name: str) -> Answer:
-        """Raise NotFound."""
+        """Raise NotFound, since no managed plugin is ever installed."""
         raise NotFound(f'plugin "{name}" not found')
 
     @route("GET", "/plugins/privileges")
     @route("POST", "/plugins/pull", "/plugins/create", "/plugins/{name}/upgrade")
     async def refuse_plugin(self, _request: Request, *_names: str) -> Answer:
-        """Say how to use a plugin instead."""
+        """Reject installing a plugin, with a message on how to run one instead."""
         raise errors.NotImplemented(PLUGINS)
 
     @route("GET", "/containers/{name}/checkpoints")
     @route("POST", "/containers/{name}/checkpoints")
     async def refuse_checkpoint(self, _request: Request, _name: str) -> Answer:
-        """Refuse in the engine's words."""
+        """Reject checkpoint requests, as Docker does outside experimental mode."""
         raise errors.NotImplemented(CHECKPOINTS)

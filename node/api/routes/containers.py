@@ -22,7 +22,7 @@ from .networks import prune_until
 
 
 class ContainerRoutes:
-    """Answers requests about containers."""
+    """Routes for the container lifecycle: list, inspect, create, start, stop, update, remove, prune."""
 
     def __init__(self, backend: Backend, inspector: ContainerInspector, clock: Clock) -> None:
         self._backend = backend
@@ -53,7 +53,7 @@ class ContainerRoutes:
 
     @route("GET", "/containers/buildx_buildkit_{builder}/json")
     async def refuse_buildx(self, _request: Request, _builder: str) -> Answer:
-        """Say how to build. Else buildx pulls BuildKit, and starts it in a privileged container."""
+        """Reject buildx's lookup of its builder, or it would pull BuildKit and run it privileged."""
         raise errors.NotImplemented(NO_BUILDKIT)
 
     @route("GET", "/containers/{name}/json")
@@ -116,7 +116,7 @@ class ContainerRoutes:
 
     @route("POST", "/containers/{name}/unpause")
     async def unpause(self, _request: Request, name: str) -> Answer:
-        """Continue a paused container."""
+        """Unpause a container."""
         await self._containers.unpause(name)
         return Response(204)
 

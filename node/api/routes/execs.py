@@ -1,4 +1,4 @@
-"""Handles the requests of `docker exec`, which runs further commands in containers."""
+"""Handles the requests of `docker exec`, which runs additional commands in containers."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .programs import dimensions
 
 
 class ExecRoutes:
-    """Answers the requests of `docker exec`."""
+    """Routes for `docker exec`: create, start, resize and inspect."""
 
     def __init__(self, backend: Backend) -> None:
         self._execs = backend.execs

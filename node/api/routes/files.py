@@ -19,7 +19,7 @@ KINDS = {"changed": 0, "added": 1, "deleted": 2}
 
 
 class FileRoutes:
-    """Answers requests about the files of containers."""
+    """Routes for `docker cp`, `diff` and `export`."""
 
     def __init__(self, backend: Backend) -> None:
         self._containers = backend.containers
@@ -97,5 +97,5 @@ def go_mode(mode: int) -> int:
 def _path(request: Request) -> str:
     path = request.text("path")
     if not path:
-        raise InvalidParameter("bad parameter: pathcannot be empty")  # the engine's text
+        raise InvalidParameter("bad parameter: pathcannot be empty")  # sic, as in Docker
     return path

@@ -20,7 +20,7 @@ ROTATIONS: dict[str, Role] = {"rotateWorkerToken": "worker", "rotateManagerToken
 
 
 class FormingRoutes:
-    """Answers `docker swarm`."""
+    """Routes for `docker swarm`."""
 
     def __init__(self, backend: Backend) -> None:
         self._swarm = backend.swarm
@@ -34,7 +34,7 @@ class FormingRoutes:
 
     @route("POST", "/swarm/init")
     async def init(self, request: Request) -> Answer:
-        """Form a swarm, and return the node's id in it."""
+        """Initialize a swarm, and return this node's id in it."""
         body = request.fields()
         spec = merged(SwarmSpec(), body.raw("Spec"))
         if body.flag("AutoLockManagers"):
@@ -51,20 +51,20 @@ class FormingRoutes:
 
     @route("POST", "/swarm/join")
     async def join(self, request: Request) -> Answer:
-        """Join the swarm of a manager."""
+        """Join a swarm through one of the given managers."""
         body = request.fields()
         await self._formation.join(_address_options(body), body.texts("RemoteAddrs"), body.text("JoinToken"))
         return Response(200)
 
     @route("POST", "/swarm/leave")
     async def leave(self, request: Request) -> Answer:
-        """Leave the swarm; with `force`, also a manager."""
+        """Leave the swarm. A manager needs `force`."""
         await self._formation.leave(force=request.flag("force"))
         return Response(200)
 
     @route("POST", "/swarm/update")
     async def update(self, request: Request) -> Answer:
-        """Change the swarm's spec, and replace join tokens and the unlock key."""
+        """Update the swarm's spec, and rotate the join tokens and the unlock key if requested."""
         self._swarm.managing()
         version = request.number("version")
         if version is None:
@@ -78,7 +78,7 @@ class FormingRoutes:
 
     @route("POST", "/swarm/unlock")
     async def unlock(self, request: Request) -> Answer:
-        """Unlock this manager after its start."""
+        """Unlock this manager after a restart with autolock."""
         await self._formation.unlock(request.fields().text("UnlockKey"))
         return Response(200)
 

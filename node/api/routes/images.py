@@ -25,7 +25,7 @@ IMAGE_FILTERS = ("before", "dangling", "label", "reference", "since", "until")
 
 
 class ImageRoutes:
-    """Answers requests about images."""
+    """Routes for local images: list, inspect, history, tag, remove, prune and search."""
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
         self._images = backend.images
@@ -73,19 +73,19 @@ class ImageRoutes:
 
     @route("POST", "/images/{name}/tag")
     async def tag(self, request: Request, name: str) -> Answer:
-        """Give an image a further name."""
+        """Add a tag to an image."""
         await self._images.tag(name, parse_reference(request.text("repo"), request.text("tag")))
         return Response(201)
 
     @route("DELETE", "/images/{name}")
     async def remove(self, request: Request, name: str) -> Answer:
-        """Take a name from an image, and delete it with its last one."""
+        """Untag an image, and delete it if no name is left."""
         report, _ = await self._images.remove(name, force=request.flag("force"))
         return json_response(report)
 
     @route("POST", "/images/prune")
     async def prune(self, request: Request) -> Answer:
-        """Delete the images that no container has: those without a tag, or all."""
+        """Delete the unused untagged images; with the filter dangling=false, all unused images."""
         filters = by.parse(request.text("filters"), (*select.PRUNE_FILTERS, "dangling"))
         also_tagged, until = by.truth(filters, "dangling") is False, prune_until(filters, self._clock.wall())
         removed = []
@@ -101,7 +101,7 @@ class ImageRoutes:
 
     @route("POST", "/build/prune")
     async def prune_cache(self, request: Request) -> Answer:
-        """Delete the layers that no host of this user needs, the oldest first."""
+        """Prune the build cache: delete unreferenced layers, keeping the newest up to `reserved-space`."""
         filters = by.parse(request.text("filters"), select.PRUNE_FILTERS)
         until, chosen = prune_until(filters, self._clock.wall()), []
         kept_bytes = request.number("reserved-space") or request.number("keep-storage") or -1

@@ -18,7 +18,7 @@ from ..timestamps import moment
 
 
 class NetworkRoutes:
-    """Answers requests about networks."""
+    """Routes for `docker network`."""
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
         self._networks = backend.networks
@@ -41,7 +41,7 @@ class NetworkRoutes:
         try:
             network = self._networks.find(name, request.text("scope"))
         except NotFound:
-            if name not in NODE_NETWORKS:  # which services may name, as if they were the swarm's
+            if name not in NODE_NETWORKS:  # services may use these as if swarm-scoped
                 raise
             network = self._networks.find(name)
         attached, peers = self._networks.attached(network), self._networks.peers(network)

@@ -21,7 +21,7 @@ ROLES: dict[str, Role] = {"manager": "manager", "worker": "worker"}
 
 
 class NodeRoutes:
-    """Answers `docker node`."""
+    """Routes for `docker node`."""
 
     def __init__(self, backend: Backend) -> None:
         self._swarm = backend.swarm
@@ -36,7 +36,7 @@ class NodeRoutes:
 
     @route("GET", "/nodes/{id}")
     async def node(self, _request: Request, term: str) -> Answer:
-        """Return one node, by id, name or beginning of an id."""
+        """Return one node, by id, name or id prefix."""
         return json_response(self._shape(_find(self._swarm.nodes(), term)))
 
     def _shape(self, seen: NodeDetails) -> dict[str, object]:
@@ -69,6 +69,6 @@ class NodeRoutes:
 
 
 def _find(found: Sequence[NodeDetails], term: str) -> NodeDetails:
-    """Find a node by id, name or beginning of an id. Raises NotFound, InvalidParameter."""
+    """Find a node by id, name or id prefix. Raises NotFound, InvalidParameter."""
     record = find("node", [seen.record for seen in found], term, lambda record: record.name)
     return next(seen for seen in found if seen.record is record)

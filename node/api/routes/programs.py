@@ -36,7 +36,7 @@ SAMPLES_S = 1.0
 
 
 class ProgramRoutes:
-    """Answers requests about the programs in containers."""
+    """Routes for a container's main program: wait, attach, logs, resize, top and stats."""
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
         self._containers = backend.containers
@@ -46,7 +46,7 @@ class ProgramRoutes:
 
     @route("POST", "/containers/{name}/wait")
     async def wait(self, request: Request, name: str) -> Answer:
-        """Wait for a container. The headers are sent at once: `docker run` starts it only after them."""
+        """Wait for a container. Send the headers at once: `docker run` waits for them before starting it."""
         text = request.text("condition") or "not-running"
         condition = CONDITIONS.get(text)
         if condition is None:
@@ -61,7 +61,7 @@ class ProgramRoutes:
 
     @route("GET", "/containers/{name}/attach/ws")
     async def attach_websocket(self, request: Request, name: str) -> Answer:
-        """Do the same over a websocket, for browsers. Its messages do not name their stream."""
+        """Attach over a WebSocket, for browsers. The output has no multiplexing headers."""
         self._containers.find(name)
         if request.headers.get("upgrade", "").lower() != "websocket":
             raise InvalidParameter("not websocket protocol")
@@ -113,18 +113,18 @@ class ProgramRoutes:
 
     @route("GET", "/containers/{name}/stats")
     async def stats(self, request: Request, name: str) -> Answer:
-        """Return what the container uses, once or every second."""
+        """Return the container's resource usage, once or as a stream with one sample per second."""
         samples = self._samples(self._containers.find(name).id)
         if request.flag("stream", default=True):
             return Stream(samples, {"Content-Type": JSON_TYPE})
         found = await anext(samples)
         if not request.flag("one-shot"):
-            found = await anext(samples, found)  # rates need two; it may be gone
+            found = await anext(samples, found)  # rates need two samples, if it still exists
         await samples.aclose()
         return Response(200, found, {"Content-Type": JSON_TYPE})
 
     async def _samples(self, identity: str) -> AsyncGenerator[bytes, None]:
-        """Send a sample every second, until the container is removed."""
+        """Yield a stats sample every second, until the container is removed."""
         before = Sample()
         with contextlib.suppress(NotFound):
             while True:

@@ -1,4 +1,4 @@
-"""Handles `docker service logs`. Each line says which node, service and task it comes from."""
+"""Handles `docker service logs`. With `details`, each line names its node, service and task."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ LABEL = "com.docker.swarm."
 
 
 class ServiceLogRoutes:
-    """Answers requests for the logs of services and tasks."""
+    """Routes for the logs of services and tasks."""
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
         self._services = backend.services
@@ -51,7 +51,7 @@ def _stream(request: Request, lines: AsyncGenerator[TaskLine, None], *, tty: boo
 async def _encoded(
     request: Request, lines: AsyncGenerator[TaskLine, None], *, tty: bool
 ) -> AsyncGenerator[bytes, None]:
-    """Encode the lines, and say at the end which logs are missing."""
+    """Encode the log lines. If some logs could not be fetched, end with an error frame."""
     encoders: dict[str, LogLines] = {}
     try:
         async with aclosing(lines):

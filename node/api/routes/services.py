@@ -24,7 +24,7 @@ NO_CREDENTIALS = "hosts keep no credentials: if the image is private, run docker
 
 
 class ServiceRoutes:
-    """Answers requests about services and tasks."""
+    """Routes for `docker service` and for tasks."""
 
     def __init__(self, backend: Backend) -> None:
         self._services = backend.services
@@ -33,7 +33,7 @@ class ServiceRoutes:
 
     @route("GET", "/services")
     async def list(self, request: Request) -> Answer:
-        """Return the services that the filters select; with `status`, also how many tasks they have."""
+        """Return the services that the filters select; with `status`, also their task counts."""
         found, counted = self._services.list(), request.flag("status")
         filters = by.parse(request.text("filters"), select.SERVICE_FILTERS)
         return json_response(
@@ -55,14 +55,14 @@ class ServiceRoutes:
         return json_response({"ID": await self._services.create(spec), "Warnings": warnings}, 201)
 
     def _warnings(self, request: Request, ports: set[tuple[int, str]]) -> Sequence[str] | None:
-        """Why programs of the real machine will not reach new ports, or tasks not get their image."""
+        """Return warnings about ports unreachable from the real machine, and about ignored credentials."""
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
         private = [NO_CREDENTIALS] if credentials_of(request) != ANONYMOUS else []
         return [*filter(None, map(self._outside.unavailable_reason, wanted)), *private] or None
 
     @route("POST", "/services/{id}/update")
     async def update(self, request: Request, term: str) -> Answer:
-        """Give a service a new spec, or its previous one."""
+        """Update a service's spec, or roll it back to the previous one."""
         version, spec = version_of(request, "service"), service_spec(request.object())
         if request.text("rollback") == "previous":
             await self._services.roll_back(term, version)
@@ -73,7 +73,7 @@ class ServiceRoutes:
 
     @route("GET", "/services/{id}")
     async def inspect(self, request: Request, term: str) -> Answer:
-        """Return one service, by id, name or beginning of an id; with `insertDefaults`, with all defaults."""
+        """Return one service by id, name or id prefix; `insertDefaults` fills in the spec's defaults."""
         service = self._services.find(term)
         version = self._services.version(service)
         if request.flag("insertDefaults"):
@@ -96,7 +96,7 @@ class ServiceRoutes:
 
     @route("GET", "/tasks/{id}")
     async def task(self, _request: Request, term: str) -> Answer:
-        """Return one task, by id, name or beginning of an id."""
+        """Return one task, by id, name or id prefix."""
         return json_response(service_json.task(self._tasks.find(term)))
 
 

@@ -1,4 +1,4 @@
-"""Handles requests about secrets and configs. What a secret holds is never shown."""
+"""Handles requests about secrets and configs. A secret's data is never returned."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from ..read_struct import read_struct
 from ..router import route
 
 BODY_BYTES_MAX = 2 * 1024 * 1024
-"""The largest config is a third longer in the request, in base64; and it has labels."""
+"""Room for the largest config, which base64 enlarges by a third, plus its labels."""
 
 
 class _SpecBody(msgspec.Struct, frozen=True, rename="pascal"):
@@ -32,14 +32,14 @@ class _SpecBody(msgspec.Struct, frozen=True, rename="pascal"):
 
 
 class SharedFileRoutes:
-    """Answers requests about secrets and configs. Their paths and answers differ only in a word."""
+    """Routes for secrets and configs, which share their handlers; the path selects the kind."""
 
     def __init__(self, backend: Backend) -> None:
         self._files = {"secrets": backend.secrets, "configs": backend.configs}
 
     @route("GET", "/secrets", "/configs")
     async def list(self, request: Request) -> Answer:
-        """Return those that the filters select."""
+        """Return the secrets or configs that the filters select."""
         files = self._of(request)
         found = files.list()
         allowed = select.SECRET_FILTERS if request.path == "/secrets" else select.CONFIG_FILTERS
@@ -48,25 +48,25 @@ class SharedFileRoutes:
 
     @route("POST", "/secrets/create", "/configs/create")
     async def create(self, request: Request) -> Answer:
-        """Create one."""
+        """Create a secret or config, and return its id."""
         return json_response({"ID": await self._of(request).create(_read_spec(request))}, 201)
 
     @route("POST", "/secrets/{id}/update", "/configs/{id}/update")
     async def update(self, request: Request, term: str) -> Answer:
-        """Change its labels."""
+        """Update the labels of a secret or config."""
         await self._of(request).update(term, version_of(request, request.path[1:7]), _read_spec(request))
         return Response(200)
 
     @route("GET", "/secrets/{id}", "/configs/{id}")
     async def inspect(self, request: Request, term: str) -> Answer:
-        """Return one, by id, name or beginning of an id."""
+        """Return a secret or config by id, name or id prefix."""
         files = self._of(request)
         found = files.find(term)
         return json_response(service_json.shared_file(found, files.version(found)))
 
     @route("DELETE", "/secrets/{id}", "/configs/{id}")
     async def remove(self, request: Request, term: str) -> Answer:
-        """Remove one that no service has."""
+        """Remove a secret or config that no service uses."""
         await self._of(request).remove(term)
         return Response(204)
 
@@ -75,7 +75,7 @@ class SharedFileRoutes:
 
 
 def _read_spec(request: Request) -> SharedFile:
-    """Read the body. Raises InvalidParameter."""
+    """Parse the request body into a secret or config record. Raises InvalidParameter."""
     spec = read_struct(request.object(BODY_BYTES_MAX), _SpecBody)
     common: dict[str, Any] = {
         "id": "",

@@ -24,7 +24,7 @@ from ..timestamps import moment
 
 
 class SystemRoutes:
-    """Answers requests about the engine."""
+    """Routes for ping, version, info, disk usage and events."""
 
     def __init__(self, backend: Backend, inspector: ContainerInspector, clock: Clock) -> None:
         self._backend = backend
@@ -34,7 +34,7 @@ class SystemRoutes:
     @route("HEAD", "/_ping")
     @route("GET", "/_ping")
     async def ping(self, request: Request) -> Answer:
-        """Answer the first request of every client, which has no API version."""
+        """Answer /_ping, the unversioned request with which clients negotiate the API version."""
         headers = {
             "Cache-Control": "no-cache, no-store, must-revalidate",
             "Pragma": "no-cache",
@@ -75,7 +75,7 @@ class SystemRoutes:
         return json_response(shape)
 
     async def _used_volumes(self) -> list[dict[str, Any]]:
-        """Show the volumes with their sizes. Those that are folders of somebody else are left out."""
+        """Return the volumes with their sizes, except those that bind an existing directory."""
         volumes = self._backend.volumes
         return [
             volume_json.used(volume, len(volumes.users(volume.name)), await volumes.size(volume))

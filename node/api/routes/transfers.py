@@ -1,4 +1,4 @@
-"""Handles requests that bring images to a host, or away: pull, push, load, save, import, build, commit."""
+"""Handles requests that transfer or create images: pull, push, load, save, import, build, commit."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ ON_BUILT_IN = "[Warning] This image is based on the built-in image {}, so it can
 
 
 class TransferRoutes:
-    """Answers these requests."""
+    """Routes for pull, push, login, load, save, import, build and commit."""
 
     def __init__(self, backend: Backend) -> None:
         self._transfers = backend.transfers
@@ -30,7 +30,7 @@ class TransferRoutes:
 
     @route("POST", "/images/create", streams=True)
     async def pull(self, request: Request) -> Answer:
-        """Fetch an image from its registry; with `fromSrc`, import an archive."""
+        """Pull an image from its registry; with `fromSrc`, import an archive."""
         if source := request.text("fromSrc"):
             archive = request.content() if source == "-" else source
             identity = await self._builder.import_archive(archive, parse_image.commit_options(request))
@@ -48,7 +48,7 @@ class TransferRoutes:
 
     @route("POST", "/images/{name}/push")
     async def push(self, request: Request, name: str) -> Answer:
-        """Send an image to its registry."""
+        """Push an image to its registry."""
         reference = parse_reference(name, request.text("tag"))
         return await progress(
             lambda report_progress: self._transfers.push(reference, credentials_of(request), report_progress)
@@ -62,11 +62,11 @@ class TransferRoutes:
                 await self._transfers.describe(parse_reference(name), credentials_of(request))
             )
         except errors.Unavailable as error:
-            raise errors.Failed(str(error)) from None  # the engine's status
+            raise errors.Failed(str(error)) from None  # Docker returns 500 here
 
     @route("POST", "/auth")
     async def log_in(self, request: Request) -> Answer:
-        """Check credentials. The docker command saves them, not the host."""
+        """Verify registry credentials for `docker login`. The CLI stores them, not the host."""
         fields = request.fields()
         registry = parse_image.registry_of(fields.text("serveraddress"))
         await self._transfers.log_in(registry, parse_image.credentials_in(fields))
@@ -74,7 +74,7 @@ class TransferRoutes:
 
     @route("POST", "/images/load", streams=True)
     async def load(self, request: Request) -> Answer:
-        """Take the images of an archive."""
+        """Load the images in a `docker save` archive."""
 
         async def work(report_progress: ReportProgress) -> None:
             try:
@@ -84,7 +84,7 @@ class TransferRoutes:
                     for line in [f": {tag}" for tag in image.tags] or [f" ID: {image.id}"]:
                         await report_progress({"stream": f"Loaded image{line}\n"})
             except errors.InvalidParameter as error:
-                await report_progress(error_line(error))  # the engine has answered 200 by then
+                await report_progress(error_line(error))  # Docker has already sent status 200 by then
 
         return await progress(work)
 
@@ -92,7 +92,7 @@ class TransferRoutes:
     async def save(self, request: Request, *names: str) -> Answer:
         """Return images as an archive."""
         pieces = self._transfers.save(names or request.texts("names"))
-        first = await anext(pieces)  # an error comes before it
+        first = await anext(pieces)  # raise any error before the headers are sent
 
         async def whole() -> AsyncGenerator[bytes, None]:
             async with contextlib.aclosing(pieces):
@@ -111,7 +111,7 @@ class TransferRoutes:
 
     @route("POST", "/build/cancel", "/session", "/grpc")
     async def refuse_buildkit(self, _request: Request) -> Answer:
-        """Say how to use the classic builder."""
+        """Reject BuildKit requests, with a message on how to use the classic builder."""
         raise errors.NotImplemented(parse_image.NO_BUILDKIT)
 
     @route("POST", "/commit")

@@ -13,11 +13,11 @@ from ..http import Answer, Request, Response, json_response
 from ..router import route
 
 PRUNES_ANONYMOUS = (1, 42)
-"""Before this version of the API, `prune` removed the volumes with names, too."""
+"""Before this API version, `prune` removed named volumes too."""
 
 
 class VolumeRoutes:
-    """Answers requests about volumes."""
+    """Routes for `docker volume`."""
 
     def __init__(self, backend: Backend) -> None:
         self._volumes = backend.volumes
@@ -43,7 +43,7 @@ class VolumeRoutes:
 
     @route("PUT", "/volumes/{name}")
     async def update(self, _request: Request, _name: str) -> Answer:
-        """Refuse: only volumes of a swarm can be changed, and there are none."""
+        """Reject the update: only cluster volumes can be updated, and there are none."""
         raise Unavailable("volume update only valid for cluster volumes, but swarm is unavailable")
 
     @route("DELETE", "/volumes/{name}")
@@ -54,7 +54,7 @@ class VolumeRoutes:
 
     @route("POST", "/volumes/prune")
     async def prune(self, request: Request) -> Answer:
-        """Remove the unused anonymous volumes, with the filter `all` also those with names."""
+        """Remove the unused anonymous volumes; with the filter `all`, named ones too."""
         filters = by.parse(request.text("filters"), select.VOLUME_PRUNE_FILTERS)
         is_all = by.truth(filters, "all") or request.version < PRUNES_ANONYMOUS
 
