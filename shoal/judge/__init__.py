@@ -1,15 +1,15 @@
-"""Decides whether a user's program did right: from what its clients were answered, or from what it printed.
+"""Checks a user's program for correctness, from its clients' history or from its output.
 
-    history.py          who asked what and when, and what came back
-    lines.py            the same, from lines that clients print in containers
-    models.py           what a right answer is: registers, sets, queues, locks, counters, or your own
-    linearizability.py  is there one order of all operations that explains all answers?
-    sets.py, counters.py, queues.py   fast answers for these models, with the help of witness.py
-    search.py           the answer for any model, within limits of steps and memory
+    history.py          records the clients' requests and responses, with their times
+    lines.py            parses a history from lines that clients print in containers
+    models.py           sequential specifications: registers, sets, queues, locks, counters, or your own
+    linearizability.py  is there one order of all operations that explains all responses?
+    sets.py, counters.py, queues.py   fast checkers for these models, helped by witness.py
+    search.py           the general search for any model, with step and memory limits
     transactions.py     aborted reads, contradicting lists, lost appends
     printed.py          "at most one container prints `leader of term N` for each N"
-    explanations.py     which answers contradict each other, in a sentence
-    verdict.py          the answer: right, wrong, or not decided; each finding is a sentence
+    explanations.py     turns contradicting responses into a message
+    verdict.py          the result: passed, failed or undecided, with its findings
 
 Nothing here does I/O or knows Shoal's nodes, so it judges any program, in any test. See docs/histories.md.
 """

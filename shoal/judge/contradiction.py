@@ -1,9 +1,9 @@
-"""Finds the fewest answers that contradict each other.
+"""Shrinks a non-linearizable history to a small set of responses that contradict each other.
 
-    all answers -> up to the first that no order explains -> without those that are not needed for it
+    all responses -> shortest non-linearizable prefix -> only the responses needed for the contradiction
 
-An answer is taken away by treating its operation as unanswered, never by removing it: without a write, a
-later read of its value would look like one that nobody wrote.
+A response is dropped by marking its operation unanswered, never by removing the operation: without a write, a
+later read of its value would seem to return a value that nobody wrote.
 """
 
 from __future__ import annotations
@@ -16,24 +16,24 @@ from shoal.judge.models import Model
 from shoal.judge.search import COMPARISONS_PER_STEP, Search, TooManySteps
 
 STEPS_MAX = 500_000
-"""For taking answers away. When they are used up, some that are not needed stay: the rest is still true."""
+"""The step budget for shrinking. When it runs out, the contradiction is still valid, but not minimal."""
 
 
 @dataclass(frozen=True, slots=True)
 class Contradiction:
-    """Answers that no order explains."""
+    """A set of responses that no linearization explains."""
 
     model: Model
     last: Operation
-    """The answer that cannot be, after all that was answered before."""
+    """The first operation whose response is impossible, given the earlier responses."""
     others: tuple[Operation, ...]
-    """The answers that it contradicts, in the order of their ends."""
+    """The operations that it contradicts, sorted by end time."""
     operations: tuple[Operation, ...]
-    """All operations on the same key, also later ones and those that have failed."""
+    """All operations on the same key, including later and failed ones."""
 
     @property
     def before(self) -> tuple[Operation, ...]:
-        """All other operations that may have happened before the last answer."""
+        """All other operations that may have taken effect before ``last``."""
         return tuple(
             one
             for one in self.operations
@@ -42,9 +42,9 @@ class Contradiction:
 
 
 def find_contradiction(model: Model, operations: Sequence[Operation], steps_max: int) -> Contradiction:
-    """Return the fewest answers that contradict each other, in operations on one key that have no order.
+    """Return a minimal set of contradicting responses from a non-linearizable history of one key.
 
-    If a search reaches its limit, the contradiction has more answers than it needs.
+    If a search reaches its limit, the set may not be minimal.
     """
     by_end = sorted((one for one in operations if one.outcome is not Outcome.FAILED), key=lambda one: one.end)
     possible, impossible = 0, sum(one.outcome is Outcome.OK for one in by_end)
@@ -53,7 +53,7 @@ def find_contradiction(model: Model, operations: Sequence[Operation], steps_max:
         try:
             is_possible = Search(model, _after(by_end, middle), steps_max).finds_an_order()
         except TooManySteps:
-            is_possible = True  # as far as anybody knows
+            is_possible = True  # not disproved
         if is_possible:
             possible = middle
         else:
@@ -64,7 +64,7 @@ def find_contradiction(model: Model, operations: Sequence[Operation], steps_max:
 
 
 def _after(by_end: Sequence[Operation], answers: int) -> list[Operation]:
-    """Return what was known after so many answers: the others had not come, or not even been asked for."""
+    """Return the history as of the first ``answers`` responses; operations in flight become unanswered."""
     now = by_end[answers - 1].end
     return [
         one if index < answers else one.unanswered() for index, one in enumerate(by_end) if one.begin <= now
@@ -72,10 +72,10 @@ def _after(by_end: Sequence[Operation], answers: int) -> list[Operation]:
 
 
 def _needed(model: Model, known: list[Operation], last: Operation) -> tuple[Operation, ...]:
-    """Return the answers without which the last one would be possible.
+    """Return the responses that are needed to make ``last`` impossible.
 
-    It tries to do without many at once, and then without ever fewer. Reads are the first, because without
-    them many unanswered writes do not matter.
+    Drops responses in ever smaller chunks, as in delta debugging. Reads go first, because without them many
+    unanswered writes become irrelevant.
     """
     answered = [index for index, one in enumerate(known) if one.outcome is Outcome.OK and one is not last]
     answered.sort(
@@ -96,7 +96,7 @@ def _needed(model: Model, known: list[Operation], last: Operation) -> tuple[Oper
             try:
                 is_needed = search.finds_an_order()
             except TooManySteps:
-                is_needed = True  # as far as anybody knows
+                is_needed = True  # not disproved
             if is_needed:
                 kept += some
             else:
@@ -109,8 +109,10 @@ def _needed(model: Model, known: list[Operation], last: Operation) -> tuple[Oper
 def _with_latest(
     model: Model, known: list[Operation], last: Operation, others: tuple[Operation, ...]
 ) -> tuple[Operation, ...]:
-    """Return the same answers, but with the latest change before the last answer, if that will do as well:
-    it convinces people most."""
+    """Replace the last of ``others`` with the latest write before ``last``, if the contradiction holds.
+
+    The latest write is the most convincing evidence for a reader.
+    """
     changes = (one for one in known if one.function not in model.reads and one.end < last.begin)
     latest = max(changes, key=lambda one: one.end, default=None)
     if latest is None or not others or latest in others:

@@ -1,4 +1,4 @@
-"""Proposes the moves of a counter to the search for a witness (witness.py)."""
+"""Proposes moves for a counter history to the witness search (witness.py)."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from shoal.judge.witness import Guide, Move
 BITS_PER_STEP = 50_000
 
 State = tuple[int, int]
-"""The value, and as bits the unanswered adds that have taken effect."""
+"""The counter's value, and a bit mask of the unanswered adds that have taken effect."""
 
 
 class CounterGuide(Guide):
-    """A move is the add that is due, or a read together with the adds that make its value."""
+    """Guides the search for a counter. A move is the next add due, or a read with the adds that it needs."""
 
     def __init__(self, initial: int, adds: Sequence[Operation], reads: Sequence[Operation]) -> None:
         super().__init__((*adds, *reads), (initial, 0))
@@ -29,17 +29,15 @@ class CounterGuide(Guide):
         self._spare_begins = [begin for begin, _ in unanswered]
         self._spare_amounts = [amount for _, amount in unanswered]
         self._spare_bits: dict[int, int] = {}
-        """The unanswered adds of each amount."""
+        """A bit mask of the unanswered adds, by amount."""
         for index, amount in enumerate(self._spare_amounts):
             self._spare_bits[amount] = self._spare_bits.get(amount, 0) | 1 << index
 
     def fitting(self, state: State, window: Sequence[int]) -> list[int]:
-        """See Guide."""
         value, values = state[0], self._values
         return [index for index in window if values[index] == value]
 
     def moves(self, state: State, window: Sequence[int]) -> Iterator[Move]:
-        """See Guide."""
         value, used = state
         adds, reads = self._split(window)
         due = self._amounts[window[0]]
@@ -60,7 +58,7 @@ class CounterGuide(Guide):
             yield window[:1], (value + due, used)
 
     def guesses(self, state: State, window: Sequence[int], now: float) -> Iterator[Move]:
-        """See Guide. One unanswered add is more likely than several, and a recent one than an old one."""
+        """Yield moves with unanswered adds. Prefer one add to several, and a recent add to an old one."""
         value, used = state
         spare = ((1 << bisect_right(self._spare_begins, now)) - 1) & ~used
         if not spare:
@@ -90,7 +88,7 @@ class CounterGuide(Guide):
         return adds, reads
 
     def _subsets(self, adds: Sequence[int], total: int) -> Iterator[tuple[int, ...]]:
-        """Yield the choices of adds with this sum. Of equal amounts, those that are due first are chosen."""
+        """Yield the subsets of ``adds`` that sum to ``total``. Of equal amounts, prefer early deadlines."""
         amounts = [self._amounts[index] for index in adds]
         least = [*accumulate((min(amount, 0) for amount in reversed(amounts)), initial=0)][::-1]
         most = [*accumulate((max(amount, 0) for amount in reversed(amounts)), initial=0)][::-1]
@@ -107,11 +105,11 @@ class CounterGuide(Guide):
                     stack.append((place + 1, rest - amounts[place], (*chosen, adds[place]), left_out))
 
     def _one_spare(self, spare: int, total: int) -> int:
-        """Return the latest unanswered add of this amount, as a bit; 0 if there is none."""
+        """Return the bit of the latest unanswered add in ``spare`` with the amount ``total``, or 0."""
         return 1 << (spare & self._spare_bits.get(total, 0)).bit_length() >> 1
 
     def _some_spares(self, spare: int, total: int) -> int:
-        """Return unanswered adds with this sum, as bits; 0 if none are found. It prefers recent ones."""
+        """Return a bit mask of unanswered adds that sum to ``total``, preferably recent ones; or 0."""
         if not total or self._sign * total < 0:
             return 0
         indexes = [index for index, bit in enumerate(bin(spare)[:1:-1]) if bit == "1"][::-1]

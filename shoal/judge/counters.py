@@ -1,9 +1,9 @@
-"""Judges a counter in linear time, apart from sorting.
+"""Checks a counter history for linearizability in linear time, apart from sorting.
 
     each read within its bounds? -> all adds of one sign: can they be scheduled? -> is there a witness?
 
-If all adds have the same amount, the schedule decides. Otherwise a history can pass the first two tests and
-still be wrong, so it is right only with a witness (witness.py).
+If all adds have the same amount, the scheduling test is exact. Otherwise a history can pass the first two
+tests and still be wrong, so it passes only with a witness (witness.py).
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from shoal.judge.witness import has_witness
 
 
 def check_counter(model: Counter, operations: Sequence[Operation]) -> list[Finding] | None:
-    """Return what is wrong with the operations on one counter; None if this checker cannot tell."""
+    """Return the findings for the operations on one counter, or None if this checker cannot decide."""
     adds = [one for one in operations if one.function == "add" and one.outcome is not Outcome.FAILED]
     reads = [one for one in operations if one.function == "read" and one.outcome is Outcome.OK]
     if not isinstance(model.initial, int) or not all(isinstance(one.argument, int) for one in adds):
@@ -45,7 +45,7 @@ def check_counter(model: Counter, operations: Sequence[Operation]) -> list[Findi
 def _out_of_bounds(
     initial: int, adds: Sequence[Operation], reads: Sequence[Operation]
 ) -> Iterator[Operation]:
-    """Yield the reads whose answers no choice of adds can make, whatever the other reads say."""
+    """Yield the reads whose result is outside the bounds of the adds, or no multiple of their GCD."""
     rising, falling = [one for one in adds if one.argument > 0], [one for one in adds if one.argument < 0]
     least_up, most_up = _sum_ended(rising), _sum_begun(rising)
     least_down, most_down = _sum_ended(falling), _sum_begun(falling)
@@ -79,16 +79,16 @@ def _sum_begun(adds: Sequence[Operation]) -> Callable[[float], int]:
 def _schedule(
     initial: int, adds: Sequence[Operation], reads: Sequence[Operation], sign: int
 ) -> Finding | None:
-    """Return the first read that is wrong even if an add can take effect in parts.
+    """Return a finding for the first read that is wrong even if adds could take effect in parts.
 
-    The counter moves one way, so the values put the reads in order. Each increase is taken from the adds with
-    the earliest deadlines, which is never worse than another choice (Glover's rule for convex matchings).
+    The counter is monotonic, so the values order the reads. Each increase is taken from the adds with the
+    earliest deadlines, which is optimal (Glover's rule for convex matchings).
     """
     ordered = sorted(reads, key=lambda one: (sign * one.result, one.begin))
     deadlines = [*accumulate((one.end for one in reversed(ordered)), min)][::-1]
     waiting = sorted(adds, key=lambda one: one.begin, reverse=True)
     begun: list[tuple[float, int]] = []
-    """A heap of the deadlines of adds, each with the part that has not taken effect."""
+    """A heap of (deadline, amount not yet applied), one entry for each add that has begun."""
     value, latest = initial, None
     for place, (read, deadline) in enumerate(zip(ordered, deadlines, strict=True)):
         if read.begin > deadline:

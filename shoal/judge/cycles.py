@@ -1,7 +1,7 @@
-"""Finds transactions that depend on each other in a circle (Adya, 1999: G0 and G1c).
+"""Finds dependency cycles between transactions (Adya, 1999: G0 and G1c).
 
 A transaction depends on another if it appends after it, or reads its write. "Read uncommitted" forbids
-cycles of the first kind, and "read committed" cycles of both. Registers show no order of their writes.
+cycles of the first kind, and "read committed" cycles of both. Registers do not reveal their write order.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ Version = tuple[Hashable, Any]
 
 
 def find_cycle(transactions: Sequence[Operation], *, with_reads: bool) -> tuple[Operation, ...]:
-    """Return transactions of which each must come before the next, and the last before the first; or ()."""
+    """Return the transactions of a dependency cycle, each before its dependent, or () if there is none."""
     graph: TopologicalSorter[int] = TopologicalSorter()
     for earlier, later in _dependencies(transactions, with_reads):
         if earlier != later:

@@ -1,9 +1,9 @@
-"""Says in a sentence which answers contradict each other, and of which kind the mistake is.
+"""Turns a contradiction into a finding: its kind, and a message for the user.
 
     n3 answered 4 for key 11 at 9.20 s, although 2 had been confirmed at 8.71 s by n1,
     and nobody wrote 4 after that
 
-A model of your own gets a sentence that lists the answers. ``explain.register`` gives it a better one.
+A custom model gets a generic message that lists the responses. Use ``explain.register`` for a better one.
 """
 
 from __future__ import annotations
@@ -16,23 +16,23 @@ from shoal.judge.models import Counter, Lock, Model, Queue, Register, Set, eleme
 from shoal.judge.verdict import Finding, FindingKind
 
 NAMED_MAX = 4
-"""How many answers a sentence lists."""
+"""The maximum number of responses that a message lists."""
 SHOWN_MAX = 80
-"""How many characters of one value a sentence shows."""
+"""The maximum number of characters that a message shows of one value."""
 
 Explanation = tuple[FindingKind, str]
-"""The kind of the mistake in a few words, and the sentence."""
+"""The kind of a finding, and its message."""
 
 
 def finding_of(found: Contradiction) -> Finding:
-    """Return the finding for answers that contradict each other."""
+    """Return the finding that explains a contradiction."""
     kind, message = explain(found.model, found)
     return Finding(kind, message, found.last.end, (*found.others, found.last))
 
 
 @singledispatch
 def explain(model: Model, found: Contradiction) -> Explanation:
-    """Return the kind of a mistake, and a sentence that says what happened."""
+    """Return the kind of finding and the message for a contradiction. Dispatches on the model's type."""
     last = describe(found.last)
     if not found.others:
         return "impossible answer", f"{last}, which no order of the operations before it explains"
@@ -70,7 +70,7 @@ def _register(model: Register, found: Contradiction) -> Explanation:
 
 
 def _never_written(found: Contradiction, value: object, claim: str) -> Explanation:
-    """Explain a value that nobody can have written: refused, written only later, or never."""
+    """Explain a read of a value whose write failed, began only later, or never happened."""
     for one in found.operations:
         if _writes(one, value) and one.outcome is Outcome.FAILED:
             refused = f"although {one.client}'s request of {one.begin:.2f} s to write it had failed for sure"
@@ -173,7 +173,7 @@ def _lock(model: Lock, found: Contradiction) -> Explanation:
 
 
 def describe(operation: Operation) -> str:
-    """Return what one operation was answered, as a part of a sentence."""
+    """Describe an operation and its response as a clause, such as "n3 answered 4 at 9.20 s"."""
     key = "" if operation.key == "" else f" for key {operation.key}"
     who, at = operation.server or operation.client, f"at {operation.end:.2f} s"
     argument = "" if operation.argument is None else f" {shown(operation.argument)}"
@@ -196,12 +196,12 @@ def describe(operation: Operation) -> str:
 
 
 def _seen(operation: Operation) -> object:
-    """Return which value a read or a successful compare-and-set has found."""
+    """Return the value that a read or a successful compare-and-set observed."""
     return operation.argument[0] if operation.function == "cas" else operation.result
 
 
 def _left(operation: Operation) -> object:
-    """Return which value was there after an operation on a register."""
+    """Return the register's value after an operation."""
     if operation.function == "cas":
         return operation.argument[0 if operation.result is False else 1]
     return operation.argument if operation.function == "write" else operation.result
@@ -213,7 +213,7 @@ def _writes(operation: Operation, value: object) -> bool:
 
 
 def had(operation: Operation, verb: str) -> str:
-    """Return when and by whom something was done, as a part of a sentence."""
+    """Return a clause such as "had been confirmed at 8.71 s by n1" for an operation."""
     who = f"by {operation.client}"
     if operation.server and verb in ("read", "confirmed"):
         who = f"{'from' if verb == 'read' else 'by'} {operation.server}"
@@ -221,6 +221,6 @@ def had(operation: Operation, verb: str) -> str:
 
 
 def shown(value: object) -> str:
-    """Return a value as a short text."""
+    """Format a value for a message, truncated to SHOWN_MAX characters."""
     text = "nothing" if value is None else str(value)
     return text if len(text) <= SHOWN_MAX else f"{text[: SHOWN_MAX - 3]}..."

@@ -1,12 +1,11 @@
-"""Records who asked what and when, and what came back.
+"""Records a history: the requests of all clients and their responses, with times.
 
     history = History(clock)                                # any function that returns seconds
     with history.operation("alice", "write", "x", 4, server="n1") as call:
-        call.result = store.write("x", 4)                   # an exception: nobody knows whether it happened
+        call.result = store.write("x", 4)                   # after an exception, the outcome is unknown
 
-An operation has one of three outcomes. It is ok if an answer came. It has failed if it is sure that nothing
-happened, as after a refused request. Otherwise it is unknown: an unanswered write may have happened, or may
-still happen.
+An operation has one of three outcomes: ok if a response arrived; failed if it certainly had no effect, as
+after a rejected request; otherwise unknown. An unanswered write may have taken effect, or may still do so.
 """
 
 from __future__ import annotations
@@ -20,60 +19,60 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 OPERATIONS_MAX = 1_000_000
-"""In one history, unless its owner says otherwise."""
+"""The default limit on the operations in one history."""
 
 
 class Outcome(enum.Enum):
-    """What a client knows about its operation."""
+    """What a client knows about whether its operation took effect."""
 
     OK = "ok"
     FAILED = "failed"
-    """It is sure that it did not happen, and never will."""
+    """The operation certainly did not take effect, and never will."""
     UNKNOWN = "unknown"
 
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """One request of one client, and its answer. Times are in seconds, on one clock for all clients."""
+    """One request of one client, and its response. Times are in seconds, on one clock for all clients."""
 
     client: str
     function: str
-    """Such as "read", "write", "cas" or "add"; the model says which there are."""
+    """Such as "read", "write", "cas" or "add". The model defines the valid names."""
     key: Hashable = ""
-    """The object that it is about. Objects are independent of each other."""
+    """The object that the operation acts on. Objects are independent of each other."""
     argument: Any = None
     result: Any = None
     begin: float = 0.0
     end: float = math.inf
-    """When the answer came; infinite if the outcome is unknown."""
+    """When the response arrived; infinite if the outcome is unknown."""
     outcome: Outcome = Outcome.UNKNOWN
     server: str = ""
-    """Who was asked; "" if that does not matter."""
+    """The server that got the request; "" if it does not matter."""
 
     def returned(self, value: object) -> bool:
-        """Return whether the answer can have been this value. An answer that never came can have been any."""
+        """Return whether the result may have been ``value``. Always true if the outcome is unknown."""
         return self.outcome is Outcome.UNKNOWN or bool(self.result == value)
 
     def unanswered(self) -> Operation:
-        """Return the same operation as if no answer had come."""
+        """Return a copy of this operation as if no response had arrived."""
         return replace(self, result=None, end=math.inf, outcome=Outcome.UNKNOWN)
 
 
 class HistoryFull(Exception):
-    """A history has reached its limit. What it would leave out could make a right program look wrong."""
+    """A history has reached its limit. Dropping operations could make a correct program look wrong."""
 
 
 class Call:
-    """An operation that has begun. Finish it with ``succeed``, ``fail`` or ``give_up``."""
+    """A handle for an operation in flight. Finish it with ``succeed``, ``fail`` or ``give_up``."""
 
     def __init__(self, history: History, number: int) -> None:
         self._history = history
         self._number = number
         self.result: Any = None
-        """What the server answered. ``History.operation`` records it when its block ends."""
+        """The server's response. ``History.operation`` records it when its block exits."""
 
     def succeed(self, result: Any = None, server: str = "") -> None:
-        """Record the answer; and who gave it, if that was not known before."""
+        """Record the response, and the server that sent it if that was not known before."""
         self._history.finish(self._number, Outcome.OK, result, server)
 
     def fail(self) -> None:
@@ -81,12 +80,12 @@ class Call:
         self._history.finish(self._number, Outcome.FAILED)
 
     def give_up(self) -> None:
-        """Record that no answer came in time."""
+        """Record that no response arrived in time, so the outcome is unknown."""
         self._history.finish(self._number, Outcome.UNKNOWN)
 
 
 class History:
-    """The operations of all clients. They fill it while they run, also from several threads."""
+    """The operations of all clients. Clients record them as they run, possibly from several threads."""
 
     def __init__(self, clock: Callable[[], float], *, operations_max: int = OPERATIONS_MAX) -> None:
         self._clock = clock
@@ -95,22 +94,22 @@ class History:
         self._operations: dict[int, Operation] = {}
         self._open: set[int] = set()
         self._instant = self._latest = math.nan
-        """What the clock said last, and the time that was recorded for it."""
+        """The last clock reading, and the timestamp that was recorded for it."""
         self._has_ended = False
         self.gaps: list[str] = []
-        """Sentences about answers that could not be recorded. With one, the history cannot pass."""
+        """Messages about responses that could not be recorded. A history with a gap cannot pass."""
 
     def __len__(self) -> int:
         return len(self._operations)
 
     def __iter__(self) -> Iterator[Operation]:
-        """Yield all operations as they began. Those that have no answer so far are unknown."""
+        """Yield all operations in the order they began. Those still in flight have an unknown outcome."""
         return iter(tuple(self._operations.values()))
 
     def begin(
         self, client: str, function: str, key: Hashable = "", argument: Any = None, *, server: str = ""
     ) -> Call:
-        """Record that a client asks now. Raises HistoryFull."""
+        """Record that a client sends a request now. Raises HistoryFull."""
         if len(self._operations) >= self._operations_max:
             raise HistoryFull(
                 f"the history has its {self._operations_max:,} operations: "
@@ -127,10 +126,10 @@ class History:
     def operation(
         self, client: str, function: str, key: Hashable = "", argument: Any = None, *, server: str = ""
     ) -> Iterator[Call]:
-        """Record what happens in a ``with`` block. Raises HistoryFull.
+        """Record the body of a ``with`` block as one operation. Raises HistoryFull.
 
-        When the block ends, ``call.result`` is the answer. After an exception the outcome is unknown, and
-        the exception goes on. If the block has finished the call itself, that counts.
+        On normal exit, ``call.result`` is the response. On an exception the outcome is unknown, and the
+        exception propagates. If the block finishes the call itself, that outcome wins.
         """
         call = self.begin(client, function, key, argument, server=server)
         try:
@@ -141,9 +140,9 @@ class History:
         call.succeed(call.result)
 
     def _now(self, *, is_end: bool) -> float:
-        """Return the time. If the clock stands still, a begin still comes after the ends before it.
+        """Return a timestamp. A begin sorts after earlier ends even if the clock has not advanced.
 
-        Virtual time does while a program computes, and equal times would count as concurrent.
+        Virtual time stands still while a program computes, and equal times would count as concurrent.
         """
         if (instant := self._clock()) != self._instant:
             self._instant = self._latest = instant
@@ -153,7 +152,7 @@ class History:
         return self._latest
 
     def finish(self, number: int, outcome: Outcome, result: Any = None, server: str = "") -> None:
-        """Record how an operation ended. Only the first end counts: a client does not wait any longer."""
+        """Record an operation's outcome. Only the first call counts: after it, the client stops waiting."""
         if number not in self._open:
             return
         self._open.discard(number)

@@ -1,8 +1,8 @@
-"""Judges whether a program behaves like one object that answers one request after the other.
+"""Checks linearizability: whether a program behaves like one object that handles requests one at a time.
 
     operations -> those on one key -> the checker of a set, counter or queue
-                                        | cannot tell, or another model
-                                      search for an order -> none: which answers contradict each other?
+                                        | undecided, or another model
+                                      search for an order -> none: which responses contradict each other?
 
 Objects are independent, so each key is judged alone (Herlihy and Wing, 1990: linearizability is local).
 """
@@ -30,7 +30,7 @@ CHECKS: dict[type[Model], tuple[Check, tuple[str, ...]]] = {
     Counter: (check_counter, ("add", "read")),
     Queue: (check_queue, ("enqueue", "dequeue")),
 }
-"""The models that have a checker of their own, and their functions."""
+"""The models that have a specialized checker, with the functions that it accepts."""
 BLIND: dict[type[Model], tuple[str, ...]] = {
     Register: ("write",),
     CasRegister: ("write",),
@@ -38,16 +38,16 @@ BLIND: dict[type[Model], tuple[str, ...]] = {
     Counter: ("add",),
     Queue: ("enqueue",),
 }
-"""Functions whose answers cannot be wrong."""
+"""Blind writes: functions whose responses reveal nothing, and so cannot be wrong."""
 _CONTAINERS = (list, tuple, dict, set)
 
 
 def linearizable(operations: Iterable[Operation], model: Model, *, steps_max: int = STEPS_MAX) -> Verdict:
-    """Judge a history, or any operations, by a model. ``steps_max`` limits the general search for each key.
+    """Check whether a history, or any iterable of operations, is linearizable under a model.
 
-    What has failed for sure is left out. An unanswered operation may have happened at any time, or never.
-    Without an answer that can be wrong, nothing is decided. Raises ValueError if the model does not know a
-    function.
+    ``steps_max`` limits the general search for each key. Failed operations are ignored. An unanswered one may
+    take effect at any time after it began, or never. The verdict is undecided if no response could have been
+    wrong. Raises ValueError if the model does not know a function.
     """
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
@@ -72,7 +72,7 @@ def linearizable(operations: Iterable[Operation], model: Model, *, steps_max: in
 
 
 def _is_never_read(by_key: Mapping[Hashable, Sequence[Operation]], blind: Sequence[str]) -> bool:
-    """Return whether writes were confirmed, and no answer can have shown any of them."""
+    """Return whether writes were confirmed, but no response could have observed any of them."""
     is_written = False
     for found in by_key.values():
         writes = [one for one in found if one.function in blind and one.outcome is not Outcome.FAILED]
@@ -84,12 +84,12 @@ def _is_never_read(by_key: Mapping[Hashable, Sequence[Operation]], blind: Sequen
 
 
 def _steps_like(model: Model, kind: type[Model]) -> bool:
-    """Return whether a model has the rules of a built-in one. A subclass may have changed them."""
+    """Return whether a model uses the ``step`` of the built-in ``kind``. A subclass may override it."""
     return isinstance(model, kind) and getattr(model.step, "__func__", None) is kind.step
 
 
 def _check_of(model: Model) -> Callable[[Sequence[Operation]], list[Finding] | None]:
-    """Return the model's own checker, or one that can never tell."""
+    """Return the model's specialized checker, or a stub that always returns None (undecided)."""
     kind = next((kind for kind in CHECKS if _steps_like(model, kind)), None)
     if kind is None or explain.dispatch(type(model)) is not explain.dispatch(kind):
         return lambda _: None
@@ -105,7 +105,7 @@ def _check_of(model: Model) -> Callable[[Sequence[Operation]], list[Finding] | N
 
 
 def _search(model: Model, operations: Sequence[Operation], steps_max: int) -> list[Finding]:
-    """Return what the general search finds. Raises TooManySteps."""
+    """Run the general search and return its findings. Raises TooManySteps."""
     if Search(model, operations, steps_max).finds_an_order():
         return []
     return [finding_of(find_contradiction(model, operations, steps_max))]
@@ -120,7 +120,7 @@ def _given_up(key: Hashable, count: int, limit: TooManySteps, steps_max: int) ->
 
 
 def _with_fixed_values(operation: Operation) -> Operation:
-    """Return the operation with values that can be part of a state. Lists become tuples, for example."""
+    """Return the operation with a hashable argument and result: lists become tuples, and so on."""
     if not isinstance(operation.argument, _CONTAINERS) and not isinstance(operation.result, _CONTAINERS):
         return operation
     return replace(operation, argument=_fixed(operation.argument), result=_fixed(operation.result))

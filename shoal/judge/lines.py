@@ -1,14 +1,15 @@
-"""Reads the operations that client programs print, so that a client can run in a container.
+"""Parses a history from the output of client programs, so that a client can run in a container.
 
-A program prints one line of JSON before it asks, and one when it knows the answer:
+A program prints one line of JSON before each request, and one after the response:
 
     {"begin": 1, "function": "write", "key": "x", "argument": 4, "server": "n2"}
     {"end": 1, "result": null}
 
-``begin`` and ``end`` hold a number or text that tells the operations of one container apart. A begin can also
-name its ``client``; else the container is the client. An end can name the ``server`` that answered, and the
-``outcome``: "ok", "failed" (it certainly did not happen) or "unknown". Without an end, as after a crash, the
-outcome is unknown. All other lines are not for the judge. The time is that of the line, so do not buffer it.
+``begin`` and ``end`` hold an ID (number or string) that is unique among a container's open operations. A
+begin may name its ``client``; the default is the container. An end may name the ``server`` that responded,
+and the ``outcome``: "ok", "failed" (it certainly had no effect) or "unknown". Without an end, as after a
+crash, the outcome is unknown. Other lines are ignored. Lines are timestamped on arrival, so do not buffer
+them.
 """
 
 from __future__ import annotations
@@ -22,14 +23,14 @@ import msgspec
 from shoal.judge.history import OPERATIONS_MAX, Call, History, Outcome
 
 Line = tuple[float, str, str]
-"""When a container printed a line, in seconds; the name of the container; the text."""
+"""A line of output: its time in seconds, the container's name, and the text."""
 CUT_END = re.compile(r'{\s*"end"\s*:\s*(?:(-?\d{1,100})|"([^"]*)")')
-"""The start of an end. A line can be cut by a limit or a crash, or follow text without a line end."""
+"""Matches the start of an end record, which may be truncated by a limit or crash, or follow other text."""
 GAPS_MAX = 5
 
 
 class BadLine(ValueError):
-    """A line begins like an operation, but is none. The text says what is wrong with it, and where it is."""
+    """A line looks like an operation record but is invalid. The message gives the error and its location."""
 
 
 class _Begin(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -49,7 +50,7 @@ class _End(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class _Unreadable(msgspec.Struct, frozen=True):
-    """A line that looks like an end, but is cut or has unknown fields."""
+    """A line that looks like an end record, but is truncated or has unknown fields."""
 
     number: int | str
 
@@ -57,12 +58,11 @@ class _Unreadable(msgspec.Struct, frozen=True):
 def read_history(
     lines: Iterable[Line], *, late_s: float = 0.0, operations_max: int = OPERATIONS_MAX
 ) -> History:
-    """Return the operations in what containers have printed. Lines are in the order of their times.
+    """Parse a history from container output. The lines must be sorted by time.
 
-    In a live cluster, a line can be read some milliseconds after it was printed. ``late_s`` says how many
-    seconds this can take: operations then count as begun so much earlier, and no right program is blamed.
-    If the end of an open operation cannot be read, the history has a gap, and cannot pass.
-    Raises BadLine and HistoryFull.
+    In a live cluster, a line may be read some milliseconds after it was printed. ``late_s`` bounds that
+    delay: begin times are moved back by it, so that no correct program fails. An unreadable end record of an
+    open operation leaves a gap, and the history cannot pass. Raises BadLine and HistoryFull.
     """
     now = 0.0
     history = History(lambda: now, operations_max=operations_max)
@@ -75,7 +75,7 @@ def read_history(
                     f"{container} at {at:.2f} s: this answer cannot be read: {text[:100]}"
                 )
             case _Begin() as begin:
-                if (container, begin.begin) in gaps:  # the number is used again: its next end is another one
+                if (container, begin.begin) in gaps:  # the ID is reused, so the gap is permanent
                     history.gaps += [gaps.pop((container, begin.begin))][: GAPS_MAX - len(history.gaps)]
                 now = at - late_s
                 calls[container, begin.begin] = history.begin(
@@ -99,7 +99,7 @@ def read_history(
 
 
 def _operation(at: float, container: str, text: str) -> _Begin | _End | _Unreadable | None:
-    """Return what a line says of an operation; None if it is another line. Raises BadLine."""
+    """Parse a line as an operation record; return None for any other line. Raises BadLine."""
     line = text.strip()
     if not (line.startswith("{") and line.endswith("}")):
         cut = CUT_END.search(line)

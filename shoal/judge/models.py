@@ -1,4 +1,4 @@
-"""What a right answer is: a model takes a state and an operation, and gives the next state.
+"""Sequential specifications. A model maps a state and an operation to the next state.
 
 A model of your own needs one method:
 
@@ -10,8 +10,8 @@ A model of your own needs one method:
                 return max(state, operation.argument)
             return state if operation.returned(state) else IMPOSSIBLE
 
-States never change and can be keys of a dictionary: use numbers, texts, tuples and frozensets.
-``operation.returned(value)`` is also true if no answer came: such an operation may have happened.
+States must be immutable and hashable: use numbers, strings, tuples and frozensets.
+``operation.returned(value)`` is also true for an unanswered operation, which may have had any result.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ IMPOSSIBLE = _Answer.IMPOSSIBLE
 
 
 class Model(ABC):
-    """What one object does, when it is asked one thing after the other."""
+    """The sequential specification of an object: how it responds to one operation at a time."""
 
     initial: Hashable = None
     """The state before the first operation."""
     reads: ClassVar[frozenset[str]] = frozenset({"read"})
-    """Functions that never change the state. The search is faster if it knows them."""
+    """The functions that never change the state. Listing them speeds up the search."""
     knows_clients: ClassVar[bool] = True
-    """Whether it matters to ``step`` which client asks. The search is faster if it does not."""
+    """Whether ``step`` depends on ``operation.client``. False speeds up the search."""
 
     @abstractmethod
     def step(self, state: Any, operation: Operation) -> Hashable:
@@ -50,8 +50,7 @@ class Model(ABC):
         """
 
     def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
-        """Return those unanswered operations that can help to explain an answer. The search is faster if a
-        model leaves out the others."""
+        """Return the unanswered operations that could explain a response. Fewer make the search faster."""
         return unanswered
 
     def unknown(self, operation: Operation) -> ValueError:
@@ -62,7 +61,7 @@ class Model(ABC):
 
 
 class Register(Model):
-    """One value: ``write`` with the value as argument, ``read`` with the value as result."""
+    """A single value. ``write`` takes the value as its argument; ``read`` returns it as its result."""
 
     knows_clients = False
 
@@ -70,7 +69,6 @@ class Register(Model):
         self.initial = initial
 
     def step(self, state: Any, operation: Operation) -> Hashable:
-        """See Model."""
         if operation.function == "write":
             return operation.argument  # type: ignore[no-any-return]
         if operation.function == "read":
@@ -78,26 +76,25 @@ class Register(Model):
         raise self.unknown(operation)
 
     def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
-        """See Model. A value that nobody saw explains nothing."""
+        """Keep only the writes whose value some read returned."""
         seen = {one.result for one in answered if one.function == "read"}
         return [one for one in unanswered if one.argument in seen]
 
 
 class CasRegister(Register):
-    """A register that also knows ``cas``: compare and set.
+    """A register that also supports ``cas`` (compare-and-set).
 
-    Its argument is (old, new). Its result is False if the value was not the old one, else anything.
+    Its argument is (old, new). Its result is False if the comparison failed; any other result means success.
     """
 
     def step(self, state: Any, operation: Operation) -> Hashable:
-        """See Model."""
         if operation.function != "cas":
             return super().step(state, operation)
         old, new = operation.argument
         return _change(state, old, new, operation)
 
     def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
-        """See Model. Any other value can explain why a compare-and-set was refused."""
+        """Keep writes whose value was read or compared; all if a cas failed, as any value explains that."""
         if any(one.function == "cas" and one.result is False for one in answered):
             return unanswered
         seen = {one.result for one in answered if one.function == "read"}
@@ -108,7 +105,7 @@ class CasRegister(Register):
 
 
 class Counter(Model):
-    """A number: ``add`` with what is added, also below zero; ``read`` with the sum as result."""
+    """A number. ``add`` takes an amount, which may be negative; ``read`` returns the sum."""
 
     knows_clients = False
 
@@ -116,7 +113,6 @@ class Counter(Model):
         self.initial = initial
 
     def step(self, state: Any, operation: Operation) -> Hashable:
-        """See Model."""
         if operation.function == "add":
             return state + operation.argument  # type: ignore[no-any-return]
         if operation.function == "read":
@@ -125,14 +121,13 @@ class Counter(Model):
 
 
 class Set(Model):
-    """Elements: ``add`` and ``remove`` one, ``contains`` with True or False, ``read`` with all of them."""
+    """A set. ``add``, ``remove`` and ``contains`` (True or False) take an element; ``read`` returns all."""
 
     initial: Hashable = frozenset()
     knows_clients = False
     reads = frozenset({"read", "contains"})
 
     def step(self, state: Any, operation: Operation) -> Hashable:
-        """See Model."""
         match operation.function:
             case "add":
                 return frozenset({*state, operation.argument})
@@ -147,20 +142,19 @@ class Set(Model):
 
 
 def elements(answer: object) -> frozenset[object] | None:
-    """Return the elements in the answer of a set, where None is an empty one; None if it is no set at all."""
+    """Convert a set read's result to a frozenset (None counts as empty); return None if it is malformed."""
     if answer is None:
         return frozenset()
     return frozenset(answer) if isinstance(answer, list | tuple | set | frozenset) else None
 
 
 class Queue(Model):
-    """First in, first out: ``enqueue`` an item; ``dequeue`` with the item as result, None if it is empty."""
+    """A FIFO queue. ``enqueue`` takes an item; ``dequeue`` returns one, or None if the queue is empty."""
 
     initial: Hashable = ()
     knows_clients = False
 
     def step(self, state: Any, operation: Operation) -> Hashable:
-        """See Model."""
         if operation.function == "enqueue":
             return (*state, operation.argument)
         if operation.function == "dequeue":
@@ -170,15 +164,14 @@ class Queue(Model):
 
 
 class Lock(Model):
-    """One holder at a time: a client can ``acquire`` it if it is free, and ``release`` it if it holds it.
+    """A mutex. A client can ``acquire`` it if it is free, and ``release`` it if it is the holder.
 
-    The result is False if the lock refused, else anything.
+    A result of False means that the operation was refused; any other result means success.
     """
 
     initial: Hashable = ""
 
     def step(self, state: Any, operation: Operation) -> Hashable:
-        """See Model."""
         if operation.function not in ("acquire", "release"):
             raise self.unknown(operation)
         before, after = ("", operation.client) if operation.function == "acquire" else (operation.client, "")
@@ -186,7 +179,7 @@ class Lock(Model):
 
 
 def _change(state: Hashable, old: Hashable, new: Hashable, operation: Operation) -> Hashable:
-    """Return the state after an operation that changes only the old state, and else answers False."""
+    """Step a compare-and-set: ``old`` becomes ``new``; in any other state the result must be False."""
     if state == old:
         return IMPOSSIBLE if operation.result is False else new
     return state if operation.returned(False) else IMPOSSIBLE

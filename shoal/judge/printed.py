@@ -1,11 +1,11 @@
-"""Judges what containers print: at most one of something, at least one, or never.
+"""Checks container output against a pattern that must match at most N times, at least N times, or never.
 
     at_most(lines, r"leader of term (\\d+)")        one leader for each term
     at_least(lines, r"committed (\\d+)", 3)         each entry is committed by three containers or more
     never(lines, "Traceback")
 
-If the pattern has a group, each text that the group matches counts for itself. A pattern matches anywhere in
-a line; its syntax is that of RE2 and Go, which always ends in time.
+If the pattern has a group, matches are counted separately for each captured text. A pattern matches anywhere
+in a line. The syntax is RE2's, as in Go, so matching takes linear time.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from shoal.judge.verdict import Finding, Verdict
 
 Counted = Literal["containers", "lines"]
 NAMED_MAX = 3
-"""How many lines a sentence names."""
+"""The maximum number of lines that a message lists."""
 
 
 def at_most(
     lines: Iterable[Line], pattern: str, number: int = 1, *, counted: Counted = "containers"
 ) -> Verdict:
-    """Judge that at most so many containers print it, or that it is printed so many times.
+    """Check that at most ``number`` containers (or lines, see ``counted``) match the pattern.
 
-    No line at all is right, too. Raises ValueError if the pattern is invalid.
+    No match at all passes. Raises ValueError if the pattern is invalid.
     """
     findings = []
     for found in _matches(lines, pattern).values():
@@ -44,7 +44,7 @@ def at_most(
 def at_least(
     lines: Iterable[Line], pattern: str, number: int = 1, *, counted: Counted = "containers"
 ) -> Verdict:
-    """Judge that at least so many containers print it, or that it is printed so many times.
+    """Check that at least ``number`` containers (or lines, see ``counted``) match the pattern.
 
     Raises ValueError if the pattern is invalid.
     """
@@ -60,7 +60,7 @@ def at_least(
 
 
 def never(lines: Iterable[Line], pattern: str) -> Verdict:
-    """Judge that nobody prints it. Raises ValueError if the pattern is invalid."""
+    """Check that no line matches the pattern. Raises ValueError if the pattern is invalid."""
     return Verdict(
         tuple(
             Finding("printed", f'{found[0][1]} printed "{found[0][2]}" at {found[0][0]:z.2f} s', found[0][0])
@@ -70,7 +70,7 @@ def never(lines: Iterable[Line], pattern: str) -> Verdict:
 
 
 def _matches(lines: Iterable[Line], pattern: str) -> dict[str, list[Line]]:
-    """Return the matching lines by the text of the group; all together if there is no group."""
+    """Return the matching lines, keyed by the captured text, or by "" if the pattern has no group."""
     options = re2.Options()
     options.log_errors = False
     try:

@@ -1,11 +1,11 @@
-"""Judges a queue in linear time, apart from sorting.
+"""Checks a queue history for linearizability in linear time, apart from sorting.
 
-If each item is enqueued once, a history is wrong exactly if one of these happens (Henzinger, Sezgin and
-Vafeiadis, 2013): an item comes from nowhere, is dequeued twice, or overtakes another; or a dequeue finds the
-queue empty although some item is in it all the time.
+If each item is enqueued once, a history is wrong if and only if one of these happens (Henzinger, Sezgin and
+Vafeiadis, 2013): an item comes from nowhere, is dequeued twice, or is dequeued out of order; or a dequeue
+finds the queue empty although it holds some item throughout the call.
 
-Equal items are told apart by their order. If that shows a mistake, another pairing may be right, so only the
-mistakes among the unique items count.
+Enqueues and dequeues of equal items are paired in order. If that pairing shows a violation, another one may
+still be valid, so only violations among the unique items count.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ from shoal.judge.verdict import Finding, FindingKind
 class _Item(NamedTuple):
     enqueue: Operation
     dequeue: Operation | None
-    """None if no answer shows it."""
+    """None if no dequeue returned the item."""
 
 
 class _Stay(NamedTuple):
-    """An item is certainly in the queue between these times, without the times themselves."""
+    """An open time interval during which an item is certainly in the queue."""
 
     since: float
     until: float
@@ -38,7 +38,7 @@ class _Stay(NamedTuple):
 
 
 def check_queue(model: Queue, operations: Sequence[Operation]) -> list[Finding] | None:
-    """Return what is wrong with the operations on one queue; None if this checker cannot tell."""
+    """Return the findings for the operations on one queue, or None if this checker cannot decide."""
     enqueues: dict[Hashable, list[Operation]] = {}
     dequeues: dict[Hashable, list[Operation]] = {}
     unanswered: list[float] = []
@@ -86,7 +86,7 @@ def _lost(
     empty: Sequence[Operation],
     unanswered: Sequence[float],
 ) -> Finding | None:
-    """Count the items that were confirmed before the queue was last empty, and that nobody got."""
+    """Return a finding for items confirmed before the queue was last seen empty, but never dequeued."""
     if not empty:
         return None
     last = max(empty, key=lambda one: one.begin)
@@ -130,9 +130,9 @@ def _ending_later(one: _Stay, other: _Stay) -> _Stay:
 def _disorder(
     items: Sequence[_Item], empty: Sequence[Operation], unanswered: Sequence[float]
 ) -> Finding | None:
-    """Return the first dequeue that passes over an item.
+    """Return a finding for the first dequeue that skips an item, or None.
 
-    The unanswered dequeues take the items that nobody got, the oldest first. No other choice is better.
+    Unanswered dequeues are assumed to take the missing items, oldest first, which is optimal.
     """
     spare = chain(unanswered, repeat(math.inf))
     stays = [
@@ -141,7 +141,7 @@ def _disorder(
     ]
     times = [stay.since for stay in stays]
     longest = [*accumulate(stays, _ending_later)]
-    """Of the first so many stays, the one that ends last."""
+    """For each prefix of ``stays``, the stay that ends last."""
     occupied_until = [stay.until for stay in longest]
     for index in reversed(range(len(stays) - 1)):
         if times[index + 1] < longest[index].until:

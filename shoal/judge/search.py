@@ -1,13 +1,13 @@
-"""Searches for an order of operations that explains all answers.
+"""Searches for a linearization: an order of the operations that explains all responses.
 
 Each operation takes effect at one instant between its begin and its end (Herlihy and Wing, 1990). The search
-is the one of Wing and Gong (1993): it takes each operation in turn that may come next, and goes back when the
-model says that an answer is impossible. It remembers what it has tried (Lowe, 2017). Three more rules make it
-fast; none of them changes the outcome:
+is the one of Wing and Gong (1993): it tries each operation that may come next, and backtracks when the
+model rejects a response. It memoizes visited configurations, here "places" (Lowe, 2017). Three pruning rules
+make it fast without changing the result:
 
 - A read that fits now is taken at once, since it changes nothing for the others.
 - An unanswered operation is taken only if it changes the state. Of equal ones, the oldest is taken first.
-- A place that was reached with fewer unanswered operations is at least as good as one with more.
+- A place is skipped if it was already reached with a subset of its unanswered operations.
 """
 
 from __future__ import annotations
@@ -22,41 +22,41 @@ from shoal.judge.history import Operation, Outcome
 from shoal.judge.models import IMPOSSIBLE, Model
 
 STEPS_MAX = 1_000_000
-"""How many times one search may ask the model: some seconds."""
+"""The maximum number of calls to ``Model.step`` in one search; they take a few seconds."""
 BYTES_MAX = 160_000_000
-"""How much memory the places of one search may take, by an estimate."""
+"""The limit on the estimated memory of one search."""
 PLACE_BYTES = 280
-"""For a place without its state and its bits."""
+"""The size of a _Place without its state and bit masks."""
 ITEM_BYTES = 48
-"""For each item of a state that is a collection. A model may make its items anew in each step."""
+"""The estimated size of each item of a collection state. A model may reallocate its items in each step."""
 PARTS_MAX = 4
-"""The items of a collection up to this length are measured one by one."""
+"""Collections up to this length are measured item by item."""
 COMPARISONS_PER_STEP = 16
-"""So many comparisons of places take about as long as one question to the model, and count as one."""
+"""This many comparisons of places take about as long as one call to the model, and count as one step."""
 
 
 class TooManySteps(Exception):
-    """The search has reached its limit, so nothing is decided."""
+    """The search has reached its limit without a result."""
 
 
 class TooMuchMemory(TooManySteps):
-    """The limit that the search has reached is that of its memory."""
+    """The search has reached its memory limit, BYTES_MAX."""
 
 
 class _Place(NamedTuple):
-    """How far a search has come. All operations before the first open one are done."""
+    """A configuration of the search: which operations are linearized, and the model's state."""
 
     first: int
-    """The first answered operation that is not done."""
+    """The index of the first answered operation that is not yet linearized."""
     done: int
-    """Which of those after it are done, as bits; the lowest is ``first`` itself."""
+    """A bit mask of the linearized operations from ``first`` on; bit 0 is ``first`` itself."""
     taken: int
-    """Which unanswered operations have happened, as bits."""
+    """A bit mask of the unanswered operations that have taken effect."""
     state: Hashable
 
 
 class Search:
-    """A search through the operations on one object."""
+    """A backtracking search for a linearization of the operations on one object."""
 
     def __init__(self, model: Model, operations: Iterable[Operation], steps_max: int = STEPS_MAX) -> None:
         began = sorted(operations, key=lambda operation: operation.begin)
@@ -68,15 +68,15 @@ class Search:
         self._twins: list[tuple[float, int]] = []
         self._steps_max = steps_max
         self.steps = 0
-        """How many times it has asked the model, or done as much other work."""
+        """The number of calls to the model so far, plus the equivalent of other work."""
 
     def finds_an_order(self) -> bool:
-        """Return whether there is an order that begins in the model's first state. Raises TooManySteps."""
+        """Return whether a linearization exists from the model's initial state. Raises TooManySteps."""
         self._unanswered = self._model.relevant(self._unanswered, self._answered)
         return any(True for _ in self.final_states([self._model.initial]))
 
     def final_states(self, states: Iterable[Hashable]) -> Iterator[Hashable]:
-        """Yield each state in which the object can be at the end; nothing if no order is possible.
+        """Yield each final state reachable from one of ``states``; nothing if no linearization exists.
 
         Raises TooManySteps.
         """
@@ -87,10 +87,10 @@ class Search:
                 yield state
 
     def endings(self, starts: Iterable[tuple[Hashable, int]]) -> Iterator[tuple[Hashable, int]]:
-        """Yield each state at the end, with the unanswered operations that it needs. Raises TooManySteps.
+        """Yield each final state, with a bit mask of the unanswered operations it used. Raises TooManySteps.
 
-        They are bits, in the order of their begins. A later search can start there, if it has the same
-        unanswered operations, and perhaps later ones.
+        The bits are ordered by begin time. A later search can resume from such a pair if it has the same
+        unanswered operations, optionally followed by later ones.
         """
         self._twins = _twins(self._unanswered, self._model)
         tried: dict[tuple[int, int, Hashable], list[int]] = {}
@@ -118,12 +118,12 @@ class Search:
         self.steps += steps
 
     def _step(self, state: Hashable, operation: Operation) -> Hashable:
-        """Ask the model. Raises TooManySteps."""
+        """Call ``Model.step`` and count the call. Raises TooManySteps."""
         self._spend(1)
         return self._model.step(state, operation)
 
     def _next(self, place: _Place) -> Iterator[_Place]:
-        """Yield where the search can go on; the most promising place is the last."""
+        """Yield the successors of a place, the most promising last."""
         open_now, first_end = self._open(place)
         reads = 0
         for index in open_now:
@@ -171,7 +171,7 @@ class Search:
         return found, first_end
 
     def _after(self, place: _Place, newly_done: int, state: Hashable) -> _Place:
-        """Return the place after these operations. What is done at its beginning is cut off."""
+        """Return the place after these operations, with ``first`` advanced past the linearized prefix."""
         first, done = place.first, place.done | newly_done
         while done & 1:
             first, done = first + 1, done >> 1
@@ -179,7 +179,7 @@ class Search:
 
 
 def _twins(operations: Sequence[Operation], model: Model) -> list[tuple[float, int]]:
-    """Group the operations that do the same. Return when each group begins, and its members as bits.
+    """Group equivalent operations. Return each group's earliest begin time and a bit mask of its members.
 
     Raises TooMuchMemory.
     """

@@ -1,4 +1,4 @@
-"""Proposes the moves of a set to the search for a witness (witness.py)."""
+"""Proposes moves for a set history to the witness search (witness.py)."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from shoal.judge.witness import Guide, Move
 CACHED_READS_MAX = 256
 
 State = tuple[int, int]
-"""As bits: the elements, and the unanswered writes that have taken effect."""
+"""Two bit masks: the elements in the set, and the unanswered writes that have taken effect."""
 
 
 def shown_by(read: Operation) -> Collection[Hashable]:
-    """Return the elements that a `read` or `contains` has found."""
+    """Return the elements that a `read` or `contains` observed as present."""
     if read.function == "contains":
         return (read.argument,) if read.result else ()
     return read.result or ()
 
 
 class SetGuide(Guide):
-    """A move is the write that is due, or a read together with the writes that make its answer.
+    """Guides the search for a set. A move is the next write due, or a read with the writes that it needs.
 
-    A write can hide the opposite writes of its element, by taking effect just after them. Both lists of
-    operations are in the order of their begins.
+    A write can hide the opposite writes of its element by taking effect just after them. ``writes`` and
+    ``reads`` must be sorted by begin time.
     """
 
     def __init__(self, writes: Sequence[Operation], reads: Sequence[Operation]) -> None:
@@ -39,25 +39,24 @@ class SetGuide(Guide):
         self._present = [_says_present(one) for one in self.answered]
         self._unanswered = [one for one in writes if one.outcome is Outcome.UNKNOWN]
         self._spare: dict[tuple[int, bool], int] = {}
-        """The unanswered writes of each element and effect, as bits."""
+        """A bit mask of the unanswered writes, by (element, whether they add it)."""
         for index, one in enumerate(self._unanswered):
             effect = self._number(one.argument), _says_present(one)
             self._spare[effect] = self._spare.get(effect, 0) | 1 << index
         self._reads_of: dict[int, list[int]] = {}
-        """The reads of each element, by their begins; whole reads are under -1."""
+        """The reads of each element, sorted by begin time. Reads of the whole set have the key -1."""
         for index in sorted(range(len(self.answered)), key=self._begin):
             if not self._is_write[index]:
                 self._reads_of.setdefault(self._elements[index], []).append(index)
         self._answer = lru_cache(CACHED_READS_MAX)(self._answer_bits)
 
     def fitting(self, state: State, window: Sequence[int]) -> list[int]:
-        """See Guide."""
         return [
             index for index in window if not self._is_write[index] and not self._differences(state[0], index)
         ]
 
     def moves(self, state: State, window: Sequence[int]) -> Iterator[Move]:
-        """See Guide. A read that the write that is due would spoil comes before it."""
+        """Yield moves. A read that the next write due would invalidate goes before that write."""
         due, writes = window[0], [index for index in window if self._is_write[index]]
         ways = [way for read in self._candidates(window) if not (way := self._way(state, read, writes))[2]]
         ways.sort(key=lambda way: len(way[1]))
@@ -73,7 +72,6 @@ class SetGuide(Guide):
             yield from self._variants(state, (read,), chosen, writes)
 
     def guesses(self, state: State, window: Sequence[int], now: float) -> Iterator[Move]:
-        """See Guide."""
         writes = [index for index in window if self._is_write[index]]
         begun = (1 << bisect_right(self._unanswered, now, key=lambda one: one.begin)) - 1
         for read in self._candidates(window):
@@ -100,7 +98,7 @@ class SetGuide(Guide):
         ]
 
     def _way(self, state: State, read: int, writes: Sequence[int]) -> tuple[int, list[int], int]:
-        """Return the read, the writes that bring the state nearer to its answer, and what still differs."""
+        """Return the read, the writes that move the state toward its result, and the bits still wrong."""
         members, rest, chosen = state[0], self._differences(state[0], read), []
         for index in writes:
             element = self._elements[index]
@@ -117,7 +115,7 @@ class SetGuide(Guide):
         writes: Sequence[int],
         flipped: Sequence[tuple[int, bool]] = (),
     ) -> Iterator[Move]:
-        """Yield a move with different choices of the writes that it hides; first those that no read sees."""
+        """Yield a move once for each subset of the writes it can hide, first hiding those no read sees."""
         members, effects = state[0], {*flipped}
         for index in chosen:
             element = self._elements[index]

@@ -1,9 +1,9 @@
-"""Judges a set in linear time, apart from sorting.
+"""Checks a set history for linearizability in linear time, apart from sorting.
 
     each element alone: invented, lost, back after its removal? -> do the reads form a chain? -> a witness?
 
-Without removes, the first two tests decide. With removes a history can pass both and still be wrong, so it is
-right only with a witness (witness.py).
+Without removes, the first two tests are exact. With removes a history can pass both and still be wrong, so it
+passes only with a witness (witness.py).
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from shoal.judge.verdict import Finding, FindingKind
 from shoal.judge.witness import has_witness
 
 Conflicts = dict[Hashable, tuple[Operation, Operation]]
-"""For each element: what proved it present or absent, and the later read that says the opposite."""
+"""By element: the operation that proved it present or absent, and a later read that contradicts it."""
 
 
 def check_set(model: Set, operations: Sequence[Operation]) -> list[Finding] | None:
-    """Return what is wrong with the operations on one set; None if this checker cannot tell."""
+    """Return the findings for the operations on one set, or None if this checker cannot decide."""
     if model.initial != frozenset():
         return None
     history = _SetHistory(operations)
@@ -55,14 +55,14 @@ class _Writes:
                 self.by_element.setdefault(one.argument, []).append(one)
         self._indexes: dict[Hashable, tuple[list[float], list[float]]] = {}
         self._used: dict[Hashable, tuple[int, float]] = {}
-        """How many unanswered ones were needed, and until when the last of them."""
+        """By element: how many unanswered writes are used up, and the end of the last one's interval."""
 
     def have_begun(self, element: Hashable, at: float) -> bool:
-        """Return whether one had begun by this time."""
+        """Return whether a write of the element had begun by the time ``at``."""
         return element in self.by_element and self.by_element[element][0].begin <= at
 
     def between(self, element: Hashable, since: float, until: float) -> tuple[bool, int]:
-        """Return whether a confirmed one overlaps these times, and how many unanswered ones do."""
+        """Return (whether a confirmed write of the element overlaps the interval, how many unanswered do)."""
         if not self.have_begun(element, until):
             return False, 0
         found = self.by_element[element]
@@ -76,9 +76,9 @@ class _Writes:
         return last_ends[bisect_right(found, until, key=_begin) - 1] >= since, bisect_right(unanswered, until)
 
     def can_explain(self, element: Hashable, since: float, until: float) -> bool:
-        """Return whether one can have taken effect between these times.
+        """Return whether a write of the element can have taken effect in the interval.
 
-        An unanswered one takes effect only once, so spans that do not overlap need one each.
+        An unanswered write takes effect only once, so disjoint intervals use up one each.
         """
         is_confirmed, begun = self.between(element, since, until)
         if is_confirmed:
@@ -92,7 +92,7 @@ class _Writes:
 
 
 class _SetHistory:
-    """The operations on one set. ``reads`` has the answered `read` and `contains`."""
+    """The operations on one set. ``reads`` holds the answered `read` and `contains` operations."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
         began = sorted((one for one in operations if one.outcome is not Outcome.FAILED), key=_begin)
@@ -109,7 +109,7 @@ class _SetHistory:
         return found
 
     def invented(self) -> Iterator[Finding]:
-        """Yield a finding if reads show elements before any add of them."""
+        """Yield a finding if a read shows an element before any add of it began."""
         early = {
             element: read
             for element, read in self._showing(last=False).items()
@@ -151,7 +151,7 @@ class _SetHistory:
         return missing, returned
 
     def lost(self, missing: Conflicts) -> Iterator[Finding]:
-        """Yield a finding for the missing elements that no later read shows, and one for the others."""
+        """Yield one finding for lost elements, which no later read shows, and one for stale reads."""
         if not missing:
             return
         last = self._showing(last=True)
@@ -176,10 +176,10 @@ class _SetHistory:
             yield Finding("stale value", message, read.end, (proof, read))
 
     def broken_chain(self) -> Iterator[Finding]:
-        """Yield a finding if the reads do not show the elements that are never removed in one order.
+        """Yield a finding if the reads disagree on the order in which never-removed elements were added.
 
-        Such elements only accumulate. So the sizes put the reads in order, and each element comes between
-        the last read without it and the first with it.
+        Such elements only accumulate. So the reads are ordered by size, and each add takes effect between the
+        last read without its element and the first read with it.
         """
         removed = frozenset(self.removes.by_element)
         contains: dict[Hashable, list[Operation]] = {}
@@ -190,7 +190,7 @@ class _SetHistory:
         whole.sort(key=lambda one: len(frozenset(shown_by(one)) - removed))
         before: frozenset[Hashable] = frozenset()
         latest: Operation | None = None
-        """Of all that must have taken effect so far, the one that began last."""
+        """Of the operations that must have taken effect so far, the one that began last."""
         for place, read in enumerate([*whole, None]):
             now = frozenset(self.adds.by_element if read is None else shown_by(read)) - removed
             if read is not None and not before <= now:
@@ -218,7 +218,7 @@ def _compare(
     undoing: _Writes,
     conflicts: Conflicts,
 ) -> None:
-    """Note the elements for which a read contradicts a proof. Forget proofs that are out of date."""
+    """Add to ``conflicts`` the elements for which a read contradicts a proof. Drop outdated proofs."""
     for element in elements:
         proof = proofs[element]
         if not undoing.can_explain(element, proof.begin, read.end):
@@ -260,7 +260,7 @@ def _out_of_order(latest: Operation, first: Operation) -> Finding:
 
 
 def _claim(read: Operation, element: Hashable, word: str) -> str:
-    """Say that a read has or lacks an element, without the rest of its answer."""
+    """Describe a read as "with" or "without" an element, omitting the rest of its result."""
     if read.function == "contains":
         return describe(read)
     key = "" if read.key == "" else f" for key {read.key}"

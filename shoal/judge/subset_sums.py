@@ -1,4 +1,4 @@
-"""Computes which sums some amounts can make, if each counts or not: the unanswered adds of a counter."""
+"""Solves subset sum with bit sets, to find which unanswered adds of a counter explain a value."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from functools import reduce
 from itertools import accumulate
 
 BITS_MAX = 400_000_000
-"""Of one table: 50 MB."""
+"""The size limit of one table: 50 MB."""
 
 
 class SubsetSums:
-    """All sums of some of the amounts, as bits."""
+    """The sums of all subsets of the amounts, stored as a bit set."""
 
     def __init__(self, amounts: Sequence[int]) -> None:
         self.least = sum(amount for amount in amounts if amount < 0)
@@ -19,19 +19,19 @@ class SubsetSums:
         self._sums = reduce(_with_amount, amounts, 1 << -self.least)
 
     def has(self, total: int) -> bool:
-        """Return whether some of the amounts make this sum."""
+        """Return whether some subset of the amounts sums to ``total``."""
         return self.least <= total <= self.most and bool(self._sums >> total - self.least & 1)
 
 
 def table_bits(amounts: Sequence[int]) -> int:
-    """Return the size of the table that ``subset_with_sum`` needs."""
+    """Return the size in bits of the table that ``subset_with_sum`` needs."""
     return len(amounts) * sum(map(abs, amounts))
 
 
 def subset_with_sum(amounts: Sequence[int], total: int) -> list[int] | None:
-    """Return the indexes of amounts with this sum, early ones if possible.
+    """Return the indexes of a subset of ``amounts`` that sums to ``total``, preferring low indexes.
 
-    None if there are none, or if the table would be too large.
+    Return None if there is no such subset, or if the table would exceed BITS_MAX.
     """
     least = sum(amount for amount in amounts if amount < 0)
     if not least <= total <= sum(amounts) - least or table_bits(amounts) > BITS_MAX:

@@ -1,11 +1,11 @@
 """Judges transactions on registers and on lists, as in Maelstrom's txn-rw-register and txn-list-append.
 
-    asked       [("r", 1, None), ("append", 1, 6)]        the argument of an operation
-    answered    [("r", 1, (4, 5)), ("append", 1, 6)]      its result
+    request     [("r", 1, None), ("append", 1, 6)]        the argument of an operation
+    response    [("r", 1, (4, 5)), ("append", 1, 6)]      its result
 
-Each value is written to a key at most once, so a value tells who wrote it. The mistakes are those that no
-level of isolation above "read uncommitted" allows (Adya, 1999: G1a and G1b), and for lists also contradicting
-orders and lost appends (Kingsbury and Alvaro, 2020). Cycles between transactions are not searched for.
+Each value is written to a key at most once, so a value identifies its writer. The anomalies checked are those
+that every isolation level above "read uncommitted" forbids (Adya, 1999: G1a and G1b), and for lists also
+incompatible orders and lost appends (Kingsbury and Alvaro, 2020). This module does not search for cycles.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from shoal.judge.verdict import Finding, FindingKind, Verdict
 class _Write:
     transaction: Operation
     is_last: bool
-    """Whether the transaction does not write to the same key again."""
+    """Whether this is the transaction's last write to the key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,14 +34,14 @@ class _Read:
     """What the same transaction had written to the key before."""
 
     def text(self, value: object) -> str:
-        """Return the beginning of a sentence about this read."""
+        """Return the opening of a message about this read."""
         asked = self.transaction
         shown = "nothing" if value is None else value
         return f"{asked.client} read {shown} for key {self.key} at {asked.end:.2f} s{_from(asked)}"
 
 
 Writes = dict[tuple[Hashable, Hashable], _Write]
-"""By key and value."""
+"""The writes of a history, by (key, value)."""
 
 
 def judge_registers(operations: Iterable[Operation]) -> Verdict:
@@ -93,7 +93,7 @@ def _ignored(read: _Read, value: object) -> Finding:
 
 
 def _check_value(read: _Read, value: Hashable, writes: Writes, *, is_end: bool) -> Finding | None:
-    """Return what is wrong with one value that was read: who wrote it, and when?"""
+    """Return a finding if a value that was read has no valid write, or is an intermediate version."""
     reader, write = read.transaction, writes.get((read.key, value))
     if write is None:
         return _finding("value from nowhere", f"{read.text(value)}, but nobody ever wrote it", reader)
@@ -111,7 +111,7 @@ def _check_value(read: _Read, value: Hashable, writes: Writes, *, is_end: bool) 
 
 
 def _contradicting(reads: Sequence[_Read]) -> Iterator[Finding]:
-    """Yield the first list that is no beginning of the longest one: values never change their order."""
+    """Yield a finding for the first list that is not a prefix of the longest one."""
     longest = max(reads, key=lambda read: len(read.value or ()))
     full = tuple(longest.value or ())
     for read in reads:
@@ -127,7 +127,7 @@ def _contradicting(reads: Sequence[_Read]) -> Iterator[Finding]:
 
 
 def _lost(writes: Writes, by_key: dict[Hashable, list[_Read]]) -> Iterator[Finding]:
-    """Yield the confirmed appends that no later read shows."""
+    """Yield a finding for each confirmed append that no later read shows."""
     for (key, value), write in writes.items():
         writer = write.transaction
         if writer.outcome is not Outcome.OK:
@@ -146,7 +146,7 @@ def _lost(writes: Writes, by_key: dict[Hashable, list[_Read]]) -> Iterator[Findi
 
 
 def _writes(operations: Iterable[Operation], function: str) -> Writes:
-    """Return who wrote which value. Raises ValueError if a value is written to a key twice."""
+    """Index the writes by (key, value). Raises ValueError for a duplicate or an unknown function."""
     writes: Writes = {}
     for one in operations:
         last = {key: index for index, (name, key, _) in enumerate(one.argument) if name == function}
@@ -177,7 +177,7 @@ def _reads(operations: Iterable[Operation], function: str) -> Iterator[_Read]:
 
 
 def _fits(operation: Operation) -> bool:
-    """Return whether an answer has the same steps as the question; only what was read may differ."""
+    """Return whether a response has the same steps as its request, apart from the values read."""
     try:
         answered = [(name, key, None if name == "r" else value) for name, key, value in operation.result]
     except (TypeError, ValueError):
@@ -204,7 +204,7 @@ def _finding(kind: FindingKind, message: str, *operations: Operation) -> Finding
 
 
 def _verdict(operations: Sequence[Operation], findings: Iterable[Finding]) -> Verdict:
-    """Return all findings in the order of their times."""
+    """Return a verdict with the findings sorted by time; undecided if no transaction was answered."""
     if not any(one.outcome is Outcome.OK for one in operations):
         return Verdict(undecided=("no transaction was answered, so there is nothing to judge",))
     return Verdict(tuple(sorted(findings, key=lambda finding: finding.at)))

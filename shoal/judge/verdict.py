@@ -15,7 +15,7 @@ import msgspec
 from shoal.judge.history import Operation
 
 MESSAGES_MAX = 10
-"""How many sentences the text of a verdict has. ``findings`` has all."""
+"""The maximum number of messages in ``str(verdict)``. ``findings`` has them all."""
 
 FindingKind = Literal[
     "impossible answer", "contradiction", "value from nowhere", "failed write that happened",
@@ -28,20 +28,20 @@ FindingKind = Literal[
     "wrong echo", "doubled id",
     "printed", "printed too often", "printed too seldom",
 ]  # fmt: skip
-"""All that Shoal's judges can find. Labs name these words, and one that is not here is refused."""
+"""Every kind of finding that the judges report. Labs refer to these names; an unknown name is rejected."""
 MaelstromKind = Literal[
     FindingKind, "broken program", "flood", "no answer", "not available", "unexpected answer", "two senders"
 ]
-"""All that a Maelstrom run can find."""
+"""Every kind of finding in a Maelstrom run."""
 ScenarioKind = Literal["invariant", "step", "traffic", "recovery", "crash", "judge"]
 """The parts of a scenario or script that can fail."""
 Word = Literal["passed", "failed", "undecided"]
 EXIT_CODES: dict[Word, int] = {"passed": 0, "failed": 1, "undecided": 3}
-"""2 is for input that is refused."""
+"""Exit code 2 is reserved for invalid input."""
 
 
 class Decision(enum.Enum):
-    """What the judge has decided."""
+    """The three possible results of a verdict."""
 
     RIGHT = "right"
     WRONG = "wrong"
@@ -56,7 +56,7 @@ WORDS: dict[Decision, Word] = {
 
 
 class Undecided(Exception):
-    """The evidence is incomplete, so nobody can say whether the program is right. The text says why."""
+    """The evidence is too incomplete to pass or fail the program. The message gives the reason."""
 
 
 class Line(msgspec.Struct, frozen=True, kw_only=True):
@@ -69,22 +69,22 @@ class Line(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One thing that was wrong."""
+    """One violation that a run or a judge has found, with its evidence."""
 
     kind: Literal[MaelstromKind, ScenarioKind, "check", "undecided"]
     """A few words, such as "stale value" or "invariant"; the same for all findings of one kind."""
     sentence: str
-    """What happened, with times and names."""
+    """The message for the user, with times and names."""
     at: float
-    """When it showed, in seconds."""
+    """When the violation became visible, in seconds."""
     operations: tuple[Operation, ...] = ()
     """The operations that contradict each other, if it is about operations."""
     subject: str = ""
     """The invariant, step, traffic, rule or check that it is about."""
     packets: tuple[Line, ...] = ()
-    """The last steps of frames before it, if the world can show them."""
+    """The last packet trace lines before the violation, if the world records them."""
     exchanges: tuple[Line, ...] = ()
-    """The last exchanges of nodes with stores and other nodes before it, if the world can show them."""
+    """The nodes' last exchanges with stores and each other before it, if the world records them."""
     printed: tuple[Line, ...] = ()
     """The last lines that containers printed before it. ``who`` is the container."""
 
@@ -103,23 +103,23 @@ class Finding:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """It is true only if everything was judged and is right: ``assert linearizable(history, Register())``."""
+    """The result of judging. Truthy only if it passed: ``assert linearizable(history, Register())``."""
 
     findings: tuple[Finding, ...] = ()
-    """The first comes first."""
+    """The violations, earliest first."""
     undecided: tuple[str, ...] = ()
-    """Sentences that say what could not be judged, and why."""
+    """Messages on what could not be judged, and why."""
 
     @property
     def decision(self) -> Decision:
-        """Wrong if anything is wrong; not decided if nothing is, but a part could not be judged."""
+        """WRONG if there is a finding; otherwise UNDECIDED if a part could not be judged; else RIGHT."""
         if self.findings:
             return Decision.WRONG
         return Decision.UNDECIDED if self.undecided else Decision.RIGHT
 
     @property
     def word(self) -> Word:
-        """The decision as reports name it."""
+        """The decision as reports print it: "passed", "failed" or "undecided"."""
         return WORDS[self.decision]
 
     @property
@@ -128,14 +128,14 @@ class Verdict:
         return EXIT_CODES[self.word]
 
     def require(self) -> None:
-        """Raise AssertionError if it is failed, and Undecided if it is undecided."""
+        """Raise AssertionError if the verdict is "failed", and Undecided if it is "undecided"."""
         if self.findings:
             raise AssertionError(str(self))
         if self.undecided:
             raise Undecided("\n".join(self.undecided))
 
     def as_json(self) -> dict[str, Any]:
-        """Return the fields that each `--json` with a verdict has."""
+        """Return the fields common to all `--json` output that has a verdict."""
         return {"passed": bool(self), "verdict": self.word, "undecided": list(self.undecided)}
 
     def __add__(self, other: Verdict) -> Verdict:

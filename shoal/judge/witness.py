@@ -1,11 +1,11 @@
-"""Looks for a witness: one order of the operations that explains all answers.
+"""Searches heuristically for a witness: one order of the operations that explains all responses.
 
-Some histories of sets and counters have no fast exact test; a counter can pose any subset-sum problem. But a
-right program's history usually has an order that is easy to find. This search takes the operations by their
-deadlines, lets a guide that knows the model propose the moves, and goes back only a short way. So its time
-grows with the length of the history, and its memory does not.
+Some set and counter histories have no fast exact test; a counter can encode any subset-sum problem. But a
+correct program's history usually has an order that is easy to find. This search takes operations by deadline
+(end time), lets a model-specific guide propose moves, and backtracks only a short way. So its time is linear
+in the length of the history, and its memory is bounded.
 
-An order that it finds proves the history right. If it finds none, that proves nothing.
+A witness proves the history linearizable. Failing to find one proves nothing.
 """
 
 from __future__ import annotations
@@ -22,25 +22,26 @@ from shoal.judge.history import Operation, Outcome
 from shoal.judge.search import TooManySteps
 
 STEPS_PER_OPERATION = 100
-"""The search earns so many steps with each operation that it gets past."""
+"""The step budget that the search gains for each operation it gets past."""
 STEPS_SAVED_MAX = 300_000
-"""How many unused steps it keeps for a hard stretch."""
+"""The maximum unused budget that it can save for a hard stretch."""
 PLACES_MAX = 4_000
-"""With more, it forgets those that are furthest behind."""
+"""Beyond this many places, the search drops those that are furthest behind."""
 PRICES = (4, 10)
-"""Before it relies on an unanswered operation, it goes back so many operations for each one that runs at a
-time. A wrong guess may show only much later, so a second attempt is more careful."""
+"""The cost of guessing that an unanswered operation took effect: the search first backtracks this many
+operations per concurrent one. A wrong guess may show only much later, so the second attempt pays more.
+"""
 CONCURRENCY_MIN = 4
 
 Move = tuple[Sequence[int], Hashable]
-"""The answered operations that take effect, and the state after them."""
+"""The indexes of the answered operations that take effect, and the resulting state."""
 
 
 class Guide(ABC):
-    """Proposes moves for one model. An answered operation is known by its index in ``answered``.
+    """Proposes moves for one model. Answered operations are identified by their index in ``answered``.
 
-    A guide gets the window: the operations that can come next, by their deadlines. They all overlap, so a
-    move can take them in any order. Every move must be one that the model allows.
+    The window holds the operations that can come next, sorted by deadline. They all overlap, so a move can
+    take them in any order. The model must allow every move.
     """
 
     def __init__(self, operations: Iterable[Operation], initial: Hashable) -> None:
@@ -50,14 +51,14 @@ class Guide(ABC):
         self.steps_max = STEPS_SAVED_MAX
 
     def spend(self, steps: int = 1) -> None:
-        """Count work. Raises TooManySteps."""
+        """Charge steps to the budget. Raises TooManySteps when it is exceeded."""
         self.steps += steps
         if self.steps > self.steps_max:
             raise TooManySteps
 
     @abstractmethod
     def fitting(self, state: Any, window: Sequence[int]) -> list[int]:
-        """Return the reads whose answers are right in this state."""
+        """Return the reads in the window whose results match this state."""
 
     @abstractmethod
     def moves(self, state: Any, window: Sequence[int]) -> Iterator[Move]:
@@ -76,7 +77,7 @@ class _Place(NamedTuple):
 
 
 def has_witness(guide: Guide) -> bool:
-    """Return whether an order was found."""
+    """Return whether the search finds a linearization within its budget. False proves nothing."""
     for price in PRICES:
         guide.steps_max = guide.steps + STEPS_SAVED_MAX
         with contextlib.suppress(TooManySteps):
@@ -86,7 +87,7 @@ def has_witness(guide: Guide) -> bool:
 
 
 class _WitnessSearch:
-    """A best-first search: it continues where most is done with the fewest guesses."""
+    """A best-first search that prefers the places with the most progress and the fewest guesses."""
 
     def __init__(self, guide: Guide, price: int) -> None:
         self._guide = guide
@@ -97,7 +98,7 @@ class _WitnessSearch:
         self._price = price * max(CONCURRENCY_MIN, running // max(1, len(self._ends)))
         self._seen: set[_Place] = set()
         self._heap: list[tuple[int, int, int, _Place, Iterator[Move]]] = []
-        """Rank, age, the guesses after a move, the place, and its remaining moves."""
+        """Entries are (rank, age, number of guesses after a move, place, its remaining moves)."""
         self._ages = itertools.count(0, -1)
         self._furthest = 0
 
@@ -134,7 +135,7 @@ class _WitnessSearch:
         guide.spend(2 + width // 8)
 
     def _reach(self, place: _Place, guesses: int) -> bool:
-        """Note the moves from a place. Return whether it is the end."""
+        """Queue the moves from a place, unless it was seen before. Return whether all operations are done."""
         begun, window, state = place
         if not window:
             return True

@@ -1,9 +1,9 @@
-"""Lets crun make namespaces where this process may not.
+"""Creates namespaces through crun, on machines where this process may not create them itself.
 
     crun --> new namespaces, with the machine's files at /machine --> `_inside` --exec--> the command
 
 AppArmor on Ubuntu 24.04 gives a program no capabilities in a new user namespace, unless it has a profile that
-says so. /usr/bin/crun has one, and the programs that it starts inherit it.
+grants them. /usr/bin/crun has one, and the programs that it starts inherit it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from . import namespaces, syscalls
 from .namespaces import IdMaps
 
 PERMITTED = "/usr/bin/crun"
-"""The path that the profile names. Another crun may come first on PATH."""
+"""The path in the AppArmor profile. Another crun may come first on PATH."""
 START_S = 10.0
 _MACHINE = "/machine"
 _INSIDE = """\
@@ -43,7 +43,7 @@ _CAPABILITIES = (
     "SYS_ADMIN", "SYS_BOOT", "SYS_CHROOT", "SYS_MODULE", "SYS_NICE", "SYS_PACCT", "SYS_PTRACE",
     "SYS_RAWIO", "SYS_RESOURCE", "SYS_TIME", "SYS_TTY_CONFIG", "WAKE_ALARM",
 )  # fmt: skip
-"""All of them: they count only for what belongs to the new namespaces."""
+"""All capabilities. They apply only to resources that the new namespaces own."""
 
 
 def as_root(
@@ -56,15 +56,15 @@ def as_root(
 ) -> list[str]:
     """Return a command line that runs a command as root and PID 1 of new namespaces, on the machine's files.
 
-    It needs the folder ``bundle``, which is written here, and which the caller removes. With ``detach``, crun
-    ends when the command has started. Raises OSError if crun is missing.
+    Writes the OCI bundle to the directory ``bundle``, which the caller must remove. With ``detach``, crun
+    exits once the command has started. Raises OSError if crun is missing.
     """
     _write_bundle(bundle, _entered(command, user=0, group=0), maps, environment)
     return _run(bundle, ["--detach"] if detach else [])
 
 
 def as_user(bundle: Path, command: Sequence[str], environment: Mapping[str, str], last_fd: int) -> list[str]:
-    """Return a command line that runs a command as the present user, who may then make namespaces.
+    """Return a command line that runs a command as the current user, but allowed to create namespaces.
 
     The command inherits the file descriptors up to ``last_fd``. For the rest, see `as_root`.
     """
@@ -88,12 +88,12 @@ def open_user_namespace(maps: IdMaps) -> int:
             raise OSError(errno.ETIMEDOUT, f"crun did not end within {START_S:g} s") from None
         if done.returncode:
             raise OSError(errno.EPERM, error_message(done.stderr))
-        ours.setblocking(False)  # it has been sent
+        ours.setblocking(False)  # the child has exited, so the descriptor is already queued
         return socket.recv_fds(ours, 1, 1)[1][0]
 
 
 def error_message(printed: bytes) -> str:
-    """Return the last line that a failed crun, or its command, has printed."""
+    """Return the last line that a failed crun, or its command, printed."""
     return printed.decode(errors="replace").strip().rpartition("\n")[2] or "it ended without a message"
 
 
@@ -115,13 +115,13 @@ def _run(bundle: Path, options: Sequence[str]) -> list[str]:
 
 
 def _entered(command: Sequence[str], *, user: int, group: int) -> list[str]:
-    """Return the command line that calls `_inside`."""
+    """Return a command line that runs ``command`` through `_inside`."""
     root = str(Path(__file__).parents[2])  # the folder that holds the package shoal
     return [sys.executable, "-S", "-E", "-P", "-c", _INSIDE, root, str(user), str(group), *command]
 
 
 def _inside(user: str, group: str, *command: str) -> None:
-    """Make the machine's root directory the root again, and become the command."""
+    """Inside crun's container, pivot back to the machine's root directory and exec the command."""
     given = Path("/proc/self/environ").read_bytes()  # Python has added to os.environ
     environment = dict(entry.split(b"=", 1) for entry in given.split(b"\0") if b"=" in entry)
     os.chdir(_MACHINE)
@@ -134,7 +134,7 @@ def _inside(user: str, group: str, *command: str) -> None:
 
 
 def _write_bundle(bundle: Path, command: Sequence[str], maps: IdMaps, environment: Mapping[str, str]) -> None:
-    """Write a bundle (opencontainers/runtime-spec) in which all paths of the machine lead to /machine."""
+    """Write an OCI bundle (opencontainers/runtime-spec) whose top-level paths are symlinks into /machine."""
     shutil.rmtree(bundle, ignore_errors=True)
     root = bundle / "root"
     own = ("proc", "dev", _MACHINE.removeprefix("/"))

@@ -1,11 +1,11 @@
 """Puts a program into a jail: it sees its container's files, no other process, and no network.
 
     fork server:  unshare, prepare --> Template: what all programs see of this machine, and what it forbids
-                  fork ---> the child: process 1 of its own numbers
-    the child:    enter(template, jail): files, host name, user without rights, limits
+                  fork ---> the child: PID 1 of a new PID namespace
+    the child:    enter(template, jail): files, host name, unprivileged user, rlimits
 
-The child becomes the user that owns its root folder, and believes to be root. Sources: namespaces(7),
-user_namespaces(7), pivot_root(2); crun and runc do the same for containers.
+The child runs as the owner of its root directory, mapped to root in its own user namespace. Sources:
+namespaces(7), user_namespaces(7), pivot_root(2); crun and runc do the same for containers.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from . import rlimits as limits
 from .rlimits import Limits
 
 _fork = os.fork
-"""The real one: this module is imported before the shim replaces it for programs."""
+"""The real os.fork, saved before the shim replaces it for programs."""
 
 FOLDERS = ("/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32")
 """Programs and libraries of the machine."""
@@ -40,48 +40,48 @@ PROC_FLAGS = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
 
 @dataclass(frozen=True)
 class Mount:
-    """Files that the program sees at a path of its container."""
+    """A bind mount or tmpfs in a jail."""
 
     source: str
-    """A file or folder of this machine; "" for an empty folder in memory."""
+    """A file or directory of the machine; "" for an empty tmpfs."""
     target: str
     is_read_only: bool = False
     bytes_max: int = 64 << 20
-    """Of a folder in memory."""
+    """The size limit of a tmpfs."""
 
 
 @dataclass(frozen=True)
 class Jail:
-    """Describes the jail of one program. `dataclasses.asdict` makes plain values of it; see `read`."""
+    """The configuration of one program's jail. `dataclasses.asdict` serializes it, and `read` parses it."""
 
     root: str
-    """The container's folder. The program runs as its owner."""
+    """The container's root directory. The program runs as its owner."""
     hostname: str = "localhost"
     mounts: Sequence[Mount] = ()
-    """Those with a shorter path first."""
+    """Sorted so that shorter target paths come first."""
     limits: Limits = field(default_factory=Limits)
     has_locks: bool = True
-    """False: locks on files have no effect, so they tell other jails nothing."""
+    """If False, file locks have no effect, so jails cannot use them as a covert channel."""
 
 
 @dataclass(frozen=True)
 class Template:
-    """What the jails of a fork server share."""
+    """The mounts and the PID namespace from which a fork server builds all its jails."""
 
     directory: str
     """Where the machine's files are mounted, as "0", "1" ..."""
     paths: Sequence[str] = ()
-    """Where programs see them."""
+    """The path inside a jail for each of those mounts."""
     links: Mapping[str, str] = field(default_factory=dict)
-    """Symbolic links among them, such as /bin."""
+    """The targets of the system directories that are symlinks, such as /bin."""
     pid_namespace: int = -1
     """A file descriptor of the fork server's own PID namespace."""
     missing: Mapping[str, str] = field(default_factory=dict)
-    """What this machine does not permit, and why: all of PARTS, or "proc", or "users"."""
+    """The features that this machine forbids, with reasons: all of PARTS, or "proc", or "users"."""
 
 
 def read(values: Mapping[str, Any]) -> Jail:
-    """Read a jail that came as JSON. Raises TypeError for what it does not know."""
+    """Build a Jail from decoded JSON. Raises TypeError for unknown fields."""
     mounts = tuple(Mount(**mount) for mount in values.get("mounts", ()))
     return Jail(**{**values, "mounts": mounts, "limits": Limits(**values.get("limits", {}))})
 
@@ -90,14 +90,14 @@ def read(values: Mapping[str, Any]) -> Jail:
 
 
 def interpreter_paths() -> list[str]:
-    """The folders and files from which this Python imports."""
+    """Return the directories and files from which this Python imports."""
     return [sys.base_prefix, sys.prefix, *(path for path in sys.path if os.path.isabs(path))]
 
 
 def unshare() -> None:
     """Move this process, which must have one thread, into the namespaces that `prepare` needs.
 
-    Root with SYS_ADMIN needs no user namespace for them. Raises OSError, after which it must end.
+    Root with CAP_SYS_ADMIN needs no user namespace for them. Raises OSError; the process must then exit.
     """
     if os.geteuid() == 0:
         if namespaces.attempt(_leave_root, _fork):
@@ -113,9 +113,9 @@ def unshare() -> None:
 def prepare(directory: str, paths: Iterable[str]) -> Template:
     """Prepare jails for the children of this process, after `unshare`. Raises OSError.
 
-    ``directory`` is empty. Only this process and its children see what is mounted there. Programs can read
-    ``paths``. This function returns in a new process, with which all programs end. The old one waits for it,
-    and exits with the same code.
+    ``directory`` must be empty. Its mounts are visible only to this process and its children. Programs get
+    read access to ``paths``. This function returns in a new process, PID 1, whose exit kills all programs.
+    The original process waits for it and exits with the same code.
     """
     _become_pid_1()
     syscalls.join_session_keyring()
@@ -132,7 +132,7 @@ def prepare(directory: str, paths: Iterable[str]) -> Template:
 
 
 def _become_pid_1() -> None:
-    """Continue as PID 1 of a new PID namespace: `fork` must return to a namespace that this user owns."""
+    """Continue as PID 1 of a new PID namespace: `fork` can only setns back to one that this user owns."""
     namespaces.unshare(syscalls.CLONE_NEWPID)
     child = _fork()
     if child == 0:
@@ -143,7 +143,7 @@ def _become_pid_1() -> None:
             status = os.waitpid(child, 0)[1]
             os._exit(status >> 8 or (status and 128 + status))
         except KeyboardInterrupt:
-            continue  # the child decides
+            continue  # the child handles Ctrl-C
 
 
 def _leave_root() -> None:
@@ -151,7 +151,7 @@ def _leave_root() -> None:
 
 
 def _outermost(paths: Iterable[str]) -> list[str]:
-    """Those that exist and lie in no other one."""
+    """Return the paths that exist and are not inside another of the paths."""
     found: list[str] = []
     for path in sorted({os.path.normpath(path) for path in paths}):
         if os.path.exists(path) and not any(path.startswith(f"{other}/") for other in found):
@@ -160,10 +160,10 @@ def _outermost(paths: Iterable[str]) -> list[str]:
 
 
 def _bind_read_only(path: str, target: str) -> None:
-    """Mount a file or folder of this machine, so that it can only be read."""
+    """Bind-mount a file or directory of the machine read-only at ``target``."""
     _make_target(target, is_folder=os.path.isdir(path))
     if path in SETTINGS and os.path.isfile(path):
-        # To install a package replaces ld.so.cache, and a file without a name cannot be mounted again.
+        # Installing a package replaces ld.so.cache, and an unlinked file cannot be bind-mounted again.
         with open(path, "rb") as original, open(target, "wb") as copy:
             copy.write(original.read())
         path = target
@@ -184,7 +184,7 @@ def _make_devices(folder: str) -> None:
 
 
 def _find_missing(template: Template) -> dict[str, str]:
-    """Try what some machines forbid although they permit the rest."""
+    """Probe mounting /proc and nesting user namespaces. Return the error of each that is forbidden."""
 
     def mount_proc() -> None:
         syscalls.unshare(syscalls.CLONE_NEWNS)
@@ -204,9 +204,9 @@ def _find_missing(template: Template) -> dict[str, str]:
 
 
 def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
-    """Mount an empty disk of limited size at an empty folder. It stays as long as this process.
+    """Mount a size-limited tmpfs on an empty directory. It lives as long as this process.
 
-    Other processes of the same user find it at /proc/PROCESS/root/FOLDER.
+    Other processes of the same user reach it at /proc/PID/root/FOLDER.
     """
     options = f"size={bytes_max},nr_inodes={files_max},mode=0755,uid={owner},gid={os.getegid()}"
     syscalls.mount("tmpfs", folder, "tmpfs", syscalls.MS_NOSUID | syscalls.MS_NODEV, options)
@@ -216,7 +216,7 @@ def make_disk(folder: str, bytes_max: int, files_max: int, owner: int) -> None:
 
 
 def fork(template: Template) -> int:
-    """Fork, as os.fork does. The child is process 1, and sees no others."""
+    """Fork like os.fork, with the child as PID 1 of a new PID namespace if the template has jails."""
     if template.pid_namespace < 0:
         return _fork()
     syscalls.unshare(syscalls.CLONE_NEWPID)
@@ -230,10 +230,10 @@ def fork(template: Template) -> int:
 
 
 def enter(template: Template, jail: Jail, keep: Iterable[int] = ()) -> None:
-    """Put this process, a child of `fork`, into a jail, for ever. Raises OSError, ValueError.
+    """Put this process, a child of `fork`, into a jail, irreversibly. Raises OSError, ValueError.
 
-    Of its open files, only 0, 1, 2 and ``keep`` stay open: another one might lead out. It is then in the root
-    folder. Where ``template.missing`` has all of PARTS, only limits remain.
+    Closes all file descriptors but 0, 1, 2 and ``keep``, since any other might allow an escape. Changes to
+    the jail's root directory. If ``template.missing`` has all of PARTS, only the rlimits apply.
     """
     _close_all_but(keep)
     os.setsid()  # a signal to its process group would reach the programs in other jails
@@ -248,7 +248,7 @@ def enter(template: Template, jail: Jail, keep: Iterable[int] = ()) -> None:
         syscalls.unshare(OWN_NAMESPACES)
         syscalls.sethostname(jail.hostname)
         proc = os.open("/proc", syscalls.O_PATH | os.O_CLOEXEC)
-        namespaces.write("self/oom_score_adj", "1000", proc)  # a machine without memory ends programs first
+        namespaces.write("self/oom_score_adj", "1000", proc)  # the OOM killer picks programs first
         _pivot_root(template, jail, (owner.st_uid, owner.st_gid))
         _drop_privileges(proc, owner.st_uid, owner.st_gid, has_user_namespace="users" not in template.missing)
         os.close(proc)
@@ -269,11 +269,11 @@ def _close_all_but(keep: Iterable[int]) -> None:
 
 
 def _pivot_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None:
-    """Make the container's folder the root, and mount the rest below it.
+    """Make the container's directory the root, and mount everything else below it.
 
-    The folder may hold links that an earlier program has made. So this process takes what it mounts, and
-    leaves the machine, before it follows any of them: then they lead nowhere else. /proc comes last, because
-    through it a link could lead to the open files of this process.
+    The directory may hold symlinks planted by an earlier program. So this process clones the mounts it needs
+    and detaches the machine's root before it follows any link. /proc is mounted last, because through it a
+    link could reach this process's file descriptors.
     """
     trees = [
         (syscalls.open_tree(f"{template.directory}/{index}"), path)
@@ -312,14 +312,14 @@ def _pivot_root(template: Template, jail: Jail, owner: tuple[int, int]) -> None:
 
 
 def _attach_tree(tree: int, path: str, owner: tuple[int, int]) -> None:
-    """Mount what was taken from the machine, and make a place for it at the first start."""
+    """Attach a mount from `open_tree` at ``path``, creating the mount point if needed, and close ``tree``."""
     _make_target(path, is_folder=stat.S_ISDIR(os.fstat(tree).st_mode), owner=owner)
     syscalls.move_mount(tree, path)
     os.close(tree)
 
 
 def _make_link(path: str, target: str) -> None:
-    """Make a symbolic link, also in place of an empty folder."""
+    """Create a symlink unless the path exists. An empty directory there is replaced."""
     if os.path.islink(path):
         return
     if os.path.isdir(path) and not os.listdir(path):
@@ -329,7 +329,7 @@ def _make_link(path: str, target: str) -> None:
 
 
 def _make_target(path: str, *, is_folder: bool, owner: tuple[int, int] | None = None) -> None:
-    """Make an empty file or folder to mount something on, unless there is one."""
+    """Create an empty file or directory as a mount point, unless the path exists."""
     if os.path.exists(path):
         return
     above = os.path.dirname(path)
@@ -344,9 +344,9 @@ def _make_target(path: str, *, is_folder: bool, owner: tuple[int, int] | None = 
 
 
 def _drop_privileges(proc: int, user: int, group: int, *, has_user_namespace: bool) -> None:
-    """Become the owner of the files. Inside, that is root, who has no rights over anything else.
+    """Become the owner of the container's files, which is root inside the jail and unprivileged outside.
 
-    In a further user namespace, the program would have capabilities again. So it can make none.
+    Also forbid nested user namespaces, in which the program would regain capabilities.
     """
     if os.geteuid() == 0:
         _change_user(user, group)

@@ -1,10 +1,10 @@
-"""Makes namespaces, and says why a machine forbids them. Sources: namespaces(7), user_namespaces(7).
+"""Creates namespaces, and diagnoses why a machine forbids them. Sources: namespaces(7), user_namespaces(7).
 
     this process -- new user namespace <--(id maps)-- itself, or a child that stayed outside
          '-- new mount, network, ... namespaces
 
-An OSError of this module has the step that failed as its filename. Where only crun may make a user namespace,
-see crun.py.
+An OSError from this module carries the name of the failed step in ``filename``. For machines where only crun
+may create a user namespace, see crun.py.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _SWITCHES = (
     ("user/max_user_namespaces", "0", "sudo sysctl user.max_user_namespaces=15000"),
     ("kernel/unprivileged_userns_clone", "0", "sudo sysctl kernel.unprivileged_userns_clone=1"),
 )
-"""Settings that forbid user namespaces to all programs: name, the value that does so, and the remedy."""
+"""The sysctls that forbid user namespaces for all programs: (name, forbidding value, fix)."""
 _APPARMOR = "kernel/apparmor_restrict_unprivileged_userns"
 _CONTAINER = (
     "If it is a container, start it with --security-opt seccomp=unconfined --security-opt "
@@ -38,7 +38,7 @@ _CONTAINER = (
 
 @contextmanager
 def step(name: str) -> Iterator[None]:
-    """Give an OSError of the block this name as its filename."""
+    """Re-raise an OSError from the block with ``name`` as its filename."""
     try:
         yield
     except OSError as error:
@@ -52,14 +52,14 @@ def unshare(kinds: int) -> None:
 
 
 def own_ids(inside: tuple[int, int] | None = None) -> IdMaps:
-    """Return maps with only the user and group of this process. ``inside`` are other numbers for them."""
+    """Return ID maps with only this process's UID and GID, mapped to ``inside`` or else to themselves."""
     user, group = os.geteuid(), os.getegid()
     user_inside, group_inside = inside or (user, group)
     return {"uid": [(user_inside, user, 1)], "gid": [(group_inside, group, 1)]}
 
 
 def all_ids() -> IdMaps:
-    """Return maps in which each id of the present user namespace keeps its number. Only root can use them."""
+    """Return identity maps for all IDs of the current user namespace. Only root can use them."""
     maps = {}
     for kind in ("uid", "gid"):
         with open(f"/proc/self/{kind}_map") as file:
@@ -77,7 +77,7 @@ def enter_new_user(maps: IdMaps, proc: int | None = None) -> None:
             syscalls.unshare(syscalls.CLONE_NEWUSER)
             _write_maps("/proc/self" if proc is None else "self", maps, proc)
         return
-    # Only a process outside the namespace may map further ids.
+    # Only a process outside the namespace may map more than one ID.
     ready, go = os.pipe()
     answer, done = os.pipe()
     target = os.getpid()
@@ -105,13 +105,13 @@ def enter_new_user(maps: IdMaps, proc: int | None = None) -> None:
 
 
 def join_user(namespace: int) -> None:
-    """Move this process into the user namespace of a file descriptor. Its user must have made it."""
+    """Join the user namespace of a file descriptor. The current user must own it. Raises OSError."""
     with step(USER_STEP):
         syscalls.setns(namespace, syscalls.CLONE_NEWUSER)
 
 
 def become_root() -> None:
-    """Become root of the present user namespace, without other groups if it permits that. Raises OSError."""
+    """Become root of the current user namespace, dropping supplementary groups if allowed. Raises OSError."""
     with step(OTHERS_STEP):
         os.setresgid(0, 0, 0)
         if read("/proc/self/setgroups") == "allow":
@@ -120,7 +120,7 @@ def become_root() -> None:
 
 
 def _write_maps(process: str, maps: IdMaps, proc: int | None = None) -> None:
-    """Write the maps of a new user namespace. ``process`` is the folder of its process in /proc."""
+    """Write the ID maps of a new user namespace. ``process`` is its process's directory in /proc."""
     if sum(count for _, _, count in maps["gid"]) == 1:
         write(f"{process}/setgroups", "deny", proc)
     for kind, lines in maps.items():
@@ -128,12 +128,12 @@ def _write_maps(process: str, maps: IdMaps, proc: int | None = None) -> None:
 
 
 def _map_from_outside(process: int, maps: IdMaps) -> str:
-    """Give a process's new user namespace its ids. Return an error message, or ""."""
+    """Write the ID maps of another process's new user namespace. Return an error message, or ""."""
     try:
         if os.geteuid() == 0:
             _write_maps(f"/proc/{process}", maps)
             return ""
-        import subprocess  # not earlier: the shim has yet to replace the modules that it imports
+        import subprocess  # imported late: the shim must first patch the modules that it imports
 
         for kind, lines in maps.items():
             command = [f"new{kind}map", str(process), *(str(number) for line in lines for number in line)]
@@ -146,7 +146,7 @@ def _map_from_outside(process: int, maps: IdMaps) -> str:
 
 
 def write(path: str, text: str, folder: int | None = None) -> None:
-    """Write a file of /proc in one call. ``folder`` is the file descriptor to which the path is relative."""
+    """Write a /proc file with a single write(2). ``folder`` is the dir_fd for a relative path."""
     file = os.open(path, os.O_WRONLY | os.O_CLOEXEC, dir_fd=folder)
     try:
         os.write(file, text.encode())
@@ -155,7 +155,7 @@ def write(path: str, text: str, folder: int | None = None) -> None:
 
 
 def read(path: str) -> str:
-    """Read a file of /proc, without the blanks around its text; "" if this kernel lacks it."""
+    """Return the stripped text of a /proc file, or "" if it is missing or unreadable."""
     with suppress(OSError), open(path) as file:
         return file.read().strip()
     return ""
@@ -164,7 +164,7 @@ def read(path: str) -> str:
 def attempt(action: Callable[[], None], fork: Callable[[], int] = os.fork) -> int:
     """Run an action in a child process. Return the errno of its OSError, or 0.
 
-    A process cannot leave a user namespace again, also not one in which AppArmor denies it everything.
+    A child is needed because a process cannot leave a user namespace, even one that AppArmor makes useless.
     """
     child = fork()
     if child:
@@ -180,7 +180,7 @@ def attempt(action: Callable[[], None], fork: Callable[[], int] = os.fork) -> in
 
 
 def why_forbidden(error: str, crun_error: str, settings: str = "/proc/sys") -> str:
-    """Say what forbids namespaces on this machine, and name the remedy.
+    """Return a message on what forbids namespaces on this machine, and how to fix it.
 
     ``error`` is the message of Shoal's own attempt, and ``crun_error`` that of the attempt through crun.
     """

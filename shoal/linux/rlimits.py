@@ -7,28 +7,29 @@ import resource
 from dataclasses import dataclass
 
 ADDRESS_SPACE_BYTES = 256 << 20
-"""What a warm Python has at most, where nobody can look it up."""
+"""An upper estimate of the fork server's address space, for jails without /proc."""
 
 
 @dataclass(frozen=True)
 class Limits:
-    """The most that the program may use."""
+    """The resource limits of one program."""
 
     memory_bytes: int = 1 << 30
-    """Of addresses, beyond those that it has at its start. Each thread needs 8 MiB of them."""
+    """Address space beyond what the program has at its start. Each thread takes 8 MiB of it."""
     file_bytes: int = 1 << 28
-    """Of one file."""
+    """The maximum size of one file."""
     open_files: int = 1024
     processes: int = 256
-    """Together with threads."""
+    """Threads count too."""
     cpu_s: int = 3600
     counts_addresses: bool = True
-    """False: only private memory that can be written counts. Node.js, Go and Java reserve far more addresses
-    than they use."""
+    """True limits the address space (RLIMIT_AS), False only private writable memory (RLIMIT_DATA). Node.js,
+    Go and Java reserve far more address space than they use.
+    """
 
 
 def _address_space_bytes() -> int:
-    """How many bytes of addresses this process has (proc_pid_statm(5))."""
+    """Return the size of this process's address space in bytes (proc_pid_statm(5))."""
     try:
         file = os.open("/proc/self/statm", os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:  # there is no /proc
@@ -40,7 +41,7 @@ def _address_space_bytes() -> int:
 
 
 def apply(limits: Limits, *, counts_processes: bool) -> None:
-    """Limit this process and its children, for ever. A lower limit that it has already stays."""
+    """Set the soft and hard rlimits of this process and its children. A lower hard limit is kept."""
     memory = (resource.RLIMIT_DATA, limits.memory_bytes)
     if limits.counts_addresses:
         memory = (resource.RLIMIT_AS, _address_space_bytes() + limits.memory_bytes)

@@ -36,10 +36,10 @@ def _unless(value: int, action: int) -> bytes:
 
 
 def hide_locks() -> None:
-    """Keep programs in different jails from talking through files that they all can read. Raises OSError.
+    """Stop programs in different jails from communicating through shared read-only files. Raises OSError.
 
-    A lock on a file in /usr is a signal, and so is the event that somebody has opened one. So each attempt to
-    lock succeeds without a lock, and to watch files is refused.
+    A lock on a file in /usr is a covert channel, and so is an inotify event for opening one. So every lock
+    call succeeds without locking, and watching files fails with ENOSYS.
     """
     number = _numbers()
     _install(
@@ -57,7 +57,7 @@ def forbid_user_namespaces() -> None:
     """Refuse new user namespaces with ENOSPC, as a limit of 0 does. Raises OSError."""
     number = _numbers()
     _install(
-        _when(_CLONE3, _RET_ENOSYS),  # a filter cannot read its flags; the C library then calls clone
+        _when(_CLONE3, _RET_ENOSYS),  # seccomp cannot read its flags; libc falls back to clone
         _instruction(_IF_EQUAL, number["unshare"], 2, 0),
         _unless(number["clone"], _RET_ALLOW),
         _instruction(_LOAD, _FIRST_ARGUMENT),
@@ -72,10 +72,10 @@ def _numbers() -> dict[str, int]:
 
 
 def _install(*rules: bytes) -> None:
-    """Filter the calls of this process and its children, for ever. The rules begin with the call's number."""
+    """Install a permanent seccomp filter. The rules start with the system call number in the accumulator."""
     program = [
         _instruction(_LOAD, _ARCHITECTURE),
-        _unless(_numbers()["architecture"], _RET_ENOSYS),  # calls of 32 bits have other numbers
+        _unless(_numbers()["architecture"], _RET_ENOSYS),  # 32-bit calls have other numbers
         _instruction(_LOAD, _NUMBER),
         _when(_X32, _RET_ENOSYS, _IF_AT_LEAST),
         *rules,

@@ -55,17 +55,17 @@ def _check(result: int, *names: str) -> int:
 
 
 def unshare(kinds: int) -> None:
-    """Move this process into new namespaces; with CLONE_NEWPID, its children (unshare(2))."""
+    """Move this process into new namespaces; with CLONE_NEWPID, only its future children (unshare(2))."""
     _check(_libc.unshare(kinds))
 
 
 def setns(namespace: int, kind: int) -> None:
-    """Enter the namespace of a file descriptor; with CLONE_NEWPID, its children (setns(2))."""
+    """Join the namespace of a file descriptor; with CLONE_NEWPID, only future children do (setns(2))."""
     _check(_libc.setns(namespace, kind))
 
 
 def sethostname(name: str) -> None:
-    """Name the host, in this UTS namespace."""
+    """Set the host name of this UTS namespace."""
     data = name.encode()
     _check(_libc.sethostname(data, ctypes.c_size_t(len(data))))
 
@@ -80,7 +80,7 @@ def mount(source: str, target: str, kind: str = "", flags: int = 0, options: str
 
 
 def unmount(target: str) -> None:
-    """Detach a mount and all below it; it ends when nobody uses it (umount2(2))."""
+    """Lazily unmount a mount and all below it (umount2(2), MNT_DETACH)."""
     _check(_libc.umount2(os.fsencode(target), _MNT_DETACH), target)
 
 
@@ -118,18 +118,18 @@ def pivot_root_here() -> None:
 
 
 def open_in_root(root: int, path: str, flags: int = os.O_RDONLY) -> int:
-    """Open a path as a program with this root directory would: no link leads out of it (openat2(2))."""
+    """Open a path with ``root`` as the root directory, so that no symlink can escape it (openat2(2))."""
     how = struct.pack("=QQQ", flags | os.O_CLOEXEC, 0, _RESOLVE_IN_ROOT)
     return _check(_libc.syscall(_OPENAT2, root, os.fsencode(path), how, ctypes.c_size_t(len(how))), path)
 
 
 def memfd_create(name: str) -> int:
-    """Open a new file that is only in memory, and can be sealed (memfd_create(2))."""
+    """Create an anonymous in-memory file that can be sealed, and return its descriptor (memfd_create(2))."""
     return _check(_libc.memfd_create(os.fsencode(name), _MFD_CLOEXEC | _MFD_ALLOW_SEALING))
 
 
 def seal(memfd: int) -> None:
-    """Forbid all changes of such a file, for ever (fcntl(2))."""
+    """Seal a memfd against all further changes (fcntl(2), F_ADD_SEALS)."""
     fcntl.fcntl(memfd, _F_ADD_SEALS, _ALL_SEALS)
 
 
@@ -137,12 +137,12 @@ def seal(memfd: int) -> None:
 
 
 def pidfd_open(process: int) -> int:
-    """Return a file descriptor for a process. It becomes readable when the process ends (pidfd_open(2))."""
+    """Return a pidfd for a process. It becomes readable when the process exits (pidfd_open(2))."""
     return _check(_libc.syscall(_PIDFD_OPEN, process, 0))
 
 
 def pidfd_send_signal(pidfd: int, signal: int) -> None:
-    """Send a signal to the process of such a file descriptor (pidfd_send_signal(2))."""
+    """Send a signal to the process of a pidfd (pidfd_send_signal(2))."""
     _check(_libc.syscall(_PIDFD_SEND_SIGNAL, pidfd, signal, None, 0))
 
 
@@ -157,7 +157,7 @@ def _prctl(option: int, value: int) -> None:
 
 
 def set_dumpable() -> None:
-    """Let the owner of this process use its files in /proc again, after it has changed its user."""
+    """Make this process dumpable again after a UID change, so that its user owns its files in /proc."""
     _prctl(_PR_SET_DUMPABLE, 1)
 
 
@@ -167,7 +167,7 @@ def set_no_new_privs() -> None:
 
 
 def set_seccomp_filter(program: bytes) -> None:
-    """Pass each system call through a BPF program from now on (seccomp(2))."""
+    """Install a BPF program as the seccomp filter of this process (seccomp(2))."""
     kept = ctypes.create_string_buffer(program)
     described = struct.pack("HP", len(program) // 8, ctypes.addressof(kept))
     _check(_libc.prctl(_PR_SET_SECCOMP, ctypes.c_ulong(_SECCOMP_MODE_FILTER), described))
@@ -179,7 +179,7 @@ def drop_capabilities() -> None:
 
 
 def join_session_keyring() -> None:
-    """Forget the session's keys, such as those to encrypted folders (session-keyring(7))."""
+    """Join a new, empty session keyring, dropping keys such as those of encrypted directories."""
     try:
         _check(_libc.syscall(_KEYCTL, _KEYCTL_JOIN_SESSION_KEYRING, None))
     except OSError as error:
@@ -189,6 +189,6 @@ def join_session_keyring() -> None:
 
 
 def use_one_arena() -> None:
-    """Let all threads allocate from one arena. Else glibc reserves 64 MiB of addresses for each."""
+    """Limit malloc to one arena. Otherwise glibc reserves 64 MiB of address space for each thread."""
     if hasattr(_libc, "mallopt"):
         _libc.mallopt(_M_ARENA_MAX, 1)

@@ -1,6 +1,7 @@
-"""The calls of programs. A message has those that need no answer, and then the one that is answered.
+"""The calls that a program makes to the simulated kernel, as message types.
 
-A program is not trusted: what does not fit into these types ends it.
+A message holds queued calls that need no response, then one call that gets a response. Programs are not
+trusted: a message that fails validation kills the program.
 """
 
 from __future__ import annotations
@@ -12,18 +13,18 @@ from msgspec import Meta
 
 MESSAGE_BYTES_MAX = 1 << 18
 DATA_BYTES_MAX = 32_768
-"""What one call carries. An answer carries more than one piece, up to ANSWER_DATA_BYTES_MAX."""
+"""The maximum payload of one call. A response can carry several, up to ANSWER_DATA_BYTES_MAX."""
 ANSWER_DATA_BYTES_MAX = 131_072
 
 STREAM, DATAGRAM = 1, 2
 SHUT_READING = 0
 READABLE, WRITABLE, FINISHED, ENDED = 1, 2, 4, 8
-"""See shoal/simulator/shim/simulation.py."""
+"""Readiness bits. FINISHED: EOF was received. ENDED: writing is shut down, or the connection has failed."""
 
 Data = Annotated[bytes, Meta(max_length=DATA_BYTES_MAX + 32_768)]
 Port = Annotated[int, Meta(ge=0, le=65_535)]
 Path = Annotated[str, Meta(max_length=4096, pattern=r"\A(?!(?:.*/)?\.\.(?:/|\Z))[\x01-\xff]*\Z")]
-"""It has a character for each byte, and does not lead out of the container's folder."""
+"""A path with one character per byte (Latin-1), and without "..", so it stays inside the container."""
 Name = Annotated[str, Meta(max_length=255, pattern=r"\A[^\x00]*\Z")]
 Host = Annotated[str, Meta(pattern=r"\A(?:(?:25[0-5]|2[0-4]\d|1?\d?\d)(?:\.(?!\Z)|\Z)){4}\Z")]
 """An IPv4 address."""
@@ -34,23 +35,23 @@ class Call(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=T
 
 
 class ChannelCall(Call, frozen=True):
-    """A call about one channel: a socket, the input (0), or a question about a name."""
+    """A call on one channel: a socket, standard input (0), or a DNS lookup."""
 
     channel: int
 
 
 class Nothing(Call, frozen=True, tag="nothing"):
-    """Only the calls before it matter."""
+    """A no-op that flushes the queued calls."""
 
 
 class Wait(Call, frozen=True, tag="wait"):
-    """All threads wait until there is news, or until this time."""
+    """Block until an event arrives or the time ``until``, because all threads of the program are waiting."""
 
     until: float | None
 
 
 class Exit(Call, frozen=True, tag="exit"):
-    """The program ends."""
+    """The program exits with this code."""
 
     code: int
 
@@ -63,100 +64,100 @@ class Output(Call, frozen=True, tag="output"):
 
 
 class Handles(Call, frozen=True, tag="handles"):
-    """The program has a handler for a signal now, or ignores it; or it has none any more."""
+    """The program now handles or ignores a signal (``is_handled``), or has restored the default action."""
 
     signal: Annotated[int, Meta(ge=1, le=64)]
     is_handled: bool
 
 
 class Synced(Call, frozen=True, tag="synced"):
-    """See fsync(2); without a path, sync(2)."""
+    """The program calls fsync(2) on a path, or sync(2) if the path is empty."""
 
     path: Path
 
 
 class Emptied(Call, frozen=True, tag="emptied"):
-    """The program begins to write a file anew."""
+    """The program truncates a file to zero length, to rewrite it."""
 
     path: Path
 
 
 class Unlinked(Call, frozen=True, tag="unlinked"):
-    """The program has removed a file that it had synced under this name, and that is on the disk at once."""
+    """The program has removed a synced file, and the removal is durable at once."""
 
     path: Path
 
 
 class WritesRefused(Call, frozen=True, tag="writes_refused"):
-    """So many more writes have failed because the disk is full."""
+    """Reports how many more writes have failed because the disk is full."""
 
     count: Annotated[int, Meta(gt=0, lt=1 << 32)]
 
 
 class SyncsItself(Call, frozen=True, tag="syncs_itself"):
-    """From now on, the program syncs this file after each write, and files with a longer name."""
+    """Treat all later writes as synced, for every file whose path starts with ``path``."""
 
     path: Path
 
 
 class Inode(Call, frozen=True, tag="inode"):
-    """The program has met the file that it knows by this key. The result is the number that it sees."""
+    """Return the deterministic inode number for a file. ``number`` is derived from its real inode."""
 
     number: Annotated[int, Meta(ge=0)]
 
 
 class Resolve(ChannelCall, frozen=True, tag="resolve"):
-    """The program wants the addresses of a name."""
+    """Start a DNS lookup of a name's addresses. The result arrives as an event on the channel."""
 
     name: Name
 
 
 class NameOf(ChannelCall, frozen=True, tag="name_of"):
-    """The program wants the name of an address."""
+    """Start a reverse DNS lookup of an address. The result arrives as an event on the channel."""
 
     address: Host
 
 
 class OpenSocket(ChannelCall, frozen=True, tag="socket"):
-    """A new socket."""
+    """socket(2): create a STREAM or DATAGRAM socket on this channel."""
 
     kind: Literal[1, 2]
 
 
 class Bind(ChannelCall, frozen=True, tag="bind"):
-    """See bind(2). The result is the own address."""
+    """bind(2). Returns the local address."""
 
     host: Host
     port: Port
 
 
 class Listen(ChannelCall, frozen=True, tag="listen"):
-    """See listen(2). The result is the own address."""
+    """listen(2). Returns the local address."""
 
     backlog: int
 
 
 class Accept(ChannelCall, frozen=True, tag="accept"):
-    """See accept(2). The results are the remote and the own address."""
+    """accept(2), onto the channel ``connection``. Returns the remote and the local address."""
 
     connection: int
 
 
 class Connect(ChannelCall, frozen=True, tag="connect"):
-    """Begin to connect, or to use one remote address only. The result is the own address."""
+    """connect(2): start a TCP handshake, or set a UDP socket's peer. Returns the local address."""
 
     host: Host
     port: Port
 
 
 class Send(ChannelCall, frozen=True, tag="send"):
-    """See send(2). The result says how many bytes were taken."""
+    """send(2). Returns the number of bytes accepted."""
 
     data: Data
 
 
 class SendTo(ChannelCall, frozen=True, tag="send_to"):
-    """See sendto(2)."""
+    """sendto(2): send one datagram to an address."""
 
     data: Data
     host: Host
@@ -164,33 +165,33 @@ class SendTo(ChannelCall, frozen=True, tag="send_to"):
 
 
 class Receive(ChannelCall, frozen=True, tag="receive"):
-    """See recv(2): what no answer has brought, the end, or the error of the connection."""
+    """recv(2). Returns data that no event has delivered, or b"" at EOF; or fails with the socket's error."""
 
 
 class ReceiveFrom(ChannelCall, frozen=True, tag="receive_from"):
-    """See recvfrom(2)."""
+    """recvfrom(2). Returns the next datagram and its sender."""
 
 
 class Taken(ChannelCall, frozen=True, tag="taken"):
-    """The program has read all that the answers have brought."""
+    """The program has consumed all data delivered on this channel, so the kernel may deliver more."""
 
 
 class SocketError(ChannelCall, frozen=True, tag="error"):
-    """The error of a socket, once (SO_ERROR)."""
+    """Return a socket's pending errno (SO_ERROR). On a UDP socket, this also clears it."""
 
 
 class Shutdown(ChannelCall, frozen=True, tag="shutdown"):
-    """See shutdown(2)."""
+    """shutdown(2) on a TCP socket. SHUT_RD has no effect."""
 
     how: Literal[0, 1, 2]
 
 
 class LocalAddress(ChannelCall, frozen=True, tag="local_address"):
-    """See getsockname(2)."""
+    """getsockname(2). Returns the local address."""
 
 
 class Close(ChannelCall, frozen=True, tag="close"):
-    """See close(2). With ``aborts`` the connection is reset."""
+    """close(2). With ``aborts``, the connection is reset."""
 
     aborts: bool
 
@@ -204,13 +205,13 @@ AnyCall = EarlierCall | Wait | Exit
 
 
 class CallBatch(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
-    """What a program sends before it stands still."""
+    """One message from a program: its queued calls, and the call on whose response it blocks."""
 
     earlier: list[EarlierCall]
     call: AnyCall
 
 
 decode = msgspec.json.Decoder(CallBatch).decode
-"""Raises msgspec.DecodeError."""
+"""Decodes and validates a CallBatch. Raises msgspec.DecodeError."""
 decode_output = msgspec.json.Decoder(Output).decode
-"""Raises msgspec.DecodeError."""
+"""Decodes and validates one Output call. Raises msgspec.DecodeError."""

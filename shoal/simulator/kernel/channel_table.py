@@ -1,4 +1,4 @@
-"""All channels of one program, and what the program does not know of them yet."""
+"""Tracks the channels of one program, and the readiness changes not yet reported to it."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from shoal.simulator.kernel.channels import Data, GuestChannel, LookupChannel
 
 CHANNELS_MAX = 4_096
 LOOKUPS_MAX = 1_024
-"""Beyond those: a lookup cannot be told EMFILE. Each needs a thread, and a jail permits fewer."""
+"""On top of CHANNELS_MAX, as a lookup cannot report EMFILE. Each needs a thread, and a jail allows fewer."""
 
 AnyChannel = TypeVar("AnyChannel", bound=GuestChannel)
 ChannelEvent = tuple[int, int, int, Data]
-"""Number, what it is ready for, its room in bytes, and data that have come."""
+"""(channel number, readiness bits, free send buffer in bytes, received data)."""
 
 
 class ChannelTable:
-    """Holds the channels by number. ``wake`` is called when there is news for the program."""
+    """A program's channels by number. ``wake`` is called when one has an event for the program."""
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self._wake = wake
@@ -43,11 +43,11 @@ class ChannelTable:
         return self._channels.get(number)
 
     def remove(self, number: int) -> GuestChannel | None:
-        """Forget a channel, and return it."""
+        """Remove a channel from the table without closing it, and return it, or None."""
         return self._channels.pop(number, None)
 
     def changes(self, number: int) -> Callable[[], None]:
-        """Return what is called when a channel may have news."""
+        """Return the callback for a channel to call when its readiness may have changed."""
 
         def changed() -> None:
             self._changed[number] = None
@@ -57,7 +57,7 @@ class ChannelTable:
         return changed
 
     def mark_changed(self, number: int) -> None:
-        """The program has used a channel: tell it afterwards how it stands."""
+        """Include a channel's state in the next response, because the program has just used it."""
         self._changed[number] = None
 
     def _has_event(self, number: int) -> bool:
@@ -66,15 +66,15 @@ class ChannelTable:
 
     @property
     def has_events(self) -> bool:
-        """Whether the program does not know how a channel stands."""
+        """Whether any channel's readiness differs from what was last reported to the program."""
         return any(self._has_event(number) for number in self._changed)
 
     def events(self) -> list[ChannelEvent]:
-        """Return what has changed, and give the program the data that have come."""
+        """Return the events for the next response, moving received data out of the channels into them."""
         events: dict[int, ChannelEvent] = {}
         size = 0
         postponed: dict[int, None] = {}
-        while self._changed:  # taking data can send packets, which may be news for another channel
+        while self._changed:  # taking data can send packets, which may change another channel
             batch, self._changed = self._changed, {}
             for number in batch:
                 channel = self._channels.get(number)
@@ -95,7 +95,7 @@ class ChannelTable:
         return list(events.values())
 
     def close(self) -> None:
-        """The program has ended."""
+        """Close all channels, after the program has exited."""
         for channel in self._channels.values():
             channel.close()
         self._channels.clear()

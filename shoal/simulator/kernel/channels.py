@@ -1,7 +1,7 @@
-"""What the kernel keeps for one program: its sockets, its input, and its questions about names.
+"""The simulated kernel's side of a program's sockets, standard input and DNS lookups.
 
-Each is a channel. It says what it is ready for, and gives the data that have come, so that the program can
-read them without a call. It gives more when the program has read those.
+Each is a channel. It reports its readiness and pushes received data to the program, which can then read
+without a call. It pushes more once the program has consumed that data.
 """
 
 from __future__ import annotations
@@ -17,42 +17,42 @@ from shoal.node.stack.streams import TcpListener, TcpStream
 from shoal.simulator.kernel.calls import DATA_BYTES_MAX, ENDED, FINISHED, READABLE, WRITABLE
 
 Data = bytes | list[tuple[bytes, str, int]] | list[str] | str | int | None
-"""Bytes; datagrams with their senders; addresses; a name; the number of an error."""
+"""The payload of an event: bytes, datagrams with their senders, addresses, a name, or an error code."""
 
 
 class GuestChannel:
-    """The common part. ``changed`` is called when there may be news."""
+    """The base class of channels. ``changed`` is called when the readiness may have changed."""
 
     room = 0
-    """How many bytes the program can send without asking."""
+    """Free bytes in the send buffer. The program can send that many without waiting for a response."""
     has_receive_call = True
-    """Whether the program can ask for data that did not fit into an answer. Otherwise the event waits."""
+    """Whether the program can fetch data that did not fit into a response. If not, the event is postponed."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self.changed = changed
         self.reported = -1
-        """What the program believes that it is ready for."""
+        """The readiness bits last reported to the program."""
         self.is_read = True
-        """Whether the program has read all that it got."""
+        """Whether the program has consumed all data delivered to it."""
 
     @property
     def ready(self) -> int:
-        """READABLE, WRITABLE, FINISHED and ENDED."""
+        """The readiness, as a mask of READABLE, WRITABLE, FINISHED and ENDED."""
         raise NotImplementedError
 
     def take(self) -> Data:
-        """Return what has come, for the program to keep."""
+        """Return received data for delivery to the program, or None."""
         return None
 
     def end_was_read(self) -> None:
-        """The program has read that nothing more comes. On a terminal, more can come after it."""
+        """Note that the program has read EOF. On a terminal, more input can follow."""
 
     def close(self, *, aborts: bool = False) -> None:
-        """The program has closed it, or has ended."""
+        """Release the channel, because the program has closed it or exited."""
 
 
 class LookupChannel(GuestChannel):
-    """Data that came at once and are all there is: the addresses of a name."""
+    """A channel that delivers the result of one DNS lookup."""
 
     has_receive_call = False
 
@@ -61,17 +61,15 @@ class LookupChannel(GuestChannel):
         self._data: Data = None
 
     def put(self, data: Data) -> None:
-        """The answer has come."""
+        """Store the lookup's result and notify the program."""
         self._data = data
         self.changed()
 
     @property
     def ready(self) -> int:
-        """See GuestChannel."""
         return READABLE if self._data is not None else 0
 
     def take(self) -> Data:
-        """See GuestChannel."""
         return self._data
 
 
@@ -85,10 +83,10 @@ class StdinChannel(GuestChannel):
         self._received = bytearray()
         self._has_ended = False
         self.has_room = asyncio.Event()
-        """Set while little input is unread."""
+        """Set while the input buffer has room."""
 
     def put(self, data: bytes) -> None:
-        """More input has come."""
+        """Append input to the buffer and notify the program."""
         self._received += data
         if len(self._received) >= DATA_BYTES_MAX:
             self.has_room.clear()
@@ -97,23 +95,20 @@ class StdinChannel(GuestChannel):
         self.changed()
 
     def end(self) -> None:
-        """No more input will come; on a terminal, not before the program has read this."""
+        """Signal EOF. On a terminal, more input can follow once the program has read the EOF."""
         self._has_ended = True
         self.has_room.clear()
         self.changed()
 
     def end_was_read(self) -> None:
-        """See GuestChannel."""
         self._has_ended = False
         self.has_room.set()
 
     @property
     def ready(self) -> int:
-        """See GuestChannel."""
         return READABLE if self._received else READABLE | FINISHED if self._has_ended else 0
 
     def take(self) -> Data:
-        """See GuestChannel."""
         data = bytes(self._received[:DATA_BYTES_MAX])
         del self._received[: len(data)]
         if not self._has_ended:
@@ -132,11 +127,10 @@ class UdpChannel(GuestChannel):
 
     @property
     def ready(self) -> int:
-        """See GuestChannel."""
         return WRITABLE | READABLE if self.socket.is_readable else WRITABLE
 
     def take(self) -> Data:
-        """See GuestChannel. An error waits for the program's next call."""
+        """Return queued datagrams with their senders. A pending error is left for the program's next call."""
         taken: list[tuple[bytes, str, int]] = []
         size = 0
         while (
@@ -151,26 +145,25 @@ class UdpChannel(GuestChannel):
 
     @property
     def local(self) -> TextAddress:
-        """See getsockname(2)."""
+        """The local address (getsockname(2))."""
         return self.socket.local
 
     @property
     def error(self) -> int:
-        """The number of an error that has come, once (SO_ERROR)."""
+        """The pending errno, which reading clears (SO_ERROR)."""
         return self.socket.take_error()
 
     def bind(self, host: str, port: int) -> TextAddress:
-        """See bind(2)."""
+        """Bind the socket and return its local address (bind(2))."""
         self.socket.bind(host, port)
         return self.socket.local
 
     def connect(self, host: str, port: int) -> TextAddress:
-        """See connect(2)."""
+        """Set the socket's peer and return its local address (connect(2))."""
         self.socket.connect(host, port)
         return self.socket.local
 
     def close(self, *, aborts: bool = False) -> None:
-        """See GuestChannel."""
         self.socket.close()
 
 
@@ -190,7 +183,6 @@ class TcpChannel(GuestChannel):
 
     @property
     def ready(self) -> int:
-        """See GuestChannel."""
         if self.listener is not None:
             return READABLE if self.listener.is_readable else 0
         stream = self.stream
@@ -203,12 +195,11 @@ class TcpChannel(GuestChannel):
 
     @property
     def room(self) -> int:  # type: ignore[override]
-        """See GuestChannel."""
         return 0 if self.stream is None else self.stream.room
 
     @property
     def local(self) -> TextAddress:
-        """See getsockname(2)."""
+        """The local address (getsockname(2))."""
         opened = self.stream or self.listener
         return opened.local if opened is not None else self._bound or UNBOUND
 
@@ -218,7 +209,7 @@ class TcpChannel(GuestChannel):
         return 0 if self.stream is None else self.stream.error
 
     def accept(self) -> TcpStream:
-        """See accept(2). Raises OSError EINVAL, EAGAIN, EMFILE."""
+        """Return the next established connection (accept(2)). Raises OSError EINVAL, EAGAIN, EMFILE."""
         if self.listener is None:
             raise os_error(errno.EINVAL)
         accepted = self.listener.take()
@@ -233,25 +224,24 @@ class TcpChannel(GuestChannel):
         return self.stream
 
     def take(self) -> Data:
-        """See GuestChannel."""
         return self.stream.take(DATA_BYTES_MAX) if self.stream is not None and self.stream.has_data else None
 
     def bind(self, host: str, port: int) -> TextAddress:
-        """See bind(2). Raises OSError EADDRINUSE, EADDRNOTAVAIL, EINVAL."""
+        """Reserve a port and return the local address. Raises OSError EADDRINUSE, EADDRNOTAVAIL, EINVAL."""
         if self._bound is not None or self.stream is not None or self.listener is not None:
             raise os_error(errno.EINVAL)
         self._bound = self._sandbox.bind_tcp(host, port)
         return self._bound
 
     def _unbind(self) -> TextAddress:
-        """Give the port back, to listen or to connect with it."""
+        """Release the reserved port and return its address, so that listen or connect can take it."""
         bound, self._bound = self._bound, None
         if bound is not None:
             self._sandbox.unbind_tcp(bound)
         return bound or UNBOUND
 
     def listen(self, backlog: int) -> TextAddress:
-        """See listen(2). Raises OSError EADDRINUSE, EINVAL."""
+        """Start listening and return the local address. Raises OSError EADDRINUSE, EINVAL."""
         if self.stream is not None:
             raise os_error(errno.EINVAL)
         if self.listener is None:
@@ -260,9 +250,9 @@ class TcpChannel(GuestChannel):
         return self.listener.local
 
     def connect(self, host: str, port: int) -> TextAddress:
-        """Begin to connect. Raises OSError EISCONN, EALREADY, ENETUNREACH ..."""
+        """Start the handshake; return the local address. Raises OSError EISCONN, EALREADY, ENETUNREACH ..."""
         if self.stream is not None and self.stream.error:
-            self.stream.close()  # the last try has failed, and the socket can try again
+            self.stream.close()  # the last attempt failed, so the socket may retry
             self.stream = None
         if self.stream is not None:
             raise os_error(errno.EALREADY if self.stream.is_connecting else errno.EISCONN)
@@ -274,7 +264,6 @@ class TcpChannel(GuestChannel):
         return self.stream.local
 
     def close(self, *, aborts: bool = False) -> None:
-        """See GuestChannel."""
         self._unbind()
         if self.listener is not None:
             self.listener.close()

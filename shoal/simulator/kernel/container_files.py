@@ -1,11 +1,11 @@
-"""Keeps the files of containers in real folders, where users' programs find them.
+"""Stores the files of simulated containers in real directories, where users' programs can open them.
 
     Files (node/programs/files.py)          what `docker cp`, `docker diff` and simulated programs see
       '-- FolderChanges, a mapping          by path: what differs from the image
             '-- HOST/containers/ID          the root folder of the program; volumes have folders of their own
 
-A container begins in memory, as all simulated ones. `HostFolders.lay_out` moves its files when its first real
-program starts. The folders outlive a crash of the host, but for what was not synced.
+Like every simulated container, it starts with its files in memory. `HostFolders.lay_out` moves them when its
+first real program starts. The directories survive a crash of the host, except for unsynced changes.
 """
 
 from __future__ import annotations
@@ -29,26 +29,26 @@ from shoal.simulator.kernel.fd_in_root import FdInRoot
 from shoal.simulator.kernel.folders import give_to_programs
 
 FOLDER_BYTES_MAX = 64 << 20
-"""The most that simulated programs write into a container whose real ones have written, too."""
+"""The limit on what simulated programs may write to a container that is backed by a real directory."""
 
 
 class FolderChanges(MutableMapping[str, bytes | Special]):
-    """What differs in a folder from an image. No link in it leads out of it."""
+    """The differences between a real directory and an image, by path. No symlink can escape the directory."""
 
     def __init__(self, folder: Path, hidden: Collection[str] = ()) -> None:
-        """``hidden`` are paths that belong to the machine, and are no changes."""
+        """``hidden`` lists the mount points of the machine's files, which do not count as changes."""
         self.folder = folder
         self._owner = folder.stat().st_uid, folder.stat().st_gid
         self._hidden = frozenset(hidden)
         self._unchanged: dict[str, bytes | Special] = {}
         self.record: DurableFolder | None = None
-        """What of it is on the simulated disk; None for a folder of the user."""
+        """Tracks what is durable on the simulated disk; None for a directory of the user."""
         self.wall: Callable[[], float] | None = None
-        """Gives what is written its time; None: the machine does."""
+        """The clock for file timestamps; None leaves them to the machine."""
         self._syncing: set[str] = set()
 
     def fill(self, unchanged: Mapping[str, bytes | Special]) -> None:
-        """Write the files of an image into the empty folder. No program has made a link there yet."""
+        """Write an image's files into the empty directory, which cannot hold a program's symlinks yet."""
         self._unchanged = dict(unchanged)
         with self._opened("/", syscalls.O_PATH | os.O_DIRECTORY) as folder:
             for path, content in sorted(unchanged.items()):
@@ -75,15 +75,15 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
                     self.record.synced(path)
 
     def clear(self) -> None:
-        """Remove the folder: nobody needs it any more."""
+        """Delete the directory."""
         shutil.rmtree(self.folder)
 
     def syncs_itself(self, path: str) -> None:
-        """From now on, all that is written to a file is on the disk, and to those with a longer name."""
+        """Treat all later writes as synced, for the files in its directory that start with ``path``."""
         self._syncing.add(path)
 
     def power_failed(self, rng: random.Random) -> None:
-        """Take away what was not synced."""
+        """Simulate a power failure: unsynced changes may be lost."""
         if self.record is None:
             return
         for path in sorted(self._syncing):
@@ -95,29 +95,29 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
         self.record.power_failed(rng)
 
     def __getitem__(self, path: str) -> bytes | Special:
-        """What is at a path now. Raises KeyError if it is as in the image."""
+        """Return the current content at a path. Raises KeyError if it is the same as in the image."""
         found = self._read(path)
         if found == self._unchanged.get(path, Special.NOTHING) or path in self._hidden:
             raise KeyError(path)
         return found
 
     def __setitem__(self, path: str, content: bytes | Special) -> None:
-        """Change it. Raises OSError."""
+        """Write or remove a path, durably. Raises OSError."""
         self._put(path, content)
         if self.record is not None:
             self.record.synced(path if content is not Special.NOTHING else os.path.dirname(path))
 
     def __delitem__(self, path: str) -> None:
-        """Make it as in the image again."""
+        """Restore a path to its content in the image."""
         self[path] = self._unchanged.get(path, Special.NOTHING)
 
     def __iter__(self) -> Iterator[str]:
-        """The paths of all changes."""
+        """Iterate over the changed paths, sorted."""
         known = {*self._unchanged, *self._paths()}
         return iter(sorted(path for path in known if path in self))
 
     def __len__(self) -> int:
-        """How many there are."""
+        """Return the number of changed paths."""
         return sum(1 for _ in self)
 
     def _paths(self) -> Iterator[str]:
@@ -180,7 +180,7 @@ class FolderChanges(MutableMapping[str, bytes | Special]):
 
 
 def _remove(name: str, directory: int) -> None:
-    """Remove a file or a directory with all that is in it, if it is there."""
+    """Remove a file or a directory tree, if it exists."""
     try:
         os.unlink(name, dir_fd=directory)
     except FileNotFoundError:
@@ -199,7 +199,7 @@ class BindMount:
 
 
 class HostFolders:
-    """The folders of one simulated host. ``folder`` is best in memory (/dev/shm)."""
+    """The container and volume directories of one simulated host. ``folder`` should be on a tmpfs."""
 
     def __init__(self, folder: Path, hidden: Collection[str] = ()) -> None:
         """``hidden`` are the paths at which programs see this machine's files."""
@@ -209,7 +209,7 @@ class HostFolders:
         self._known: dict[str, FolderChanges] = {}
 
     def has(self, identity: str) -> bool:
-        """Whether a real program has ever run in the container of this id."""
+        """Return whether a real program has ever run in the container with this ID."""
         return f"containers/{identity}" in self._known
 
     def lay_out(
@@ -219,10 +219,10 @@ class HostFolders:
         files: Files,
         wall: Callable[[], float] | None = None,
     ) -> tuple[Path, list[BindMount]]:
-        """Keep a container's files in folders from now on; return its root folder, and what else it mounts.
+        """Move a container's files to real directories. Return its root directory and its bind mounts.
 
-        Call it before each start of a program, too: it writes the engine's files, such as /etc/hosts, anew.
-        ``wall`` gives them their times.
+        Call it before every program start: it rewrites the engine's files, such as /etc/hosts. ``wall`` is
+        the clock for file timestamps.
         """
         self._wall = wall
         bind_mounts = []
@@ -236,7 +236,7 @@ class HostFolders:
         return self._keep(f"containers/{identity}", files).folder, bind_mounts
 
     def _keep(self, name: str, files: Files, *, is_new: bool = False) -> FolderChanges:
-        """Keep files in the folder of this name. What that has already is newer than what is in memory."""
+        """Back ``files`` with the directory ``name``. If that exists, its content wins over memory."""
         folder = self._folder / name
         if is_new and files.storage is not self._known.get(name):
             self.remove(name)
@@ -257,12 +257,12 @@ class HostFolders:
         return changes
 
     def remove(self, name: str) -> None:
-        """Delete the folder "containers/ID" or "volumes/NAME". Harmless if there is none."""
+        """Delete the directory "containers/ID" or "volumes/NAME", if it exists."""
         if (changes := self._known.pop(name, None)) is not None:
             shutil.rmtree(changes.folder)
 
     def power_failed(self, rng: random.Random) -> None:
-        """The host has died: take away what was not synced, and what was in memory."""
+        """Simulate a power failure of the host: tmpfs mounts are lost, and unsynced changes may be."""
         for name, changes in sorted(self._known.items()):
             if name.startswith("tmpfs/"):
                 self.remove(name)
@@ -271,20 +271,20 @@ class HostFolders:
 
 
 def of_machine(source: Path) -> Files:
-    """The files of a folder or file of this machine, for a bind mount."""
+    """Return a Files view of a directory or file on the machine, for a bind mount."""
     files = Files(directories=())
     files.keep_in(FolderChanges(source), FOLDER_BYTES_MAX)
     return files
 
 
 def _folder_of(files: Files, path: str) -> tuple[FolderChanges | None, str]:
-    """Return the folder that a path of a container lies in, and its path there; None if it is in memory."""
+    """Return the directory that backs a container path (None if in memory), and the path within it."""
     there, location, _ = files.locate(path)
     return (there.storage if isinstance(there.storage, FolderChanges) else None), location
 
 
 def synced(files: Files, path: str) -> None:
-    """A program has called fsync for a file, or sync for all (without a path)."""
+    """Record an fsync of ``path``, or a sync of everything if the path is empty."""
     if path:
         changes, location = _folder_of(files, path)
         if changes is not None and changes.record is not None:
@@ -296,21 +296,21 @@ def synced(files: Files, path: str) -> None:
 
 
 def emptied(files: Files, path: str) -> None:
-    """A program has truncated a file to nothing."""
+    """Record that a program has truncated a file to zero length."""
     changes, location = _folder_of(files, path)
     if changes is not None and changes.record is not None:
         changes.record.emptied(location)
 
 
 def unlinked(files: Files, path: str) -> None:
-    """A program has removed a file, and that is on the disk."""
+    """Record that a program has durably removed a file."""
     changes, location = _folder_of(files, path)
     if changes is not None and changes.record is not None:
         changes.record.unlinked(location)
 
 
 def syncs_itself(files: Files, path: str) -> None:
-    """A program syncs a file after each write, as SQLite does."""
+    """Record that a program syncs a file after each write, as SQLite does."""
     changes, location = _folder_of(files, path)
     if changes is not None:
         changes.syncs_itself(location)

@@ -1,4 +1,4 @@
-"""The disk of one simulated host: a power failure leaves what programs have synced."""
+"""The disk of a simulated host, with its faults. Only synced data is sure to survive a power failure."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ from shoal.simulator.kernel.private_files import PrivateFiles
 
 @dataclass(slots=True, eq=False)
 class DiskFault:
-    """What is wrong with a disk, for one container or (without a name) for all."""
+    """A slow or full disk, for one container, or for all if ``container`` is empty."""
 
     container: str = ""
     delay_s: float = 0.0
-    """So much longer takes each fsync."""
+    """The extra latency of each fsync."""
     is_full: bool = False
     hits: int = 0
-    """The calls that it has delayed or refused."""
+    """The number of calls that this fault has delayed or failed."""
     parts: tuple[DiskFault, ...] = ()
-    """The faults of which this is the sum."""
+    """The active faults that this one combines."""
 
     def count(self, calls: int = 1) -> None:
-        """Count calls that a full disk has refused, or else that a slow one has delayed."""
+        """Add hits to the faults in ``parts``: to the full-disk faults if there are any, else to all."""
         for part in self.parts:
             if part.is_full or not self.is_full:
                 part.hits += calls
@@ -42,18 +42,18 @@ HEALTHY = DiskFault()
 
 
 class Disk:
-    """It is empty, and costs nothing, until the first real program starts."""
+    """A host's disk for users' programs. It allocates nothing until the first real program starts."""
 
     def __init__(self) -> None:
         self._folder: Path | None = None
         self._folders: HostFolders | None = None
         self.faults: dict[DiskFault, None] = {}
-        """Those in force."""
+        """The active faults, as an ordered set."""
         self.inodes = Inodes()
         self._private = PrivateFiles()
 
     def fault_of(self, container: str) -> DiskFault:
-        """Return the sum of the faults that the container with this name notices."""
+        """Return the combination of the active faults that affect the container with this name."""
         if not self.faults:
             return HEALTHY
         faults = tuple(fault for fault in self.faults if fault.container in ("", container))
@@ -63,9 +63,9 @@ class Disk:
     def lay_out(
         self, container: ContainerRecord, files: Files, server: ForkServer, wall: Callable[[], float]
     ) -> tuple[str, Sequence[BindMount]]:
-        """Keep a container's files on this disk; return its root folder, and what else it mounts.
+        """Move a container's files to this disk. Return its root directory and its bind mounts.
 
-        The paths are those that the program's process finds. ``wall`` gives files their times.
+        The paths are as seen from the fork server. ``wall`` is the clock for file timestamps.
         """
         if self._folders is None:
             self._folders = HostFolders(self._own_folder(server), server.hidden)
@@ -74,7 +74,7 @@ class Disk:
         return server.inside(root), [replace(one, source=server.inside(one.source)) for one in bind_mounts]
 
     def share(self, source: str, server: ForkServer) -> None:
-        """Let programs read all of their folder on this machine. Raises InvalidParameter."""
+        """Copy the files in ``source`` that only root can read, for programs. Raises InvalidParameter."""
         try:
             self._private.copy(source, lambda: Path(tempfile.mkdtemp(dir=self._own_folder(server))))
         except OSError as error:
@@ -83,7 +83,7 @@ class Disk:
             ) from None
 
     def has_copies(self, source: str) -> bool:
-        """Whether programs see copies of private files of a folder."""
+        """Return whether programs see copies of private files from the directory ``source``."""
         return self._private.has(source)
 
     def _own_folder(self, server: ForkServer) -> Path:
@@ -92,16 +92,16 @@ class Disk:
         return self._folder
 
     def has(self, container: ContainerRecord) -> bool:
-        """Whether a real program has run in a container."""
+        """Return whether a real program has run in a container."""
         return self._folders is not None and self._folders.has(container.id)
 
     def power_failed(self, rng: random.Random) -> None:
-        """The host has died: what was not synced is lost, or cut in the middle."""
+        """Simulate a power failure of the host: unsynced data may be lost or torn."""
         if self._folders is not None:
             self._folders.power_failed(rng)
 
     def close(self) -> None:
-        """Remove everything: the world has ended."""
+        """Delete all files, at the end of the simulation."""
         if self._folder is not None:
             remove(self._folder)
         self._folder = self._folders = None

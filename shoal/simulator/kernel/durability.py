@@ -1,4 +1,4 @@
-"""Decides what a power failure leaves of files that a program has not synced.
+"""Decides what is left of a program's unsynced files after a power failure.
 
     durable: as of the last fsync   --+
                                       +-- random generator --> what is there when the host starts again
@@ -27,19 +27,19 @@ from dataclasses import dataclass
 
 BLOCK_BYTES = 4096
 ROOT = 0
-"""The number of the directory that contains all others."""
+"""The inode number of the root directory."""
 
 Entry = tuple[int, str]
-"""A name in a directory: (number of the directory, name)."""
+"""A directory entry: (inode of the directory, name)."""
 Change = list[Entry]
-"""Entries that are changed together."""
+"""Directory entries that change atomically."""
 Content = bytes | str | None
-"""Of a file; the target of a symbolic link; None for a directory."""
+"""A file's bytes, a symlink's target, or None for a directory."""
 
 
 @dataclass(frozen=True, slots=True)
 class FileTree:
-    """Files and directories by their numbers (inodes), apart from their names."""
+    """A snapshot of a file system: the inode of each directory entry, and the content of each inode."""
 
     names: Mapping[Entry, int]
     contents: Mapping[int, Content]
@@ -48,14 +48,14 @@ class FileTree:
 def after_power_failure(
     durable: FileTree, now: FileTree, emptied: Collection[int], rng: random.Random
 ) -> list[tuple[str, int, Content]]:
-    """Return the path, number and content of all that is left.
+    """Return (path, inode, content) for everything that survives a power failure.
 
-    ``emptied`` files were truncated to nothing since their last sync.
+    ``emptied`` holds the inodes that were truncated to zero length since their last sync.
     """
     names = names_with(durable.names, now.names, lambda change: rng.random() < 0.5)
     contents: dict[int, Content] = {}
     for inode in sorted({*names.values()}):
-        if inode not in now.contents:  # removed, and now back
+        if inode not in now.contents:  # its removal was lost
             contents[inode] = durable.contents[inode]
         elif inode not in durable.contents:
             contents[inode] = _new_content(now.contents[inode], rng)
@@ -68,7 +68,7 @@ def after_power_failure(
 def names_with(
     before: Mapping[Entry, int], now: Mapping[Entry, int], is_kept: Callable[[Change], bool]
 ) -> dict[Entry, int]:
-    """Return the names before, with the changes that are kept and those that had to come first."""
+    """Apply to ``before`` the changes that ``is_kept`` selects, and the changes that they depend on."""
     changes = _changes(before, now)
     index_of = {entry: index for index, change in enumerate(changes) for entry in change}
     named = {now[entry]: entry for entry in index_of if entry in now}
@@ -86,13 +86,13 @@ def names_with(
                 names[entry] = now[entry]
                 if entry[0] in named:  # its directory is new or has moved
                     found.append(index_of[named[entry[0]]])
-            if before.get(entry) in removed:  # it was empty then
+            if before.get(entry) in removed:  # a removed directory must have been empty
                 found += [other for inside, other in index_of.items() if inside[0] == before[entry]]
     return names
 
 
 def _changes(before: Mapping[Entry, int], now: Mapping[Entry, int]) -> list[Change]:
-    """Return the entries that differ. Those that name the same file are one change, such as a rename."""
+    """Group the entries that differ into atomic changes. Entries of one inode, as in a rename, form one."""
     changes: dict[int, Change] = {}
     for entry in sorted({entry for entry, _ in before.items() ^ now.items()}):
         files = {names[entry] for names in (before, now) if entry in names}
@@ -125,18 +125,18 @@ def _changed_content(before: Content, now: Content, rng: random.Random, *, is_em
 
 
 def _cut(content: bytes, kept: int, rng: random.Random) -> bytes:
-    """Cut a content anywhere behind the bytes that are kept."""
+    """Truncate ``content`` to a random length of at least ``kept`` bytes."""
     return content[: rng.randint(kept, len(content))]
 
 
 def _block(start: int, end: int, first: bytes, second: bytes) -> bytes:
-    """Take a block from the first content, and what it does not have from the second."""
+    """Return a block from ``first``, filled up from ``second`` where ``first`` is too short."""
     piece = first[start:end]
     return piece + second[start + len(piece) : end]
 
 
 def _paths(names: Mapping[Entry, int], contents: Mapping[int, Content]) -> Iterator[tuple[str, int, Content]]:
-    """Yield all that can be reached from the root, directories before what they contain."""
+    """Yield (path, inode, content) for everything reachable from the root, parents first."""
     inside: dict[int, list[tuple[str, int]]] = {}
     for (directory, name), inode in sorted(names.items()):
         inside.setdefault(directory, []).append((name, inode))

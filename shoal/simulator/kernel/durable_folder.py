@@ -1,4 +1,4 @@
-"""Remembers what of a folder is on the disk, and takes the rest away when the power fails."""
+"""Tracks which state of a directory is durable, and rolls back unsynced changes on a power failure."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from shoal.simulator.kernel.fd_in_root import FdInRoot
 
 
 class DurableFolder:
-    """The record of one folder. What is there at first counts as synced.
+    """The durable state of one directory tree. Its initial content counts as synced.
 
-    The folder must lie in memory (tmpfs): other file systems soon use the number of a removed file again.
+    The directory must be on a tmpfs: other file systems quickly reuse the inode numbers of removed files.
     """
 
     def __init__(self, folder: Path) -> None:
@@ -26,23 +26,23 @@ class DurableFolder:
         self._names: dict[Entry, int] = {}
         self._contents: dict[int, Content] = {}
         self._statuses: dict[int, os.stat_result] = {}
-        """The mode and times of what is on the disk."""
+        """The durable mode and timestamps, by inode."""
         self._emptied: set[int] = set()
         self.all_synced()
 
     def all_synced(self) -> None:
-        """Everything is on the disk, as after sync(2)."""
+        """Record the whole current state as durable, as after sync(2)."""
         now, self._statuses = self._read()
         self._names, self._contents = dict(now.names), dict(now.contents)
         self._emptied.clear()
 
     def emptied(self, path: str) -> None:
-        """A program truncates a file to nothing, as open(path, "w") does. Paths begin at the folder."""
+        """Record a truncation to zero length, as by open(path, "w"). Paths are relative to the tree."""
         with suppress(OSError):
             self._emptied.add(self._inode(path))
 
     def unlinked(self, path: str) -> None:
-        """A program has removed a file, and that is on the disk. Other changes of the directory are not."""
+        """Record the removal of a file as durable. Other changes to its directory stay unsynced."""
         parent, _, name = path.rpartition("/")
         with suppress(OSError):
             inode = self._names.pop((self._inode(parent), name), None)
@@ -50,22 +50,22 @@ class DurableFolder:
                 del self._contents[inode], self._statuses[inode]
 
     def synced(self, path: str) -> None:
-        """A program has called fsync for a file or directory, or has written with O_SYNC.
+        """Record an fsync of a file or directory, or a write with O_SYNC.
 
-        A new file's name comes to the disk with the file, the new name of an old one with its directory.
+        A new file's name becomes durable with the file; a rename only when its directory is synced.
         """
         try:
             with FdInRoot(self._folder, path, os.O_RDONLY | os.O_NONBLOCK) as fd:
                 inode, content, status = self._inode(path), _content_of(fd), os.fstat(fd)
         except OSError:
-            return  # it was removed while it was open, or is no file
+            return  # it was unlinked while open, or is not a file
         if (content is None or inode not in self._contents) and not self._adds_name(path, status):
             self._names_synced(path, inode, with_all=content is None)
         self._contents[inode], self._statuses[inode] = content, status
         self._emptied.discard(inode)
 
     def _adds_name(self, path: str, status: os.stat_result) -> bool:
-        """Put the name of a new file on the disk, if no other change hangs on it. That needs no walk."""
+        """Make a new file's name durable without a tree walk. Return False if other changes are involved."""
         if not stat.S_ISREG(status.st_mode) or status.st_nlink > 1:
             return False
         *parent, name = path.strip("/").split("/")
@@ -81,7 +81,7 @@ class DurableFolder:
         return True
 
     def _names_synced(self, path: str, inode: int, *, with_all: bool) -> None:
-        """The name of a new file or directory is on the disk, and with it all that it depends on."""
+        """Make a new inode's name and its prerequisites durable; ``with_all`` adds a directory's entries."""
         found = list(self._walk())
         names = {entry: inside.inode() for entry, inside in found}
         wanted = {entry for entry in {*names, *self._names} if with_all and entry[0] == inode}
@@ -99,7 +99,7 @@ class DurableFolder:
         self._statuses = {inside: status for inside, status in self._statuses.items() if inside in named}
 
     def power_failed(self, rng: random.Random) -> None:
-        """Change the folder into what is left, and begin anew with that."""
+        """Rewrite the directory to what survives a power failure, and record that as durable."""
         durable = FileTree(self._names, self._contents)
         now, statuses = self._read()
         left = after_power_failure(durable, now, self._emptied, rng)
@@ -119,14 +119,14 @@ class DurableFolder:
         return self._folder / path.strip("/")
 
     def _inode(self, path: str) -> int:
-        """The number of a file or directory. Raises OSError."""
+        """Return the inode number of a path. Raises OSError."""
         if not path.strip("/"):
             return ROOT
         with FdInRoot(self._folder, path, syscalls.O_PATH) as fd:
             return os.fstat(fd).st_ino
 
     def _walk(self) -> Iterator[tuple[Entry, os.DirEntry[str]]]:
-        """Yield all that is there, directories before what they contain."""
+        """Yield every directory entry in the tree, parents first."""
         found = [(str(self._folder), ROOT)]
         while found:
             path, inode = found.pop()
@@ -148,7 +148,7 @@ class DurableFolder:
 
 
 def _restore(path: Path, status: os.stat_result) -> None:
-    """Give a file the mode and times that it had. To write it anew has changed them."""
+    """Restore a file's mode and timestamps, which rewriting it has changed."""
     found = path.lstat()
     if found.st_mode != status.st_mode and stat.S_ISREG(found.st_mode):
         path.chmod(status.st_mode & 0o777)
@@ -168,7 +168,7 @@ def _content(name: str | Path, directory: int | None = None) -> Content:
     if stat.S_ISDIR(mode):
         return None
     if not stat.S_ISREG(mode):
-        return b""  # a pipe or socket: nothing in it outlives its programs
+        return b""  # a FIFO or socket has no persistent content
     fd = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC, dir_fd=directory)
     try:
         return _content_of(fd)
@@ -177,7 +177,7 @@ def _content(name: str | Path, directory: int | None = None) -> Content:
 
 
 def _content_of(fd: int) -> Content:
-    """Read an open file; None for a directory."""
+    """Read a file through its descriptor; return None for a directory."""
     if stat.S_ISDIR(os.fstat(fd).st_mode):
         return None
     with open(fd, "rb", closefd=False) as file:
@@ -192,7 +192,7 @@ def _remove(path: Path) -> None:
 
 
 def _write(path: Path, content: Content) -> None:
-    """Write a file in its place, with its owner; a new one belongs to the owner of its directory."""
+    """Write a file, symlink or directory in place. A new one gets the owner of its parent directory."""
     is_new = not os.path.lexists(path)
     if content is None:
         path.mkdir()

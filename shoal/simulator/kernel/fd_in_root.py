@@ -1,4 +1,4 @@
-"""Opens files of a folder as a program finds them that has this root folder: no link leads out of it."""
+"""Opens a path inside a directory as if that were the root, so that no symlink can escape it."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from pathlib import Path
 from shoal.linux import syscalls
 
 LINKS_MAX = 40
-"""As in the kernel (path_resolution(7))."""
+"""The kernel's limit on symlinks in one path (path_resolution(7))."""
 
 
 class FdInRoot:
-    """An open file, as its number. Others may change links meanwhile, but not where this leads."""
+    """A context manager for a file descriptor opened inside a root directory. Safe against symlink races."""
 
     def __init__(self, folder: Path, path: str, flags: int) -> None:
         """Raises OSError."""
@@ -54,7 +54,7 @@ def _close_all(fds: list[int]) -> None:
 
 
 def _link(name: str, directory: int) -> str:
-    """Where a symbolic link leads; "" for anything else."""
+    """Return the target of a symlink, or "" if the name is not one."""
     try:
         return os.readlink(name, dir_fd=directory)
     except OSError:

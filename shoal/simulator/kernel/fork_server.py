@@ -22,11 +22,11 @@ from shoal.simulator.kernel import fork_server_start
 from shoal.simulator.kernel.folders import new_folder, remove
 
 END_S_MAX = 10
-"""How long a killed process may take to end."""
+"""How long to wait for a killed process to exit."""
 BUFFER_BYTES = 1 << 20
 ERRORS_BYTES_MAX = 65_536
 UNSENT_BYTES_MAX = 1 << 18
-"""See shoal/simulator/shim/unsent_output.py."""
+"""The size of the shared buffer for unsent output (shoal/simulator/shim/unsent_output.py)."""
 PRELOADED = (
     "ssl",
     "socketserver",
@@ -37,44 +37,44 @@ PRELOADED = (
     "pathlib",
     "concurrent.futures.thread",
 )
-"""Modules that many programs import. They cost nothing when a program starts."""
+"""Modules that the fork server imports once, so that programs get them at no cost."""
 
 WITHOUT_JAIL = "shoal: programs run without jails, and can reach your files, processes and network"
 
 
 class PythonRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """What the process of a program must know before it begins."""
+    """A request to the fork server to start a Python program under the shim."""
 
     arguments: Sequence[str]
-    """What follows "python"."""
+    """The command-line arguments after "python"."""
     environment: dict[str, str]
     directory: str
-    """Where it starts."""
+    """The initial working directory."""
     hostname: str
     seed: str
     now: float
     wall: float
     jail: Mapping[str, object]
-    """See Jail in shoal/linux/jail.py."""
+    """The fields of a Jail (shoal/linux/jail.py)."""
     is_terminal: bool = False
     """Whether its standard streams are a terminal (`docker run -t`)."""
     is_disk_full: bool = False
 
 
 class ExecRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """A program of any language, which runs in a jail without the shim (../shim/executable.py)."""
+    """A request to run a program in any language in a jail, without the shim (../shim/executable.py)."""
 
     command: Sequence[str]
-    """It begins with an absolute path in the jail."""
+    """The argv. Its first item is an absolute path inside the jail."""
     environment: Mapping[str, str]
     directory: str
     numbers: Sequence[int]
-    """The descriptors that the program has, such as 0, 1 and 2."""
+    """The file descriptor numbers that the program gets, such as 0, 1 and 2."""
     jail: Mapping[str, object]
 
 
 class ProgramProcess:
-    """One process. It stands still until it gets the answer to its last message."""
+    """A handle for a program's real process, which blocks after each message until it gets the response."""
 
     def __init__(self, connection: socket.socket, errors: int, pidfd: int, unsent: int) -> None:
         self.connection = connection
@@ -83,21 +83,21 @@ class ProgramProcess:
         self._unsent = unsent
 
     def signal(self, number: int) -> None:
-        """Send a real signal. Harmless if the process has ended."""
+        """Send a real signal. Does nothing if the process has exited."""
         with suppress(ProcessLookupError):
             syscalls.pidfd_send_signal(self._pidfd, number)
 
     def signal_group(self, number: int) -> None:
-        """Send a real signal to the process and its children. Harmless if it has ended."""
+        """Send a real signal to the process group. Does nothing if the process has exited."""
         pid = int(Path(f"/proc/self/fdinfo/{self._pidfd}").read_text().partition("Pid:")[2].split()[0])
         if pid > 0:
             with suppress(ProcessLookupError):
                 os.killpg(pid, number)
 
     def errors(self, within_s: float = 0.0) -> str:
-        """What C code has written to standard error, or a crash: up to ERRORS_BYTES_MAX.
+        """Read up to ERRORS_BYTES_MAX from the real stdout and stderr: C code's output, or a crash report.
 
-        If there is nothing, it waits up to ``within_s`` seconds.
+        Waits up to ``within_s`` seconds for data, and returns "" if there is none.
         """
         _wait(self._errors, within_s)
         with suppress(BlockingIOError):
@@ -105,11 +105,11 @@ class ProgramProcess:
         return ""
 
     def unsent_output(self) -> list[bytes]:
-        """Return the calls with output that a Python program has not sent yet, as JSON."""
+        """Return the Output calls that a Python program has queued but not sent, as JSON."""
         return os.pread(self._unsent, UNSENT_BYTES_MAX, 0).partition(b"\0")[0].split(b"\n")[:-1]
 
     def end(self) -> None:
-        """Kill the process, if it has not ended. Afterwards, nothing changes its files any more."""
+        """Kill the process and wait for it, so that it can change no more files; close its descriptors."""
         self.signal(signal.SIGKILL)
         _wait(self._pidfd, END_S_MAX)
         self.connection.close()
@@ -119,19 +119,19 @@ class ProgramProcess:
 
 
 def _wait(fd: int, timeout_s: float) -> None:
-    """Wait until an open file can be read; a process, until it has ended."""
+    """Wait until a file descriptor is readable, or for the timeout. A pidfd is readable after the exit."""
     ready = select.poll()
     ready.register(fd, select.POLLIN)
     ready.poll(timeout_s * 1000)
 
 
 class ForkServer:
-    """The warm Python. ``python`` is the user's own interpreter."""
+    """A handle for a preloaded Python process that forks programs. ``python`` is the user's interpreter."""
 
     def __init__(
         self, python: str = sys.executable, preloaded: Sequence[str] = PRELOADED, *, debugs: bool = False
     ) -> None:
-        """Raises Failed if it does not begin.
+        """Start the fork server. Raises Failed if it does not start.
 
         With ``debugs``, `breakpoint()` in a program opens a debugger on this terminal.
         """
@@ -145,20 +145,20 @@ class ForkServer:
             raise
         self._link, self._process = started.link, started.process
         self.missing: Mapping[str, str] = started.missing
-        """What this machine does not permit, with the reasons (shoal/linux/jail.py)."""
+        """The jail features that this machine forbids, with reasons (shoal/linux/jail.py)."""
         self.hidden: Sequence[str] = started.hidden
         """Paths at which programs see files of this machine."""
         self._view = f"/proc/{started.pid}/root" if "files" not in self.missing else ""
-        """Where this process finds the files that the warm Python finds at the root."""
+        """The path prefix under which this process sees the fork server's root directory."""
         self.disk = Path(f"{self._view}{self._folder}/disk")
-        """For the files of all programs. It has a limited size, and ends with the warm Python."""
+        """The size-limited tmpfs for the files of all programs. It lives as long as the fork server."""
 
     def start(
         self, description: PythonRequest | ExecRequest, timeout_s: float, files: Sequence[int] = ()
     ) -> ProgramProcess:
-        """Start a program. Its connection waits up to ``timeout_s`` seconds for each message. Raises Failed.
+        """Start a program. Its connection has a timeout of ``timeout_s`` seconds. Raises Failed.
 
-        ``files`` are the open files for the numbers of an ExecRequest.
+        ``files`` are the file descriptors to pass as the ``numbers`` of an ExecRequest.
         """
         if "files" in self.missing and not self._has_warned:
             self._has_warned = True
@@ -172,8 +172,8 @@ class ForkServer:
                 files = [unsent]
             for end in (ours, theirs):
                 end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
-            # Not by settimeout, which would make each receive a poll and a read.
-            microseconds = 0 if self._debugs else round(timeout_s * 1_000_000)  # 0: for ever
+            # Avoid settimeout, which would turn each receive into a poll and a read.
+            microseconds = 0 if self._debugs else round(timeout_s * 1_000_000)  # 0: no timeout
             timeval = struct.pack("ll", *divmod(microseconds, 1_000_000))
             ours.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, timeval)
             ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, timeval)
@@ -194,17 +194,17 @@ class ForkServer:
             os.close(its_errors)
 
     def new_folder(self) -> Path:
-        """Make an empty folder on the disk, through which programs can reach theirs."""
+        """Create an empty directory on ``disk`` that programs can traverse, but not list."""
         folder = Path(tempfile.mkdtemp(dir=self.disk))
         folder.chmod(0o711)
         return folder
 
     def inside(self, path: str | Path) -> str:
-        """Return where the processes of programs find a file that is at this path here."""
+        """Translate a path of this process into the fork server's mount namespace."""
         return str(path).removeprefix(self._view)
 
     def close(self) -> None:
-        """End the warm Python, and all programs that still run. Their files are removed."""
+        """Stop the fork server and all remaining programs, and remove their files."""
         self._link.close()
         self._process.wait()
         remove(self._folder)
@@ -227,6 +227,6 @@ def enable_debugger(python: str) -> None:
 
 @atexit.register
 def end_fork_servers() -> None:
-    """End all fork servers of this process."""
+    """Stop all fork servers of this process."""
     while _fork_servers:
         _fork_servers.popitem()[1].close()

@@ -2,9 +2,9 @@
 
     1. it makes its namespaces itself     most systems
     2. the same, started by crun          Ubuntu 24.04 (shoal/linux/crun.py)
-    3. without jails                      its users decide whether a program may run so
+    3. without jails                      callers decide whether a program may run unjailed
 
-Each attempt is a new process: one that AppArmor has restricted stays so.
+Each attempt uses a new process, because an AppArmor restriction cannot be undone.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from shoal.node.errors import Failed
 
 START = Path(__file__).parents[1] / "shim" / "start.py"
 TIMEOUT_S = 60
-"""How long the imports may take."""
+"""How long the fork server may take to start, including its imports."""
 HANDSHAKE_BYTES_MAX = 65_536
 _CREDENTIALS = struct.Struct("iII")
 """struct ucred of unix(7): pid, uid, gid."""
@@ -33,13 +33,13 @@ _CREDENTIALS = struct.Struct("iII")
 
 @dataclass(frozen=True, slots=True)
 class Started:
-    """A running fork server. It ends when ``link`` is closed."""
+    """A running fork server. It exits when ``link`` is closed."""
 
     link: socket.socket
     process: subprocess.Popen[bytes]
-    """It ends with the fork server."""
+    """The direct child, which exits when the fork server does."""
     pid: int
-    """Of the fork server itself."""
+    """The PID of the fork server itself."""
     missing: Mapping[str, str]
     hidden: Sequence[str]
 
@@ -48,17 +48,17 @@ class _Handshake(msgspec.Struct, frozen=True):
     """The first message of a fork server (shoal/simulator/shim/fork_server.py)."""
 
     refusal: str = ""
-    """Why it cannot make jails. It has ended then."""
+    """Why it cannot create jails. If set, the fork server has exited."""
     missing: dict[str, str] = {}
     hidden: list[str] = []
 
 
 class _JailsUnavailable(Exception):
-    """This attempt gives no jails. The text says why."""
+    """This attempt could not create jails. The message gives the reason."""
 
 
 def start(python: str, folder: Path, preloaded: Sequence[str], *, debugs: bool) -> Started:
-    """Start a fork server that has this empty folder. Raises Failed if the interpreter does not start."""
+    """Start a fork server in an empty directory. Raises Failed if the interpreter does not start."""
     python = os.path.abspath(python) if "/" in python else python  # crun starts it in another directory
     for name in ("template", "disk"):
         (folder / name).mkdir()
@@ -81,10 +81,10 @@ def _attempt(
     *,
     debugs: bool,
 ) -> Started:
-    """Start a fork server in one way. Raises _JailsUnavailable, Failed."""
+    """Try one way of starting a fork server. Raises _JailsUnavailable, Failed."""
     link, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     link.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)  # the kernel then adds the sender's PID
-    # Arguments have the same length in each run: it decides which addresses objects get.
+    # Keep the arguments' length constant: it affects the memory addresses of objects.
     arguments = [f"{theirs.fileno():07}", str(folder), "plain" if way == "plain" else "jails", *preloaded]
     command = [python, "-S", "-s", str(START), *arguments]
     environment = {"PATH": os.environ.get("PATH", ""), "PYTHONHASHSEED": "0", "PYTHONDONTWRITEBYTECODE": "1"}
@@ -125,7 +125,7 @@ def _spawn(
         env=environment,
         stdin=None if debugs else subprocess.DEVNULL,
         stderr=errors,
-        # Ctrl-C is for the simulation; this process ends with the link. A debugger shares the terminal.
+        # Keep Ctrl-C from it, since it exits when the link closes. But a debugger needs the terminal.
         process_group=None if debugs else 0,
     )
 

@@ -1,8 +1,8 @@
-"""Runs one guest, a user's program: takes its calls, and lets virtual time go on while it waits.
+"""Runs one guest (a user's program): serves its calls, and lets virtual time advance while it waits.
 
 process --[calls]--> decode --> each call is carried out --> wait: the simulation goes on
    ^                                                               |
-   '----------- time, data that have come, signals <-- news -------'
+   '----------- time, received data, signals <-- event ------------'
 """
 
 from __future__ import annotations
@@ -30,16 +30,16 @@ from shoal.simulator.kernel.inodes import Inodes
 from shoal.simulator.kernel.socket_calls import CallHandler, SocketCalls
 
 BUSY_MESSAGES_MAX = 100_000
-"""Messages without virtual time passing. A program with more waits for nothing."""
+"""A program that sends more messages than this without virtual time advancing is killed as livelocked."""
 BUSY_OUTPUT_BYTES_MAX = 64 << 20
-"""Output without virtual time passing."""
+"""The same limit for its output."""
 KILLED_CODE = 137
 EAI_NONAME, EAI_AGAIN = -2, -3
-"""EAI_NONAME and EAI_AGAIN of getaddrinfo(3)."""
+"""Error codes of getaddrinfo(3)."""
 
 
 class Guest:
-    """One run of a program. ``process`` is what it can use of its container."""
+    """Serves the calls of one run of a program. ``process`` is its interface to its container."""
 
     def __init__(
         self,
@@ -48,9 +48,9 @@ class Guest:
         inodes: Inodes,
         disk_fault: Callable[[], DiskFault] = lambda: HEALTHY,
     ) -> None:
-        """``disk_fault`` says whether its disk is slow or full now."""
+        """``disk_fault`` returns the disk fault that currently affects the container."""
         self.aborted = ""
-        """Why the program has ended, if it has neither exited nor been stopped."""
+        """Why the program was aborted; "" if it exited normally or was stopped."""
         self._disk_fault = disk_fault
         self._process = process
         self._running = running
@@ -77,7 +77,7 @@ class Guest:
         }
 
     async def run(self) -> int:
-        """Run it to its end; return its exit code."""
+        """Run the program until it exits, and return its exit code."""
         received = self._channels.add(0, StdinChannel(self._channels.changes(0)))
         self._start(lambda: self._read_input(received))
         try:
@@ -94,7 +94,7 @@ class Guest:
         task.add_done_callback(self._tasks.discard)
 
     async def _serve(self) -> int:
-        """Take messages and answer them until the program ends."""
+        """Respond to the program's messages until it exits. Return its exit code."""
         connection = self._running.connection
         buffer = bytearray(MESSAGE_BYTES_MAX + 1)
         view = memoryview(buffer)
@@ -115,7 +115,7 @@ class Guest:
             except msgspec.DecodeError as error:
                 return self._fail(f"the program sent the simulation an invalid message: {error}")
             for earlier in message.earlier:
-                self._answer(earlier)  # nobody waits for the outcome
+                self._answer(earlier)  # queued calls get no response
             call, number, result = message.call, 0, None
             if type(call) is calls.Exit:
                 self._streams.forward_c_output()
@@ -152,17 +152,17 @@ class Guest:
             except BlockingIOError:
                 return self._fail("the program writes to the shim's socket, and does not read replies")
             except ConnectionError:
-                continue  # it has ended, as the next look shows
+                continue  # it has exited; the next recv reports that
 
     def _answer(self, call: AnyCall) -> tuple[int, object]:
-        """Carry out a call; return the number of its error, or 0 and its result."""
+        """Execute a call. Return (errno, None) or (0, result)."""
         try:
             return 0, self._handlers[type(call)](call)
         except OSError as error:
             return error.errno or errno.EIO, None
 
     def _livelock_reason(self, now: float) -> str:
-        """Why the program must end that has let no time pass for so long; "" if it need not."""
+        """Count a message. Return an error message if the program is livelocked, else ""."""
         if now != self._busy_since:
             self._busy_since, self._busy_messages, self._busy_bytes = now, 0, 0
         self._busy_messages += 1
@@ -173,7 +173,7 @@ class Guest:
         return ""
 
     def _fail(self, reason: str) -> int:
-        """End the program, and tell why and when."""
+        """Log why and when the program is aborted, and return its exit code."""
         self.aborted = reason
         self._streams.log(f"{reason}, at {self._process.clock.now():.6f} s")
         return KILLED_CODE
@@ -181,7 +181,7 @@ class Guest:
     # -- waiting ----------------------------------------------------------------------------------
 
     async def _wait(self, until: float | None) -> None:
-        """Wait until there is news, or until this time on the host's clock."""
+        """Wait for a channel event or a signal, or until this time on the host's clock."""
         if self._signals or self._channels.has_events:
             return
         self._waiting = asyncio.get_running_loop().create_future()
@@ -226,7 +226,7 @@ class Guest:
     def _look_up(
         self, call: calls.ChannelCall, lookup: Callable[[Process, str], Coroutine[Any, Any, Data]], about: str
     ) -> None:
-        """Ask for a name or an address. The answer is news of a channel."""
+        """Start a DNS lookup in the background. Its result arrives as an event on the call's channel."""
         channel = self._channels.add(call.channel, LookupChannel(self._channels.changes(call.channel)))
 
         async def ask() -> None:
@@ -240,7 +240,7 @@ class Guest:
         self._start(ask)
 
     async def _read_input(self, channel: StdinChannel) -> None:
-        """Pass standard input on, as far as the program reads it."""
+        """Forward the container's standard input to the channel, with backpressure."""
         while True:
             if data := await self._process.stdin.read(calls.DATA_BYTES_MAX):
                 channel.put(data)

@@ -1,4 +1,4 @@
-"""Passes the output of a program to its container, whether Python or C code has written it."""
+"""Forwards a program's output, from Python or from C code, to its container's stdout and stderr."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from shoal.simulator.kernel import calls
 from shoal.simulator.kernel.fork_server import ProgramProcess
 
 REFUSAL = re.compile(rb"[\w.]+: (?:\[Errno \d+\] )?shoal: (.*)")
-"""The last line of a traceback, if the shim has refused something."""
+"""Matches the last line of the traceback for a call that the shim does not support."""
 LINE_BYTES_MAX = 1000
 
 
@@ -24,18 +24,18 @@ class GuestOutput:
         self._last_errors = b""
 
     def write(self, call: calls.Output) -> None:
-        """Pass on what Python code has printed."""
+        """Forward output that Python code has written."""
         if call.stream == 2:
             self._last_errors = (self._last_errors + call.data[-LINE_BYTES_MAX:])[-LINE_BYTES_MAX:]
         (self._process.stdout if call.stream == 1 else self._process.stderr).write(call.data)
 
     def forward_c_output(self) -> None:
-        """Pass on what C code has written to the file descriptors 1 and 2. Both are one pipe."""
+        """Forward what C code has written to file descriptors 1 and 2. They share a pipe, so it is stderr."""
         if written := self._running.errors():
             self._process.stderr.write(written)
 
     def recover_unsent(self) -> None:
-        """Pass on what the program has printed since its last message: it sends no other."""
+        """Forward the output that a crashed or hung program has queued since its last message."""
         for call in self._running.unsent_output():
             try:
                 self.write(calls.decode_output(call))
@@ -45,12 +45,12 @@ class GuestOutput:
         self.forward_c_output()
 
     def log(self, message: str) -> None:
-        """Write a line of Shoal's own to standard error."""
+        """Write a "shoal: ..." message to standard error, on a line of its own."""
         is_in_line = self._last_errors[-1:] not in (b"", b"\n")
         self._last_errors = b""
         self._process.stderr.write("\n" * is_in_line + f"shoal: {message}\n")
 
     def refusal(self) -> str:
-        """Return what the shim has refused, if the output ends with that exception; else ""."""
+        """Return the shim's error message if stderr ends with an unsupported-call exception, else ""."""
         found = REFUSAL.match(self._last_errors.rstrip().rpartition(b"\n")[2])
         return found[1].decode(errors="replace") if found else ""

@@ -1,4 +1,4 @@
-"""Finds out where a program computes that does not wait for anything."""
+"""Locates the line at which a program hangs in a computation."""
 
 from __future__ import annotations
 
@@ -9,15 +9,15 @@ import time
 from shoal.simulator.kernel.fork_server import ProgramProcess
 
 ANSWER_S_MAX = 1.0
-"""How long the process has to say where it is."""
+"""How long to wait for the process's stack dump."""
 _FRAME = re.compile(r'File "(?P<file>[^"]+)", line (?P<line>\d+) in (?P<function>.+)\n')
 _OWN = "/shim/"
 _WAITS = " in _take_turn\n"
-"""Is in the stack of each thread but the one that runs."""
+"""This frame is on the stack of every thread except the running one."""
 
 
 def describe(running: ProgramProcess) -> str:
-    """Return a sentence with the line of the program. It registers USR2 for this (faulthandler)."""
+    """Return a message with the line where the program hangs, from the stack dump that SIGUSR2 triggers."""
     running.signal(signal.SIGUSR2)
     text, end = "", time.monotonic() + ANSWER_S_MAX
     while (left := end - time.monotonic()) > 0:

@@ -1,20 +1,20 @@
-"""Numbers the files of a host. The kernel's numbers depend on all earlier worlds of this process."""
+"""Assigns deterministic inode numbers. The real ones depend on the earlier simulations in this process."""
 
 from __future__ import annotations
 
 INODES_MAX = 1 << 18
-"""More than the disk can have at one time."""
+"""More files than the disk can hold at once."""
 
 
 class Inodes:
-    """The inode numbers that programs see, in the order in which they meet the files."""
+    """The inode numbers that a host's programs see, assigned in order of first access."""
 
     def __init__(self) -> None:
         self._numbers: dict[int, int] = {}
         self._last = 1
 
     def number(self, real: int) -> int:
-        """Return the number of the file that programs know by this key, which follows from its real inode."""
+        """Return the virtual inode number for a key that the shim derives from the real inode number."""
         if real not in self._numbers:
             if len(self._numbers) >= INODES_MAX:
                 del self._numbers[next(iter(self._numbers))]

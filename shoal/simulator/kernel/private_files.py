@@ -1,6 +1,6 @@
-"""Lets a program read the private files of its own folder, such as a key with the mode 600.
+"""Lets a program read the private files in its source directory, such as a key with mode 600.
 
-An ordinary user's programs run as that user. Root's run as a user without rights, who gets copies.
+An ordinary user's programs run as that user. Root's programs run as an unprivileged user, and get copies.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from shoal.simulator.kernel.folders import give_to_programs
 PROGRAM_FOLDER = "/app"
 MOUNTS_MAX, COPY_BYTES_MAX = 256, 128 << 20
 FILE_BYTES = 4096
-"""What an empty file counts."""
+"""The overhead that each file counts toward COPY_BYTES_MAX."""
 
 
 def _private_paths(folder: Path) -> Iterator[Path]:
-    """Yield the outermost files and folders that only root could read. It follows no link."""
+    """If running as root, yield the outermost paths that other users cannot read. Symlinks are skipped."""
     if os.geteuid() != 0:
         return
     paths = [folder]
@@ -31,7 +31,7 @@ def _private_paths(folder: Path) -> Iterator[Path]:
         try:
             mode = (path.stat() if path is folder else path.lstat()).st_mode
         except FileNotFoundError:
-            continue  # somebody works in the folder
+            continue  # it was removed concurrently
         if stat.S_ISREG(mode) and not mode & stat.S_IROTH:
             yield path
         elif stat.S_ISDIR(mode) and (path is folder or not _is_tool_directory(path)):
@@ -42,13 +42,13 @@ def _private_paths(folder: Path) -> Iterator[Path]:
 
 
 def _is_tool_directory(folder: Path) -> bool:
-    """Whether a folder is no part of the program: .git, .ssh, a virtual environment."""
+    """Return whether a directory belongs to a tool, not the program: .git, .ssh, a virtual environment."""
     name = folder.name
     return name.startswith(".") or name in ("node_modules", "__pycache__") or (folder / "pyvenv.cfg").exists()
 
 
 def _contents_within(private: Path, room: int) -> tuple[list[tuple[Path, os.stat_result]], int]:
-    """Return a file, or a folder and all that is in it, and the size; nothing if it needs more ``room``."""
+    """Return the paths and stats of a file or tree, and its size; ([], 0) if it exceeds ``room`` bytes."""
     paths, size = [(private, private.stat())], 0
     for location, status in paths:
         if (size := size + status.st_size + FILE_BYTES) > room:
@@ -62,16 +62,17 @@ def _contents_within(private: Path, room: int) -> tuple[list[tuple[Path, os.stat
 
 
 class PrivateFiles:
-    """The copies of one host."""
+    """One host's readable copies of private files, and the bind mounts that overlay the originals."""
 
     def __init__(self) -> None:
         self._mounts: dict[str, list[BindMount]] = {}
         self._versions: dict[str, list[tuple[Path, int, int]]] = {}
 
     def copy(self, source: str, new_folder: Callable[[], Path]) -> None:
-        """Copy what is private in a program's folder, unless it is as at the last call.
+        """Copy the private files of a program's directory, unless they are unchanged since the last call.
 
-        What does not fit stays private. Raises InvalidParameter if that is the whole folder, and OSError.
+        Paths beyond the limits stay private. Raises InvalidParameter if the whole directory does, and
+        OSError.
         """
         folder, room = Path(source), COPY_BYTES_MAX
         found: dict[Path, list[tuple[Path, os.stat_result]]] = {}
@@ -96,11 +97,11 @@ class PrivateFiles:
         self._mounts[source], self._versions[source] = mounts, version
 
     def has(self, source: str) -> bool:
-        """Whether there are copies of a folder's files."""
+        """Return whether any files of the directory ``source`` have been copied."""
         return bool(self._mounts.get(source))
 
     def mounts(self, bind_mounts: BindMount) -> list[BindMount]:
-        """Return a mount, and the copies that lie over it."""
+        """Return a bind mount, followed by the mounts that overlay it with copies."""
         copies = (
             self._mounts.get(bind_mounts.source, [])
             if is_program_folder(bind_mounts.target, bind_mounts.is_read_only)
@@ -110,7 +111,7 @@ class PrivateFiles:
 
 
 def is_program_folder(target: str, is_read_only: bool) -> bool:
-    """Whether a bind mount is the folder `files` of a container. Others keep their rights."""
+    """Return whether a bind mount is a container's `files` directory. Other mounts get no copies."""
     return is_read_only and target == PROGRAM_FOLDER
 
 
@@ -123,6 +124,6 @@ def _copy(path: Path, mode: int, target: Path) -> None:
     elif stat.S_ISREG(mode):
         shutil.copyfile(path, target)
     else:
-        return  # a socket or device would lead out of the jail
+        return  # a socket or device would be a way out of the jail
     target.chmod(mode & 0o777)
     give_to_programs(target)

@@ -1,4 +1,4 @@
-"""Starts a program of any language as a real process: in a jail, or with all the rights of the user."""
+"""Starts a program in any language as a real process: in a jail, or with the user's full privileges."""
 
 from __future__ import annotations
 
@@ -16,32 +16,32 @@ from shoal.simulator.kernel.fork_server import END_S_MAX, ExecRequest, ForkServe
 
 
 class ChildProcess(Protocol):
-    """A running program, with all that it has started."""
+    """A handle for a running program and its descendants."""
 
     def fileno(self) -> int:
-        """Return a descriptor that can be read when the program has ended."""
+        """Return a file descriptor that becomes readable when the program exits."""
 
     def signal(self, number: int) -> None:
-        """Send a signal to its process group. Harmless if it has ended."""
+        """Send a signal to its process group. Does nothing if it has exited."""
 
     def end(self) -> int:
-        """Kill what still runs, and return the exit code; a negative one is a signal. Call it once."""
+        """Kill the remaining processes, and return the exit code, or -N for signal N. Call it only once."""
 
 
 def has_ended(process: ChildProcess, within_s: float) -> bool:
-    """Return whether a program ends by itself within so many real seconds."""
+    """Wait up to ``within_s`` real seconds, and return whether the program has exited."""
     ready = select.poll()
     ready.register(process, select.POLLIN)
     return bool(ready.poll(within_s * 1000))
 
 
 class PlainProcess:
-    """See ChildProcess. It can do all that its user can."""
+    """A ChildProcess without a jail, which has all privileges of the user."""
 
     def __init__(
         self, command: Sequence[str], directory: Path, environment: Mapping[str, str], files: Sequence[int]
     ) -> None:
-        """``files`` are its standard streams, and others, which keep their numbers. Raises OSError."""
+        """``files`` are stdin, stdout, stderr, then descriptors that keep their numbers. Raises OSError."""
         self._process = subprocess.Popen(  # noqa: S603 - the user's program
             command,
             cwd=directory,
@@ -56,39 +56,33 @@ class PlainProcess:
         self._pidfd = syscalls.pidfd_open(self.pid)
 
     def fileno(self) -> int:
-        """See ChildProcess."""
         return self._pidfd
 
     def signal(self, number: int) -> None:
-        """See ChildProcess."""
         with suppress(ProcessLookupError):
             os.killpg(self.pid, number)
 
     def end(self) -> int:
-        """See ChildProcess."""
         self.signal(signal.SIGKILL)
         os.close(self._pidfd)
         return self._process.wait()
 
 
 class JailedProcess:
-    """See ChildProcess, and shoal/linux/jail.py."""
+    """A ChildProcess that the fork server starts in a jail (shoal/linux/jail.py)."""
 
     def __init__(self, server: ForkServer, execution: ExecRequest, files: Sequence[int]) -> None:
-        """``files`` are the open files for ``execution.numbers``. Raises Failed."""
+        """``files`` are the file descriptors to pass as ``execution.numbers``. Raises Failed."""
         self._first = server.start(execution, END_S_MAX, files)
         self._first.connection.setblocking(False)
 
     def fileno(self) -> int:
-        """See ChildProcess."""
         return self._first.connection.fileno()
 
     def signal(self, number: int) -> None:
-        """See ChildProcess."""
         self._first.signal_group(number)
 
     def end(self) -> int:
-        """See ChildProcess."""
         code = -int(signal.SIGKILL)
         with suppress(BlockingIOError, ValueError):  # it still runs, or was killed
             code = int(self._first.connection.recv(8))

@@ -35,7 +35,7 @@ NOT_STARTED_CODE = 126
 
 
 class VirtualTimeRuntime(SimulatedRuntime):
-    """Gives containers of the image python the user's Python. See Runtime (node/runtime/runtime.py)."""
+    """A Runtime that runs containers of the image "python" with the user's interpreter, on virtual time."""
 
     def __init__(
         self,
@@ -50,7 +50,8 @@ class VirtualTimeRuntime(SimulatedRuntime):
     ) -> None:
         """``python`` is the interpreter; None for the one that runs the simulation.
 
-        ``aborted`` gets the id of a container whose own program has ended at a limit or crashed, and why.
+        ``aborted`` is called with a container's ID and the reason when its main program crashes or hits a
+        limit.
         """
         self._aborted = aborted
         super().__init__(clock, rng, counters, bug, {"python": self._python, "python3": self._python})
@@ -61,7 +62,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         self._containers: WeakKeyDictionary[Files, ContainerRecord] = WeakKeyDictionary()
 
     async def unavailable_reason(self, image: Image, mounts: Sequence[MountPoint]) -> str:
-        """See Runtime."""
+        """For the image "python", require jails, validate bind mounts and copy private files."""
         if image.name != IMAGE:
             return await super().unavailable_reason(image, mounts)
         require_jails(self._interpreter)
@@ -72,7 +73,6 @@ class VirtualTimeRuntime(SimulatedRuntime):
         return ""
 
     def files(self, container: ContainerRecord, image: Image) -> SimulatedFiles:
-        """See Runtime."""
         files = super().files(container, image)
         self._containers[files] = container
         if self._disk.has(container):
@@ -80,14 +80,13 @@ class VirtualTimeRuntime(SimulatedRuntime):
         return files
 
     def mounted(self, mount: MountPoint) -> Files:
-        """See SimulatedRuntime."""
         return of_machine(Path(mount.source)) if mount.type == "bind" else super().mounted(mount)
 
     def _seed_of(self, process: Process) -> str:
         """Return the seed of one run of a program.
 
-        It stays the same if other containers, or faults before it, are left out: so what fails can be made
-        smaller.
+        The seed does not change when other containers or earlier faults are removed, so that a failing
+        scenario can be shrunk.
         """
         now = round(process.clock.now(), 1)
         name = f"{self._containers[process.userland.files].name}/{' '.join(process.arguments)}/{now:g}"
@@ -95,7 +94,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         return f"{self._seed}/{name}/{self._starts[name]}"
 
     async def _python(self, process: Process) -> int:
-        """python [OPTION ...] FILE | -m MODULE | -c CODE [ARGUMENT ...]"""
+        """Run the command `python [OPTION ...] FILE | -m MODULE | -c CODE [ARGUMENT ...]` as a guest."""
         server, files = fork_server(self._interpreter), process.userland.files
         try:
             for mount in self._containers[files].mounts:
@@ -120,13 +119,13 @@ class VirtualTimeRuntime(SimulatedRuntime):
         )
         guest = Guest(process, server.start(description, TIMEOUT_S), self._disk.inodes, disk_fault)
         code = await guest.run()
-        if guest.aborted and not _is_exec(process):  # whoever runs a command sees its exit code
+        if guest.aborted and not _is_exec(process):  # the caller of an exec sees its exit code
             self._aborted(self._containers[files].id, guest.aborted)
         return code
 
 
 def _is_exec(process: Process) -> bool:
-    """Return whether `docker exec` or a health check has started it, and not the container's process 1."""
+    """Return whether a process descends from `docker exec` or a health check, rather than from PID 1."""
     entry = process.userland.processes.get(process.pid)
     while entry is not None and entry.parent:
         entry = process.userland.processes.get(entry.parent)
@@ -145,7 +144,7 @@ def require_jails(python: str) -> None:
 
 
 def _check_sources(mounts: Sequence[MountPoint]) -> None:
-    """Raise InvalidParameter for a file or folder of this machine that does not exist or cannot be read."""
+    """Raise InvalidParameter if the source of a bind mount does not exist, or programs cannot read it."""
     for mount in [mount for mount in mounts if mount.type == "bind"]:
         source, is_copied = Path(mount.source), is_program_folder(mount.destination, mount.read_only)
         if not source.exists():

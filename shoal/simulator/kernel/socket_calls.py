@@ -1,4 +1,4 @@
-"""Carries out the calls about sockets (calls.py). They raise the OSError that the program gets."""
+"""Executes the socket calls of calls.py. An OSError raised here becomes the program's errno."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ CallHandler = Callable[[Any], object]
 
 
 class SocketCalls:
-    """The sockets of one program, in the network of its container."""
+    """The handlers for one program's socket calls, on its container's network stack."""
 
     def __init__(self, channels: ChannelTable, sandbox: Sandbox) -> None:
         self._channels = channels
         self._sandbox = sandbox
 
     def table(self) -> dict[type[Any], CallHandler]:
-        """Return what carries out each kind of call."""
+        """Return the handler for each type of call."""
         return {
             calls.OpenSocket: self._open,
             calls.Bind: lambda call: self._socket(call).bind(call.host, call.port),

@@ -1,9 +1,9 @@
-"""Runs an ordinary Python program on virtual time. It stands between the program and the machine.
+"""The shim: runs an ordinary Python program on virtual time, by patching the modules that reach the OS.
 
     the user's program
-      socket.py  selectors  asyncio  threading  http.client  aiohttp ...     as they are
+      socket.py  selectors  asyncio  threading  http.client  aiohttp ...     unmodified
     this package: replaces _socket, select, _thread, time, os.urandom ...
-      |  one message each way: "I wait until 7.5 s" / "it is 7.2 s, and this has come"
+      |  one message each way: "I wait until 7.5 s" / "it is 7.2 s, here are your events"
     the simulation (shoal/simulator/kernel)
 
 It runs in the user's own Python, 3.9 or newer, with the user's own packages. So it needs nothing but the

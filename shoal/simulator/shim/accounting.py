@@ -1,7 +1,7 @@
-"""Replaces what a program reads of its own use: processor time, memory, load.
+"""Replaces a program's view of its resource usage: CPU time, memory and load.
 
-Virtual time stands still while a program computes, so nothing here depends on how fast the machine is.
-Processor time stands still, too. It goes on only where a program looks at a clock again and again.
+Virtual time stands still while a program computes, so nothing here depends on the machine's speed. CPU time
+stands still too, and advances only while a program busy-waits.
 """
 
 from __future__ import annotations
@@ -15,25 +15,25 @@ from .threads import TICK_S, Threads, count_poll
 
 
 def cpu_time() -> float:
-    """See time.process_time: the moments that have passed while the program was busy waiting."""
+    """Replace time.process_time: return the virtual seconds that the program has spent busy-waiting."""
     count_poll()
     return Threads.ticks * TICK_S
 
 
 def _times() -> os.times_result:
-    """See os.times."""
+    """Replace os.times, with virtual CPU and elapsed time."""
     return os.times_result((cpu_time(), 0.0, 0.0, 0.0, monotonic()))
 
 
 def install() -> None:
-    """Replace the functions of time, os and resource."""
+    """Patch the resource usage functions of time, os and resource."""
     for name in ("process_time", "thread_time"):
         setattr(time, name, cpu_time)
         setattr(time, f"{name}_ns", lambda: in_nanoseconds(cpu_time()))
     real_gettime = time.clock_gettime
 
     def gettime(clock: int) -> float:
-        """See time.clock_gettime."""
+        """Replace time.clock_gettime, adding the CPU-time clocks."""
         if clock in (time.CLOCK_PROCESS_CPUTIME_ID, time.CLOCK_THREAD_CPUTIME_ID):
             return cpu_time()
         return real_gettime(clock)
@@ -42,7 +42,7 @@ def install() -> None:
     time.clock_gettime_ns = lambda clock: in_nanoseconds(gettime(clock))
     time.pthread_getcpuclockid = lambda thread_id: (
         time.CLOCK_THREAD_CPUTIME_ID
-    )  # C would take it for an address
+    )  # the C function would treat a virtual thread ID as a pointer
     os.times = _times
     os.getloadavg = lambda: (0.0, 0.0, 0.0)
     try:
@@ -51,7 +51,7 @@ def install() -> None:
         return
 
     def getrusage(who: int) -> Any:
-        """See resource.getrusage."""
+        """Replace resource.getrusage. All fields but the user time are zero."""
         if who not in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN, getattr(resource, "RUSAGE_THREAD", 1)):
             raise ValueError("invalid who parameter")
         mine = cpu_time() if who != resource.RUSAGE_CHILDREN else 0.0

@@ -1,4 +1,4 @@
-"""Changes a module when a program imports it. A program that does not import it pays nothing."""
+"""Patches a module lazily, on import, so that programs that do not import it pay nothing."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _patches: dict[str, Callable[[Any], None]] = {}
 
 
 class _Loader:
-    """Stands in for the loader of a module until it is loaded. See importlib.abc.Loader."""
+    """Wraps a module's loader (importlib.abc.Loader) to apply the patch after the module has executed."""
 
     def __init__(self, spec: ModuleSpec) -> None:
         self._spec = spec
@@ -28,7 +28,7 @@ class _Loader:
 
 
 class _Finder:
-    """See importlib.abc.MetaPathFinder."""
+    """A meta path finder that wraps the loader of each module that has a patch."""
 
     @staticmethod
     def find_spec(fullname: str, path: Sequence[str] | None, target: Any = None) -> ModuleSpec | None:
@@ -41,7 +41,7 @@ class _Finder:
 
 
 def after_import(name: str, patch: Callable[[Any], None]) -> None:
-    """Call ``patch`` with a module, as soon as it is imported."""
+    """Call ``patch`` with the module ``name`` once it is imported, or now if it already is."""
     if not _patches:
         sys.meta_path.insert(0, _Finder)
     _patches[name] = patch

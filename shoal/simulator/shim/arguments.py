@@ -1,4 +1,4 @@
-"""Checks what programs pass to sockets, with the errors of the functions in C that this package replaces."""
+"""Validates the arguments of socket calls, with the same errors as the C functions that the shim replaces."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ INT_MAX = (1 << 31) - 1
 
 
 def c_int(value: Any) -> int:
-    """Return a number that fits into an int of C. Raises TypeError, OverflowError."""
+    """Convert a value to an int that fits a C int. Raises TypeError, OverflowError."""
     if not hasattr(value, "__index__"):
         raise TypeError(f"'{type(value).__name__}' object cannot be interpreted as an integer")
     number = int(value.__index__())
@@ -18,7 +18,7 @@ def c_int(value: Any) -> int:
 
 
 def size(value: Any, call: str) -> int:
-    """Return how many bytes a program wants to receive. Raises TypeError, ValueError."""
+    """Validate and return the buffer size argument of ``call``. Raises TypeError, ValueError."""
     if not hasattr(value, "__index__"):
         raise TypeError(f"'{type(value).__name__}' object cannot be interpreted as an integer")
     number = int(value.__index__())
@@ -28,7 +28,7 @@ def size(value: Any, call: str) -> int:
 
 
 def view(data: Any) -> memoryview:
-    """Return the bytes of what a program sends. Raises TypeError."""
+    """Return a byte view of a bytes-like object. Raises TypeError."""
     try:
         return memoryview(data).cast("B")
     except TypeError:
@@ -36,7 +36,7 @@ def view(data: Any) -> memoryview:
 
 
 def check_ancillary(items: Any) -> None:
-    """Raise TypeError if these are no ancillary data: (level, type, data) each."""
+    """Raise TypeError unless each item is valid ancillary data: a tuple (level, type, data)."""
     for item in items:
         if not isinstance(item, tuple) or len(item) != 3:
             raise TypeError("[sendmsg() argument 2] must be a sequence of 3 items")
@@ -44,7 +44,7 @@ def check_ancillary(items: Any) -> None:
 
 
 def writable_view(buffer: Any) -> memoryview:
-    """Return the bytes of what a program receives into. Raises TypeError."""
+    """Return a writable byte view of a receive buffer. Raises TypeError."""
     bytes_of = view(buffer)
     if bytes_of.readonly:
         raise TypeError(f"a read-write bytes-like object is required, not '{type(buffer).__name__}'")

@@ -21,7 +21,7 @@ _ABORTS = b"\x01\x00\x00\x00\x00\x00\x00\x00"
 
 
 class BaseSocket:
-    """What sockets have without a connection: a descriptor, a timeout and options."""
+    """The part of _socket.socket that needs no connection: descriptor, timeout and options."""
 
     __slots__ = ("_family", "_fd", "_file", "_options", "_proto", "_timeout", "_type")
     default_timeout: ClassVar[float | None] = None
@@ -48,7 +48,7 @@ class BaseSocket:
             raise ValueError("negative file descriptor")
         file = fd_table.get(fd)
         if file is None:
-            os.fstat(fd)  # EBADF, if it is no file of the machine either
+            os.fstat(fd)  # raises EBADF if it is not a real descriptor either
         if file is None or not file.is_socket:
             raise error(errno.ENOTSOCK)
         return file
@@ -75,16 +75,13 @@ class BaseSocket:
     # -- the descriptor ---------------------------------------------------------------------------
 
     def fileno(self) -> int:
-        """See socket.socket."""
         return self._fd
 
     def detach(self) -> int:
-        """See socket.socket."""
         fd, self._fd = self._fd, -1
         return fd
 
     def close(self) -> None:
-        """See socket.socket."""
         fd = self.detach()
         if fd >= 0:
             close(fd)
@@ -100,30 +97,25 @@ class BaseSocket:
 
     @property
     def family(self) -> int:
-        """See socket.socket."""
         return self._family
 
     @property
     def type(self) -> int:
-        """See socket.socket."""
         return self._type
 
     @property
     def proto(self) -> int:
-        """See socket.socket."""
         return self._proto
 
     @property
     def timeout(self) -> float | None:
-        """Seconds; None waits for ever."""
+        """The timeout in seconds; None blocks forever."""
         return self._timeout
 
     def gettimeout(self) -> float | None:
-        """See socket.socket."""
         return self._timeout
 
     def settimeout(self, timeout: float | None) -> None:
-        """See socket.socket."""
         if timeout is not None and timeout < 0:
             raise ValueError("Timeout value out of range")
         if self._fd < 0:
@@ -132,15 +124,13 @@ class BaseSocket:
         self._file.is_blocking = timeout is None
 
     def setblocking(self, flag: bool) -> None:
-        """See socket.socket."""
         self.settimeout(None if flag else 0.0)
 
     def getblocking(self) -> bool:
-        """See socket.socket."""
         return self._timeout != 0.0
 
     def _ready(self, bits: int, flags: int = 0) -> Any:
-        """Wait until the socket is ready, and return its file. Raises OSError EBADF, EAGAIN, TimeoutError."""
+        """Wait until the socket is ready; return its FileDescription. Raises EBADF, EAGAIN, TimeoutError."""
         if self._fd < 0:
             raise error(errno.EBADF)
         file = self._file
@@ -151,7 +141,7 @@ class BaseSocket:
         return file
 
     def _ask(self, call: str, *arguments: object) -> Any:
-        """Ask the simulation about this socket."""
+        """Make a call to the simulation on this socket's channel, and return its result."""
         if self._fd < 0:
             raise error(errno.EBADF)
         if self._family == UNIX:
@@ -159,7 +149,7 @@ class BaseSocket:
         return simulation.ask(call, self._file.channel.number, *arguments)
 
     def _error(self) -> int:
-        """Return the errno with which the connection has failed, once; 0 if it has not."""
+        """Return the socket's pending errno (SO_ERROR), or 0."""
         if self._family == UNIX or self._file.ready & (WRITABLE | ENDED) == WRITABLE:
             return 0
         return int(self._ask("error"))
@@ -167,7 +157,7 @@ class BaseSocket:
     # -- options ----------------------------------------------------------------------------------
 
     def getsockopt(self, level: int, option: int, buflen: int = 0) -> Any:
-        """See socket.socket. Options that were set are remembered."""
+        """Return SO_ERROR, SO_TYPE, or the value stored by setsockopt, with a default if there is none."""
         if level == real.SOL_SOCKET:
             if option == real.SO_ERROR:
                 return self._error()
@@ -179,7 +169,6 @@ class BaseSocket:
         return value if not buflen or isinstance(value, bytes) else int(value).to_bytes(buflen, "little")
 
     def setsockopt(self, level: int, option: int, value: Any, optlen: int | None = None) -> None:
-        """See socket.socket."""
         if self._fd < 0:
             raise error(errno.EBADF)
         if level == real.IPPROTO_IP and option in (

@@ -1,4 +1,4 @@
-"""Replaces methods of classes that are written in C."""
+"""Patches methods of classes that are implemented in C."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from collections.abc import Mapping
 
 
 def replace_methods(kind: type, methods: Mapping[str, object]) -> None:
-    """Replace methods in the class's own table, which Python does not offer.
+    """Replace methods directly in the type's dict, which Python normally keeps read-only.
 
-    The class stays as it is, for programs and C libraries compare it by identity.
+    A subclass would not do, because programs and C libraries compare the class by identity.
     """
     (table,) = (each for each in gc.get_referents(kind.__dict__) if isinstance(each, dict))
     table.update(methods)

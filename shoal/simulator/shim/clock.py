@@ -1,4 +1,4 @@
-"""Replaces time and datetime.now. The clock is that of the container's host, with its faults."""
+"""Replaces time and datetime.now with the virtual clock of the container's host, including its faults."""
 
 from __future__ import annotations
 
@@ -18,26 +18,26 @@ WALL_CLOCKS = (0, 5, 8, 11)
 
 
 def monotonic() -> float:
-    """See time.monotonic."""
+    """Replace time.monotonic: return the virtual seconds since the start of the simulation."""
     count_poll()
     return Clock.now
 
 
 def wall() -> float:
-    """See time.time."""
+    """Replace time.time: return the host's virtual seconds since the epoch."""
     count_poll()
     return Clock.wall
 
 
 def sleep(seconds: float) -> None:
-    """See time.sleep."""
+    """Replace time.sleep: block this thread for a span of virtual time."""
     if seconds < 0:
         raise ValueError("sleep length must be non-negative")
     wait_for(Clock.now + seconds)
 
 
 def in_nanoseconds(seconds: float) -> int:
-    """Convert a time. One multiplication would change its last digits."""
+    """Convert seconds to nanoseconds. A single float multiplication would lose the last digits."""
     whole, rest = divmod(seconds, 1)
     return int(whole) * NANOSECONDS + round(rest * NANOSECONDS)
 
@@ -47,7 +47,7 @@ def _in_nanoseconds(clock: Callable[[], float]) -> Callable[[], int]:
 
 
 def _of_now(function: Callable[[float], Any]) -> Callable[..., Any]:
-    """A function of time that takes seconds since 1970, or nothing for the present."""
+    """Wrap a function such as time.localtime so that its argument defaults to the virtual time."""
     return lambda seconds=None: function(wall() if seconds is None else seconds)
 
 
@@ -56,12 +56,12 @@ def _gettime(clock: int) -> float:
 
 
 def _refuse_to_set(clock: int, value: float) -> None:
-    """See time.clock_settime: containers may not set the clock of their host."""
+    """Replace time.clock_settime with EPERM: containers may not set their host's clock."""
     raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
 
 
 def install() -> None:
-    """Replace the functions of time."""
+    """Patch the time module."""
     strftime, asctime = time.strftime, time.asctime
     time.time = wall
     time.time_ns = _in_nanoseconds(wall)

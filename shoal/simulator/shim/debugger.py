@@ -1,7 +1,7 @@
 """Opens a debugger at `breakpoint()`, on the terminal of the person who plays the simulation.
 
-The terminal is the real standard input of this process, if the simulation has lent it. Time stands still
-meanwhile, as it does while a program computes. Otherwise it is that of `docker run -it`, where time goes on.
+If the simulation has passed on its terminal as this process's real stdin, the debugger uses it, and virtual
+time stands still meanwhile. Otherwise it uses the terminal of `docker run -it`, and time keeps running.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class _Terminal(io.RawIOBase):
 
 
 def stop(*_arguments: object, **_options: object) -> None:
-    """See sys.breakpointhook."""
+    """Replace sys.breakpointhook: start pdb on a terminal, or print a hint if there is none."""
     import pdb
 
     frame = sys._getframe(1)
@@ -54,5 +54,5 @@ def stop(*_arguments: object, **_options: object) -> None:
 
 
 def install() -> None:
-    """Replace what `breakpoint()` does."""
+    """Install the hook for `breakpoint()`."""
     sys.breakpointhook = stop

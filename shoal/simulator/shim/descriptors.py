@@ -1,10 +1,10 @@
-"""The program's open files that are no files of the machine: sockets, pipes and its standard input.
+"""The program's virtual file descriptors: sockets, pipes and standard streams.
 
     fd (1024, ...) ------> FileDescription: ready, read, write, close
-                             |-- Pipe end: os.pipe() and Unix sockets, which nobody else has to know of
+                             |-- Pipe end: os.pipe() and Unix sockets, local to this process
                              '-- Socket, standard streams: kept by the simulation
 
-os.read, os.write, os.close and their relatives know these numbers. All others belong to real files.
+os.read, os.write, os.close and related functions are patched to handle these. Other descriptors are real.
 """
 
 from __future__ import annotations
@@ -23,19 +23,19 @@ from .simulation import ENDED, READABLE, WRITABLE, Clock
 from .threads import count_poll, wait_for
 
 FIRST_FD = 1024
-"""Real files have smaller numbers: a program may open no more of them."""
+"""The first virtual descriptor. RLIMIT_NOFILE keeps real descriptors below it."""
 PIPE_BYTES_MAX = 65_536
-"""As on Linux (pipe(7))."""
+"""The capacity of a pipe, as on Linux (pipe(7))."""
 CLOSED = READABLE | WRITABLE | ENDED
-"""Who waits for a file that is closed meanwhile goes on, and gets EBADF."""
+"""The readiness of a closed file: a thread that waits on it wakes up and gets EBADF."""
 
 
 class UnsupportedCall(OSError):
-    """The program wants something that it cannot have here. The text says what."""
+    """The program has used a feature that the simulation does not support. The message names it."""
 
 
 def refuse(what: str) -> None:
-    """Raise UnsupportedCall."""
+    """Raise UnsupportedCall with the message ``what``."""
     raise UnsupportedCall(errno.EOPNOTSUPP, f"shoal: {what}")
 
 
@@ -45,7 +45,7 @@ def error(code: int) -> OSError:
 
 
 class FileDescription:
-    """The common part. ``ready`` has the bits of simulation.py."""
+    """The base class of the open file descriptions behind virtual descriptors."""
 
     is_socket = False
     is_terminal = False
@@ -58,31 +58,31 @@ class FileDescription:
 
     @property
     def ready(self) -> int:
-        """What it is ready for."""
+        """The readiness, as a mask of READABLE, WRITABLE, FINISHED and ENDED."""
         raise NotImplementedError
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """Return what has come, b"" at the end. Raises OSError EAGAIN if nothing has."""
+        """Return up to ``count`` bytes, or b"" at EOF. Raises OSError EAGAIN if there is no data yet."""
         raise error(errno.EBADF)
 
     def read_at(self, count: int) -> bytes:
-        """See pread(2). Raises OSError ESPIPE."""
+        """Read for pread(2). Raises OSError ESPIPE unless a subclass supports it."""
         raise error(errno.ESPIPE)
 
     def write(self, data: bytes) -> int:
-        """Take as many bytes as there is room for. Raises OSError EAGAIN, EPIPE."""
+        """Write as many bytes as fit without blocking, and return their number. Raises EAGAIN, EPIPE."""
         raise error(errno.EBADF)
 
     def end(self) -> None:
-        """The last descriptor is closed."""
+        """Release the file, after its last descriptor has been closed."""
 
     def status(self) -> os.stat_result:
-        """See fstat(2): asyncio wants to know whether it is a pipe or a socket."""
+        """Return the result of fstat(2). asyncio uses it to tell pipes from sockets."""
         kind = stat.S_IFSOCK if self.is_socket else stat.S_IFCHR if self.is_terminal else self.file_type
         return os.stat_result((kind | 0o600, min(self.fds, default=0), 0, 1, 0, 0, 0, 0, 0, 0))
 
     def wait(self, bits: int, timeout: float | None) -> None:
-        """Wait until it is ready. Raises BlockingIOError for a timeout of 0, and TimeoutError."""
+        """Wait until one of ``bits`` is ready. Raises TimeoutError, or BlockingIOError if timeout is 0."""
         if self.ready & bits:
             return
         if timeout == 0.0:
@@ -98,7 +98,7 @@ _next_fd = FIRST_FD
 
 
 def add(file: FileDescription) -> int:
-    """Give a file a descriptor."""
+    """Allocate a new virtual descriptor for a file, and return it."""
     global _next_fd
     fd = _next_fd
     _next_fd += 1
@@ -108,7 +108,7 @@ def add(file: FileDescription) -> int:
 
 
 def close(fd: int) -> None:
-    """Close a descriptor, and the file with the last one. Raises OSError EBADF."""
+    """Close a virtual descriptor, and release its file if it was the last. Raises OSError EBADF."""
     file = fd_table.pop(fd, None)
     if file is None:
         raise error(errno.EBADF)
@@ -118,7 +118,7 @@ def close(fd: int) -> None:
 
 
 def fd_of(fileobj: Any) -> int:
-    """The descriptor of a number, or of an object with fileno(). Raises ValueError, TypeError."""
+    """Return the descriptor for an int or an object with fileno(). Raises ValueError, TypeError."""
     fd = fileobj if isinstance(fileobj, int) else getattr(fileobj, "fileno", str)()
     if not isinstance(fd, int):
         raise TypeError("argument must be an int, or have a fileno() method.")
@@ -128,26 +128,24 @@ def fd_of(fileobj: Any) -> int:
 
 
 class PipeEnd(FileDescription):
-    """One end of a pipe, or of a connection inside this program. What is written here is read at its peer."""
+    """One end of an in-process pipe or Unix stream socket. Writes go to the buffer of ``peer``."""
 
     def __init__(self) -> None:
         super().__init__()
         self.peer: PipeEnd = self
         self.received = bytearray()
         self.has_ended = False
-        """No more will come."""
+        """Whether EOF follows the buffered data."""
         self.is_closed = False
 
     @property
     def ready(self) -> int:
-        """See FileDescription."""
         if self.is_closed:
             return CLOSED
         room = self.peer.is_closed or len(self.peer.received) < PIPE_BYTES_MAX
         return (READABLE if self.received or self.has_ended else 0) | (WRITABLE if room else 0)
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See FileDescription."""
         if not self.received and not self.has_ended:
             raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
         data = bytes(self.received[:count])
@@ -156,7 +154,6 @@ class PipeEnd(FileDescription):
         return data
 
     def write(self, data: bytes) -> int:
-        """See FileDescription."""
         if self.peer.is_closed or self.peer.has_ended:
             raise BrokenPipeError(errno.EPIPE, os.strerror(errno.EPIPE))
         room = PIPE_BYTES_MAX - len(self.peer.received)
@@ -166,24 +163,23 @@ class PipeEnd(FileDescription):
         return min(len(data), room)
 
     def finish(self) -> None:
-        """Send no more."""
+        """Shut down writing, so that the peer reads EOF."""
         self.peer.has_ended = True
 
     def end(self) -> None:
-        """See FileDescription."""
         self.finish()
         self.is_closed = True
 
 
 def pipe_ends() -> tuple[PipeEnd, PipeEnd]:
-    """Make both ends of a pipe."""
+    """Return two connected PipeEnds."""
     one, other = PipeEnd(), PipeEnd()
     one.peer, other.peer = other, one
     return one, other
 
 
 def _patch_os(name: str, act: Callable[..., Any]) -> None:
-    """Replace a function of os: for the numbers of open files by ``act``, which gets the file first."""
+    """Patch ``os.<name>`` to call ``act(file, ...)`` for virtual descriptors, and the original for others."""
     real = getattr(os, name)
 
     def function(fd: int, *arguments: Any) -> Any:
@@ -200,7 +196,7 @@ def _read(file: FileDescription, count: int) -> bytes:
 
 
 def _write(file: FileDescription, data: Any) -> int:
-    """See write(2). A blocking one returns when all is written."""
+    """Implement write(2). A blocking write returns only when all data is written."""
     whole = bytes(data)
     file.wait(WRITABLE, None if file.is_blocking else 0.0)
     count = file.write(whole)
@@ -230,7 +226,7 @@ def _pipe(flags: int = 0) -> tuple[int, int]:
 
 
 def _control(file: FileDescription, command: int, argument: int = 0) -> int:
-    """See fcntl(2): O_NONBLOCK is the flag that matters here."""
+    """Implement fcntl(2) for a virtual descriptor. Only O_NONBLOCK has an effect."""
     if command == fcntl.F_SETFL:
         file.is_blocking = not argument & os.O_NONBLOCK
         return 0
@@ -238,14 +234,14 @@ def _control(file: FileDescription, command: int, argument: int = 0) -> int:
 
 
 def _ttyname(file: FileDescription) -> str:
-    """See ttyname(3)."""
+    """Implement ttyname(3). Raises OSError ENOTTY."""
     if not file.is_terminal:
         raise error(errno.ENOTTY)
     return "/dev/pts/0"
 
 
 class RawFile(io.RawIOBase):
-    """An open file as io.FileIO shows a real one."""
+    """The equivalent of io.FileIO for a virtual descriptor."""
 
     def __init__(self, fd: int, mode: str, *, closes: bool) -> None:
         self._fd = fd
@@ -254,23 +250,18 @@ class RawFile(io.RawIOBase):
         self.name = fd
 
     def fileno(self) -> int:
-        """See io.FileIO."""
         return self._fd
 
     def isatty(self) -> bool:
-        """See io.FileIO."""
         return os.isatty(self._fd)
 
     def readable(self) -> bool:
-        """See io.FileIO."""
         return "r" in self.mode or "+" in self.mode
 
     def writable(self) -> bool:
-        """See io.FileIO."""
         return "r" not in self.mode or "+" in self.mode
 
     def readinto(self, buffer: Any) -> int | None:
-        """See io.FileIO."""
         view = memoryview(buffer).cast("B")
         try:
             data = os.read(self._fd, len(view))
@@ -280,14 +271,12 @@ class RawFile(io.RawIOBase):
         return len(data)
 
     def write(self, data: Any) -> int | None:
-        """See io.FileIO."""
         try:
             return os.write(self._fd, data)
         except BlockingIOError:
             return None
 
     def close(self) -> None:
-        """See io.FileIO."""
         if not self.closed:
             super().close()
             if self._closes:
@@ -304,7 +293,7 @@ def stream(
     closefd: bool = True,
     opener: object = None,
 ) -> Any:
-    """Open a file by its number, as io.open does."""
+    """Return a file object for a virtual descriptor, as io.open does."""
     raw = RawFile(fd, mode, closes=closefd)
     if buffering == 0:
         return raw
@@ -320,11 +309,11 @@ def stream(
 
 
 def install() -> None:
-    """Let the functions of os and fcntl know the open files."""
+    """Patch os, fcntl and open() to handle virtual descriptors."""
     real_close, real_control = os.close, fcntl.fcntl
 
     def close_fd(fileno: int) -> None:
-        if fileno == simulation.connection:  # the program does not know of it
+        if fileno == simulation.connection:  # the shim's own socket is hidden from the program
             raise error(errno.EBADF)
         close(fileno) if fileno in fd_table else real_close(fileno)
 
@@ -349,7 +338,7 @@ def install() -> None:
     real_close_range, real_duplicate = os.closerange, os.dup2
 
     def close_range(fd_low: int, fd_high: int) -> None:
-        """See os.closerange."""
+        """Replace os.closerange. It spares the shim's own socket."""
         for fileno in sorted(fd_table):
             if fd_low <= fileno < fd_high:
                 close(fileno)
@@ -358,7 +347,7 @@ def install() -> None:
                 real_close_range(max(fd_low, low), min(fd_high, high))
 
     def duplicate(fd: int, fd2: int, inheritable: bool = True) -> int:
-        """See os.dup2. Either number can be a real file's."""
+        """Replace os.dup2. Either descriptor can be real or virtual."""
         file = fd_table.get(fd)
         if file is None or fd2 != fd:
             if fd2 in fd_table:
@@ -375,7 +364,7 @@ def install() -> None:
     real_open = io.open
 
     def open_any(file: Any, mode: str = "r", buffering: int = -1, *arguments: Any, **named: Any) -> Any:
-        """See io.open. A number can be an open file's."""
+        """Replace io.open, so that it also accepts a virtual descriptor."""
         if type(file) is not int or file not in fd_table:
             return real_open(file, mode, buffering, *arguments, **named)
         return stream(file, mode, buffering, *arguments, **named)

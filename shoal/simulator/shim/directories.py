@@ -1,4 +1,4 @@
-"""Replaces what lists directories: by name, because each file system has an order of its own."""
+"""Makes directory listings deterministic by sorting them by name: each file system has its own order."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .threads import count_poll
 
 
 class Entry:
-    """Replaces os.DirEntry, whose stat and inode would be the kernel's."""
+    """Replaces os.DirEntry, whose stat() and inode() would return the real kernel's values."""
 
     __slots__ = ("_directory", "_real", "_status", "name", "path")
 
@@ -36,14 +36,12 @@ class Entry:
         return GenericAlias(cls, kind)
 
     def stat(self, *, follow_symlinks: bool = True) -> os.stat_result:
-        """See os.DirEntry."""
         follows = follow_symlinks and self._real.is_symlink()
         if follows not in self._status:
             self._status[follows] = os.stat(self.path, dir_fd=self._directory, follow_symlinks=follows)
         return self._status[follows]
 
     def inode(self) -> int:
-        """See os.DirEntry."""
         try:
             return self.stat(follow_symlinks=False).st_ino
         except FileNotFoundError:  # it was removed after the listing
@@ -51,7 +49,7 @@ class Entry:
 
 
 class Entries:
-    """See os.scandir."""
+    """The iterator and context manager that the patched os.scandir returns."""
 
     def __init__(self, entries: list[Any]) -> None:
         self._entries = iter(entries)
@@ -69,21 +67,20 @@ class Entries:
         self.close()
 
     def close(self) -> None:
-        """See os.scandir."""
         self._entries = iter(())
 
 
 def install() -> None:
-    """Replace the functions of os."""
+    """Patch os.listdir, os.scandir and os.DirEntry."""
     real_list, real_scan = os.listdir, os.scandir
 
     def listed(path: Any = None) -> list[Any]:
-        """See os.listdir."""
+        """Replace os.listdir, with sorted names."""
         count_poll()  # the program may wait for a file in a loop
         return sorted(real_list(path))
 
     def scanned(path: Any = None) -> Entries:
-        """See os.scandir."""
+        """Replace os.scandir, with entries sorted by name."""
         count_poll()
         directory = path if isinstance(path, int) else None
         with real_scan(path) as entries:

@@ -1,7 +1,7 @@
-"""Tells the simulation what the program does for its files to survive a power failure.
+"""Reports a program's syncs and truncations to the simulation, which decides what survives a power failure.
 
-Nobody syncs real files here, for they lie in memory. The simulation keeps a record of what would be on a
-disk, and takes the rest away when the host dies.
+The real files are on a tmpfs, and are never synced. The simulation tracks what would be durable on a disk,
+and may discard the rest when the host crashes.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ INODES_MAX = 65_536
 _synchronous: dict[int, None] = {}
 """The inodes of the files that were opened with O_SYNC or O_DSYNC."""
 _written: dict[str, None] = {}
-"""The paths of those that have changed since the simulation was told."""
+"""The paths of those files that have been written since the last report to the simulation."""
 _nameless: dict[int, None] = {}
 """The inodes of the files that were synced while they had no name (O_TMPFILE)."""
 
 
 def encoded(path: str) -> str:
-    """Return a path for a call, with a character for each byte: it need not be UTF-8."""
+    """Encode a path for a call, with one character per byte (Latin-1), since it need not be UTF-8."""
     return os.fsencode(path).decode("latin-1")
 
 
@@ -47,7 +47,7 @@ def _remember(table: dict[int, None], inode: int) -> None:
 
 
 def sync_path(path: str) -> None:
-    """Sync the file or directory at an absolute path; with "", all. Raises OSError."""
+    """Sync the file or directory at an absolute path, or everything if the path is "". Raises OSError."""
     if simulation.connection >= 0:
         count_poll()  # so time passes for a program that only syncs
         settle()
@@ -57,7 +57,7 @@ def sync_path(path: str) -> None:
 def sync_file(path: str, found: os.stat_result) -> None:
     """Sync a file that was last seen at ``path``. Raises OSError."""
     if simulation.connection < 0 or found.st_dev != Watched.disk:
-        return  # no power failure touches it
+        return  # it is not on the simulated disk
     count_poll()
     settle()
     if not _is_at(path, found):
@@ -76,7 +76,7 @@ def _is_at(path: str, found: os.stat_result) -> bool:
 
 
 def _search(found: os.stat_result) -> str:
-    """Return a path of a file that has lost the name by which it was opened; "" if it has none."""
+    """Search the disk for a path of a file that was renamed or unlinked since its open; "" if none."""
     locations = ["/"]
     for location in locations:
         try:
@@ -91,7 +91,7 @@ def _search(found: os.stat_result) -> str:
 
 
 def fsync(fd: Any) -> None:
-    """See os.fsync."""
+    """Replace os.fsync and os.fdatasync: report the sync to the simulation."""
     fileno = fd_of(fd)
     if fileno not in fd_table:
         sync_file(file_times.path_of(fileno), posix.fstat(fileno))
@@ -100,21 +100,21 @@ def fsync(fd: Any) -> None:
 
 
 def sync() -> None:
-    """See os.sync."""
+    """Replace os.sync: report a sync of all files to the simulation."""
     sync_path("")
 
 
 def syncs_itself(path: str) -> None:
-    """All that is written to a file counts as synced from now on, and to those with a longer name."""
+    """Treat all later writes as synced, for the files in its directory that start with ``path``."""
     queue_call(json.dumps(["syncs_itself", encoded(path)]))
 
 
 def settle() -> bool:
-    """Bring the times of files up to date, and sync those with O_SYNC. Return whether that took a call."""
+    """Update file timestamps and report O_SYNC writes. Return whether that took a call to the simulation."""
     file_times.settle()
     if not _written:
         return False
-    while _written:  # as earlier calls, they take no time: the program may have told others already
+    while _written:  # queued calls take no virtual time: the program may have acknowledged the writes
         queue_call(json.dumps(["synced", encoded(_written.popitem()[0])]))
     simulation.ask("nothing")
     return True
@@ -123,12 +123,12 @@ def settle() -> bool:
 def _on_write(path: str, found: os.stat_result) -> None:
     if path and found.st_ino in _synchronous:
         fd = posix.open(path, os.O_RDONLY | syscalls.O_PATH)
-        _written[file_times.path_of(fd) or os.path.normpath(path)] = None  # without links
+        _written[file_times.path_of(fd) or os.path.normpath(path)] = None  # with symlinks resolved
         posix.close(fd)
 
 
 def _emptied(file: Any, dir_fd: int | None = None) -> None:
-    """A file is opened to be written anew."""
+    """Report to the simulation that an existing file is about to be truncated by an open."""
     if simulation.connection >= 0 and not isinstance(file, int):
         path = absolute(file, dir_fd)
         if os.access(path, os.F_OK):
@@ -136,7 +136,7 @@ def _emptied(file: Any, dir_fd: int | None = None) -> None:
 
 
 def _os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
-    """See os.open."""
+    """Replace os.open, tracking O_TRUNC, O_SYNC and files opened for writing."""
     if flags & os.O_TRUNC:
         _emptied(path, dir_fd)
     fd = posix.open(path, flags, mode, dir_fd=dir_fd)
@@ -150,7 +150,7 @@ def _os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = N
 
 
 def _link(src: Any, dst: Any, **named: Any) -> None:
-    """See os.link."""
+    """Replace os.link. A file that was synced while it had no name is synced under the new one."""
     posix.link(src, dst, **named)
     path = absolute(dst, named.get("dst_dir_fd"))
     if _nameless and posix.lstat(path).st_ino in _nameless:
@@ -158,7 +158,7 @@ def _link(src: Any, dst: Any, **named: Any) -> None:
 
 
 def install() -> None:
-    """Replace what syncs and empties files."""
+    """Patch the functions that sync or truncate files."""
     real_open, real_pwritev = io.open, os.pwritev
 
     def open_file(file: Any, mode: str = "r", *arguments: Any, **named: Any) -> Any:
@@ -170,7 +170,7 @@ def install() -> None:
         return opened
 
     def pwritev(fd: int, buffers: Any, offset: int, flags: int = 0, /) -> int:
-        """See os.pwritev."""
+        """Replace os.pwritev, honouring RWF_DSYNC and RWF_SYNC."""
         count = real_pwritev(fd, buffers, offset, flags)
         if flags & SYNCED_WRITE:
             fsync(fd)

@@ -18,7 +18,7 @@ CONSTANTS = {
 
 
 class Epoll:
-    """See select.epoll. What it watches is told again and again while it is ready."""
+    """Replaces select.epoll for virtual descriptors. Only level-triggered mode is supported."""
 
     def __init__(self, sizehint: int = -1, flags: int = 0) -> None:
         if sizehint != -1 and sizehint <= 0:
@@ -29,7 +29,6 @@ class Epoll:
         self._fd = add(FileDescription())
 
     def fileno(self) -> int:
-        """See select.epoll."""
         self._check()
         return self._fd
 
@@ -39,7 +38,6 @@ class Epoll:
         return self._fd < 0
 
     def close(self) -> None:
-        """See select.epoll."""
         if self._fd >= 0:
             close(self._fd)
             self._fd = -1
@@ -56,7 +54,7 @@ class Epoll:
             raise ValueError("I/O operation on closed epoll object")
 
     def register(self, fd: Any, eventmask: int = POLLIN | POLLPRI | POLLOUT) -> None:
-        """See select.epoll. Raises FileExistsError."""
+        """Start watching a virtual descriptor. Raises FileExistsError, or OSError EPERM for a real one."""
         self._check()
         fileno = fd_of(fd)
         if fileno in self._wanted:
@@ -66,7 +64,7 @@ class Epoll:
         self._want(fileno, eventmask)
 
     def modify(self, fd: Any, eventmask: int) -> None:
-        """See select.epoll. Raises FileNotFoundError."""
+        """Change the event mask of a registered descriptor. Raises FileNotFoundError."""
         self._check()
         fileno = fd_of(fd)
         if fileno not in self._wanted:
@@ -79,18 +77,18 @@ class Epoll:
         self._wanted[fd] = eventmask
 
     def unregister(self, fd: Any) -> None:
-        """See select.epoll. Raises FileNotFoundError."""
+        """Stop watching a descriptor. Raises FileNotFoundError."""
         self._check()
         if self._wanted.pop(fd_of(fd), None) is None:
             raise FileNotFoundError(2, "No such file or directory")
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
-        """See select.epoll. The timeout is in seconds."""
+        """Wait up to ``timeout`` virtual seconds, and return the ready (descriptor, events) pairs."""
         self._check()
         if maxevents != -1 and maxevents <= 0:
             raise ValueError(f"maxevents must be greater than 0, got {maxevents}")
         for fd in [fd for fd in self._wanted if not is_open(fd)]:
-            del self._wanted[fd]  # who closes a file need not unregister it (epoll(7))
+            del self._wanted[fd]  # closing a descriptor unregisters it (epoll(7))
         found = poll_once(self._wanted, None if timeout is None or timeout < 0 else timeout)
         if maxevents > 0:
             found = found[:maxevents]

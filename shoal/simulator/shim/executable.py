@@ -1,9 +1,9 @@
 """Runs a program of any language in a jail, without the shim.
 
-    process 1: this module --fork, exec--> the program
-        '-- waits, and tells the exit code
+    PID 1: this module --fork, exec--> the program
+        '-- waits, and reports the exit code
 
-It uses the modules under os and signal, which the shim has not replaced.
+It uses posix and _signal, the C modules behind os and signal, because the shim leaves them unpatched.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ NOT_STARTED_CODE = 127
 
 
 def run(execution: dict[str, Any], status: int, files: list[int]) -> NoReturn:
-    """Run a program, and write its exit code to ``status``. A negative code is a signal.
+    """Run a program, and write its exit code (-N for signal N) to the descriptor ``status``.
 
-    ``execution`` has: command, environment, directory, and the numbers that ``files`` get in the program.
+    ``execution`` holds command, environment, directory, and the descriptor numbers that ``files`` get.
     """
     child = posix.fork()
     if child == 0:
@@ -26,7 +26,7 @@ def run(execution: dict[str, Any], status: int, files: list[int]) -> NoReturn:
         _exec(execution, files)
     for file in files:
         posix.close(file)
-    while True:  # process 1 also buries those whose parents have ended
+    while True:  # as PID 1, also reap orphans
         ended, how = posix.wait()
         if ended == child:
             posix.write(status, b"%d" % posix.waitstatus_to_exitcode(how))
@@ -35,14 +35,14 @@ def run(execution: dict[str, Any], status: int, files: list[int]) -> NoReturn:
 
 def _exec(execution: dict[str, Any], files: list[int]) -> NoReturn:
     target_fds, command = execution["numbers"], execution["command"]
-    free = max(*files, *target_fds) + 1  # a file can have the number that another one is to get
+    free = max(*files, *target_fds) + 1  # move them aside first: sources and targets may overlap
     for spare_fd, file in enumerate(files, free):
         posix.dup2(file, spare_fd, False)
         posix.close(file)
     for spare_fd, fd in enumerate(target_fds, free):
         posix.dup2(spare_fd, fd)
     _signal.signal(_signal.SIGPIPE, _signal.SIG_DFL)  # Python ignores it
-    _signal.signal(_signal.SIGXFSZ, _signal.SIG_IGN)  # after a handler, it would end the new program
+    _signal.signal(_signal.SIGXFSZ, _signal.SIG_IGN)  # exec would reset our handler to a fatal SIG_DFL
     try:
         posix.chdir(execution["directory"])
         posix.execve(command[0], command, execution["environment"])

@@ -1,7 +1,7 @@
-"""Replaces flock, lockf and the locks of fcntl. The kernel keeps them, but a thread waits on virtual time.
+"""Replaces flock, lockf and fcntl locks. The real kernel holds them, but threads wait on virtual time.
 
-In the jail of a program that nobody trusts, each lock of the kernel succeeds without effect (seccomp.py).
-There the shim keeps the locks of flock, so that they still hold between threads.
+In the jail of an untrusted program, kernel locks succeed without effect (shoal/linux/seccomp.py). There the
+shim tracks flock locks itself, so that they still work between threads.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from .simulation import Clock
 from .threads import POLL_S, count_poll, wait_for
 
 WITHOUT_WAITING = {fcntl.F_SETLKW: fcntl.F_SETLK, 38: 37}
-"""Commands of fcntl; the numbers are F_OFD_SETLKW and F_OFD_SETLK."""
+"""The non-blocking variant of each blocking fcntl command. 38 is F_OFD_SETLKW, and 37 is F_OFD_SETLK."""
 
 _flock, _lockf = fcntl.flock, fcntl.lockf
 _held: dict[int, tuple[tuple[int, int], int]] | None = None
@@ -26,7 +26,7 @@ _held: dict[int, tuple[tuple[int, int], int]] | None = None
 
 
 def _take(attempt: Callable[[], Any], *, waits: bool) -> Any:
-    """Take a lock, and return the result of the attempt that succeeds. Raises OSError."""
+    """Call the non-blocking ``attempt``, retrying while locked if ``waits``. Raises OSError."""
     if not waits:
         count_poll()
         return attempt()
@@ -34,12 +34,12 @@ def _take(attempt: Callable[[], Any], *, waits: bool) -> Any:
     def outcome() -> tuple[Any] | OSError | None:
         try:
             return (attempt(),)
-        except OSError as failure:  # it is raised in the thread that waits, not in the one that looks
+        except OSError as failure:  # raise it in the waiting thread, not in the one that polls
             return None if failure.errno in (errno.EAGAIN, errno.EACCES) else failure
 
     found = outcome()
     while not found:
-        found = wait_for(Clock.now + POLL_S, outcome)  # nothing tells when another process unlocks
+        found = wait_for(Clock.now + POLL_S, outcome)  # poll: another process's unlock causes no event
     if isinstance(found, OSError):
         raise found
     return found[0]
@@ -67,36 +67,36 @@ def _attempt_flock(fd: int, kind: int) -> None:
 
 
 def flock(fd: Any, operation: int, /) -> None:
-    """See fcntl.flock."""
+    """Replace fcntl.flock, waiting on virtual time."""
     fileno, kind = fd_of(fd), operation & ~fcntl.LOCK_NB
     _take(lambda: _attempt_flock(fileno, kind), waits=kind == operation)
 
 
 def lockf(fd: Any, cmd: int, /, *region: int) -> None:
-    """See fcntl.lockf."""
+    """Replace fcntl.lockf, waiting on virtual time."""
     fileno, command = fd_of(fd), cmd if cmd == fcntl.LOCK_UN else cmd | fcntl.LOCK_NB
     _take(lambda: _lockf(fileno, command, *region), waits=not cmd & fcntl.LOCK_NB)
 
 
 def opened(fd: int) -> None:
-    """A file has got this descriptor: the one that had it is closed, and has lost its lock."""
+    """Drop the flock recorded for a descriptor number that has just been reused for a new file."""
     if _held:
         _held.pop(fd, None)
 
 
 def install() -> None:
-    """Replace the functions of fcntl, and os.lockf."""
+    """Patch fcntl.flock, fcntl.lockf, fcntl.fcntl and os.lockf."""
     real_control = fcntl.fcntl
 
     def control(fd: Any, cmd: int, arg: Any = 0, /) -> Any:
-        """See fcntl.fcntl."""
+        """Replace fcntl.fcntl, so that blocking lock commands wait on virtual time."""
         if cmd in WITHOUT_WAITING:
             fileno = fd_of(fd)
             return _take(lambda: real_control(fileno, WITHOUT_WAITING[cmd], arg), waits=True)
         return real_control(fd, cmd, arg)
 
     def os_lockf(fd: int, command: int, length: int, /) -> None:
-        """See os.lockf."""
+        """Replace os.lockf, waiting on virtual time."""
         waits = command == os.F_LOCK
         _take(lambda: posix.lockf(fd, os.F_TLOCK if waits else command, length), waits=waits)
 
@@ -105,6 +105,6 @@ def install() -> None:
 
 
 def begin(*, has_locks: bool) -> None:
-    """Keep the locks of flock here, unless the jail lets the kernel keep them."""
+    """Track flock locks in the shim, unless the jail has working kernel locks."""
     global _held
     _held = None if has_locks else {}

@@ -1,7 +1,7 @@
-"""Replaces stat and its relatives: times, inode numbers and devices follow from the seed.
+"""Replaces stat and related functions, so that timestamps, inode numbers and devices are deterministic.
 
-The kernel's inode numbers depend on all earlier worlds of the process. The simulation numbers the files of a
-host as its programs meet them, so a number outlives its program.
+Real inode numbers depend on the earlier simulations in the process. The simulation numbers a host's files in
+order of first access, so a number stays valid across programs.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from .file_times import Watched, is_real
 from .threads import count_poll
 
 MACHINE_NS = 1_735_689_600 * NANOSECONDS
-"""The time of the files that belong to this machine: 2025-01-01, a year before a simulation begins."""
+"""The timestamp shown for the machine's own files: 2025-01-01, a year before a simulation begins."""
 INODES_MAX = 1 << 18
 OWN_DEVICE = 1
 PADDING = 10**12
-"""Gives the kernel's numbers one size. Otherwise they would move the addresses of the program's objects."""
+"""Added to real inode numbers so that their ints have one size. Otherwise they would shift heap addresses."""
 
 _devices: dict[int, int] = {}
 _inodes: dict[tuple[int, int], int] = {}
@@ -31,7 +31,7 @@ _last_inode = 1
 
 
 def inode_number(device: int, inode: int) -> int:
-    """Return the number that the program sees for an inode of the kernel."""
+    """Return the deterministic inode number that the program sees for a real inode."""
     global _last_inode
     key = device + PADDING, inode + PADDING
     if key not in _inodes:
@@ -64,7 +64,7 @@ def _times(path: Any, found: os.stat_result, how: dict[str, Any]) -> tuple[int, 
         file_times.settle()
         found = posix.stat(path, **how)
     if is_own and is_real(found.st_mtime_ns):
-        with suppress(OSError):  # it is mounted read-only, or the jail has made it
+        with suppress(OSError):  # it is on a read-only mount, or the jail setup created it
             file_times.stamp(path, found, **how)
             found = posix.stat(path, **how)
     if is_real(found.st_mtime_ns):
@@ -74,7 +74,7 @@ def _times(path: Any, found: os.stat_result, how: dict[str, Any]) -> tuple[int, 
 
 
 def status(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> os.stat_result:
-    """See os.stat."""
+    """Replace os.stat, with virtual timestamps and deterministic inode and device numbers."""
     how: dict[str, Any] = {"dir_fd": dir_fd, "follow_symlinks": follow_symlinks}
     if simulation.connection < 0:
         return posix.stat(path, **how)
@@ -95,22 +95,22 @@ def status(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True
 
 
 def _lstat(path: Any, *, dir_fd: int | None = None) -> os.stat_result:
-    """See os.lstat."""
+    """Replace os.lstat: `status` without following symlinks."""
     return status(path, dir_fd=dir_fd, follow_symlinks=False)
 
 
 def _fstat(fd: int) -> os.stat_result:
-    """See os.fstat."""
+    """Replace os.fstat: `status` for a real or virtual descriptor."""
     return status(c_int(fd))
 
 
 def _access(path: Any, mode: int, **named: Any) -> bool:
-    """See os.access."""
+    """Replace os.access. It counts as a poll, so that a loop that waits for a file lets time advance."""
     count_poll()
     return posix.access(path, mode, **named)
 
 
 def install() -> None:
-    """Replace the functions of os."""
+    """Patch os.stat, os.lstat, os.fstat and os.access."""
     os.stat, os.lstat, os.fstat = status, _lstat, _fstat
     os.access = _access

@@ -1,10 +1,10 @@
-"""Gives the files that a program changes the virtual time of the change.
+"""Stamps the files that a program modifies with the virtual time of the modification.
 
     a write, also in C --> the kernel stamps the file with the real time
     before virtual time goes on, and in stat --> a real time is replaced with the virtual one (utime)
 
-So the time lies in the file: it follows a rename, and other programs see it. Audit events tell which files
-to look at. One that is changed unseen gets its time when a program first asks for it.
+The timestamp is stored in the file, so it survives a rename and other programs see it. Audit events show
+which files to check. A file modified without such an event is stamped at its next stat.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ CHANGE_TIMES_MAX = 65_536
 
 _real_ns = time.time_ns
 _FIRST_REAL_NS = _real_ns() - NANOSECONDS
-"""The kernel has stamped no file of a program earlier. The second is for its coarse clock."""
+"""A lower bound on real timestamps of programs' files, less a second for the kernel's coarse clock."""
 
 
 class Watched:
-    """What the next `settle` looks at."""
+    """The paths that the next `settle` must check for real timestamps."""
 
     disk = -1
-    """The device of the container's own files."""
+    """The st_dev of the container's own files."""
     has_proc = False
     written: dict[str, None] = {}  # noqa: RUF012 - one program, one table
     """Files that are open for writing, or were since the last `settle`."""
@@ -47,28 +47,28 @@ class Watched:
     relabelled: dict[str, None] = {}  # noqa: RUF012
     """Files with a new name, mode or owner: only their ctime changes."""
     is_stale = False
-    """Whether `written` may differ from what is open."""
+    """Whether `written` may be out of date."""
     on_write: Callable[[str, os.stat_result], None] = staticmethod(lambda path, found: None)
-    """Is told of each file whose content has changed."""
+    """Called for each file whose content has changed."""
 
 
 _change_times: dict[tuple[int, int], tuple[int, int]] = {}
-"""(mtime, ctime) by (device, inode). Nobody can set a ctime, so the file cannot keep it."""
+"""Virtual (mtime, ctime) by (device, inode). A ctime cannot be set, so it cannot be stored in the file."""
 
 
 def is_real(nanoseconds: int) -> bool:
-    """Whether a time of a file comes from the machine's clock."""
+    """Return whether a file timestamp comes from the machine's real clock."""
     return _FIRST_REAL_NS <= nanoseconds <= _real_ns() + NANOSECONDS
 
 
 def change_time(found: os.stat_result) -> int:
-    """Return the virtual ctime of a file that has its virtual mtime."""
+    """Return the virtual ctime of a file whose mtime is already virtual."""
     modified, changed = _change_times.get((found.st_dev, found.st_ino), (None, 0))
     return changed if modified == found.st_mtime_ns else found.st_mtime_ns
 
 
 def path_of(fd: int) -> str:
-    """Return the path of an open file; "" if it has lost it, or if there is no /proc."""
+    """Return the path of a file descriptor; "" if the file is unlinked, or if there is no /proc."""
     try:
         path = posix.readlink(f"/proc/self/fd/{fd}")
     except OSError:
@@ -77,7 +77,7 @@ def path_of(fd: int) -> str:
 
 
 def _working_directory() -> str:
-    """Return its path; "" if it is too long for the kernel. getcwd would then search each directory above."""
+    """Return the working directory; "" if too long for the kernel, where getcwd would scan each parent."""
     try:
         return posix.readlink("/proc/self/cwd") if Watched.has_proc else posix.getcwd()
     except OSError:
@@ -98,7 +98,7 @@ def absolute(path: Any, dir_fd: int | None = None) -> str:
 
 
 def stamp(path: Any, found: os.stat_result, **how: Any) -> None:
-    """Give a file the present virtual time. ``how`` is for utime. Raises OSError."""
+    """Set a file's mtime to the current virtual time. ``how`` is passed to utime. Raises OSError."""
     now = in_nanoseconds(Clock.wall)
     posix.utime(path, ns=(now if is_real(found.st_atime_ns) else found.st_atime_ns, now), **how)
     if stat.S_ISREG(found.st_mode):
@@ -106,13 +106,13 @@ def stamp(path: Any, found: os.stat_result, **how: Any) -> None:
 
 
 def settle() -> None:
-    """Stamp all that the program has changed. Call it before virtual time can go on."""
+    """Stamp all files that the program has modified. Call it before virtual time can advance."""
     _settle_contents()
     if Watched.is_stale:
         Watched.is_stale = False
         _settle_names()
         Watched.written = _open_for_writing()
-        _settle_contents()  # of the files that have no name
+        _settle_contents()  # now including unlinked files
 
 
 def _settle_contents() -> None:
@@ -166,12 +166,12 @@ def _watch(table: dict[str, None], path: str) -> None:
 
 
 def name_changes(path: str) -> None:
-    """The program makes or removes the name at an absolute path."""
+    """Note that the directory entry at an absolute path is created or removed, to stamp its parent later."""
     _watch(Watched.touched, path and f"{path.rpartition('/')[0]}/.")
 
 
 def writes(path: str) -> None:
-    """The program opens the file at an absolute path for writing, and perhaps makes it."""
+    """Note that the file at an absolute path is opened for writing, and perhaps created."""
     _watch(Watched.written, path)
     name_changes(path)
 
@@ -221,7 +221,7 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 def _utime(path: Any, times: Any = None, **named: Any) -> None:
-    """See os.utime."""
+    """Replace os.utime, with the virtual time as the default."""
     if times is None and "ns" not in named:
         named["ns"] = (in_nanoseconds(Clock.wall),) * 2
     settle()  # the new time would hide a write
@@ -235,7 +235,7 @@ def install() -> None:
 
 
 def begin() -> None:
-    """Watch the program's files. The working directory is the container's root."""
+    """Start tracking the program's file changes. The working directory must be the container's root."""
     Watched.disk = posix.stat(".").st_dev
     Watched.has_proc = posix.access("/proc/self", os.F_OK)
     sys.addaudithook(_audit)

@@ -1,8 +1,8 @@
-"""Starts the programs of containers: each is a fork of this process, which has imported all that they share.
+"""The fork server: preloads the shim and common modules once, then forks each container's program.
 
     simulation --"start this", and a socket--> fork server --fork--> the program, which has the socket now
 
-Each program lives in a jail of its own (jail.py).
+Each program lives in a jail of its own (shoal/linux/jail.py).
 """
 
 from __future__ import annotations
@@ -25,23 +25,24 @@ CONTROL = 200
 """The descriptor of the socket to the simulation."""
 REQUEST_BYTES_MAX = 1 << 20
 FILES_MAX = 8
-"""Open files that come with a request."""
+"""The maximum number of file descriptors passed with a request."""
 DISK_BYTES_MAX, DISK_FILES_MAX = 1 << 30, 200_000
-"""For the files of all programs of one simulation."""
+"""The limits of the tmpfs that all programs of one simulation share."""
 SMALL_INT_MAX = 256
 
 
 def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) -> None:
     """Serve until the simulation closes the socket ``control``.
 
-    ``folder`` has two empty ones: "template", for what jails share, and "disk", for the files of programs.
-    If it cannot make jails, it says why and ends. Without ``has_jails``, programs get none.
+    ``folder`` has two empty subdirectories: "template" for the jails' shared mounts, "disk" for programs'
+    files. If jails cannot be created, it reports the error and exits. Without ``has_jails``, programs run
+    unjailed.
     """
     link = real.socket(real.AF_UNIX, real.SOCK_SEQPACKET, 0, control)
     if has_jails:
         with _error_reported(link):
             jail.unshare()  # before the imports, which take long
-    threads.Threads.main.ident = 1  # not earlier: half imported modules hold locks by the old number
+    threads.Threads.main.ident = 1  # not earlier: modules in mid-import hold locks under the old ID
     patching.install()
     import site
 
@@ -54,7 +55,7 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
     from .interpreter import become
 
     gc.collect()
-    gc.freeze()  # the programs then share these objects with this process
+    gc.freeze()  # so that forked programs share these pages copy-on-write
     syscalls.use_one_arena()
     os.umask(0o022)  # as in Docker's containers, whatever the user's is
     template = jail.Template(f"{folder}/template", missing=dict.fromkeys(jail.PARTS, "no namespaces"))
@@ -64,19 +65,19 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
             jail.make_disk(f"{folder}/disk", DISK_BYTES_MAX, DISK_FILES_MAX, os.geteuid())
             _skip_small_inodes(f"{folder}/disk")
     _send_handshake(link, missing=dict(template.missing), hidden=[*template.paths, *template.links])
-    # Each program begins with the same memory, whatever has run before: so this process only forks.
+    # Only fork here, so that each program starts with the same heap, whatever ran before.
     while _wait_for_helper(helper := os.fork()):
         if helper == 0:
             os._exit(_start_program(link, template, become))
-    if os.getpid() != 1:  # with process 1 all others end, also one that hangs
+    if os.getpid() != 1:  # the exit of PID 1 kills all programs, even a hung one
         _reap()
     os._exit(0)
 
 
 def _skip_small_inodes(disk: str) -> None:
-    """Use up the inode numbers for which Python allocates no int.
+    """Use up the inode numbers that fall into CPython's small-int cache.
 
-    The objects of the first programs would otherwise get other addresses than those of later ones.
+    Otherwise the first programs would allocate fewer ints, and their objects would get other addresses.
     """
     for _ in range(SMALL_INT_MAX):
         os.mkdir(f"{disk}/unused")
@@ -85,7 +86,7 @@ def _skip_small_inodes(disk: str) -> None:
 
 @contextmanager
 def _error_reported(link: real.socket) -> Iterator[None]:
-    """End this process after an OSError of the block, and send that to the simulation."""
+    """On an OSError in the block, send the error to the simulation and exit."""
     try:
         yield
     except OSError as error:
@@ -102,7 +103,7 @@ def _send_handshake(link: real.socket, **fields: object) -> None:
 
 
 def _wait_for_helper(helper: int) -> bool:
-    """Wait until a child has ended, and bury those of programs meanwhile. True in the child itself."""
+    """Wait for ``helper``, reaping programs meanwhile. Return True if it succeeded, and in the helper."""
     if helper == 0:
         return True
     while True:
@@ -112,7 +113,7 @@ def _wait_for_helper(helper: int) -> bool:
 
 
 def _start_program(link: real.socket, template: jail.Template, become: Callable[..., object]) -> int:
-    """Start one program when the simulation wants it. Return 0, or 1 if the simulation has ended."""
+    """Wait for one request and start its program. Return 0, or 1 if the simulation has closed the socket."""
     request, control_data, _, _ = link.recvmsg(REQUEST_BYTES_MAX, real.CMSG_SPACE(4 * FILES_MAX))
     if not request:
         return 1
@@ -134,7 +135,7 @@ def _start_program(link: real.socket, template: jail.Template, become: Callable[
 
 
 def _import(modules: list[str]) -> None:
-    """Import what many programs share. What is missing is the program's matter."""
+    """Preload modules. A missing one is skipped: a program that needs it gets the error itself."""
     for name in modules:
         try:
             __import__(name)
@@ -152,8 +153,8 @@ def _reap() -> None:
 
 
 def begin() -> None:
-    """Read the arguments of start.py."""
+    """Parse the command line of start.py and run the fork server."""
     given = int(sys.argv[1])
-    os.dup2(given, CONTROL)  # or the numbers of all later files would depend on the simulation's open files
+    os.dup2(given, CONTROL)  # a fixed number: later descriptors must not depend on the simulation's
     os.close(given)
     main(CONTROL, sys.argv[2], sys.argv[4:], has_jails=sys.argv[3] == "jails")

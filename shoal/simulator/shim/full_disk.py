@@ -1,7 +1,7 @@
-"""Lets writes to files fail while the simulation says that the disk is full.
+"""Makes file writes fail while the simulated disk is full.
 
-The kernel refuses them, because files may have no bytes then (RLIMIT_FSIZE). So libraries in C, such as
-SQLite, fail too. Python code gets the error of a full disk in place of "File too large".
+RLIMIT_FSIZE is set to 0, so the real kernel rejects the writes, including those of C libraries such as
+SQLite. For Python code, EFBIG is translated to ENOSPC.
 """
 
 from __future__ import annotations
@@ -17,15 +17,16 @@ from collections.abc import Callable
 from typing import Any
 
 OTHER_PARAMETERS = ("encoding", "errors", "newline", "closefd", "opener")
-"""Of io.open, after buffering."""
+"""The positional parameters of io.open after ``buffering``."""
 is_full = False
 _refused = {"errors": 0, "signals": 0}
-"""Failed writes. Python code sees each as an error. Those of C code show only as SIGXFSZ, of which several
-in a row arrive as one."""
+"""Counts of failed writes. Each one in Python raises an error. Those in C show only as SIGXFSZ, and several
+in a row are coalesced.
+"""
 
 
 def take_refused() -> int:
-    """Return how many writes have failed since the last call, at least."""
+    """Return a lower bound on the writes that have failed since the last call."""
     count = max(_refused.values())
     _refused.update(errors=0, signals=0)
     return count
@@ -36,7 +37,7 @@ def _count_signal(_number: int, _frame: object) -> None:
 
 
 def change(full: bool) -> None:
-    """The disk is full from now on, or has room again."""
+    """Switch the full-disk fault on or off, by setting RLIMIT_FSIZE."""
     global is_full
     is_full = full
     take_refused()
@@ -58,13 +59,13 @@ def _with_enospc(write: Callable[..., Any]) -> Callable[..., Any]:
 
 
 class Unbuffered(io.FileIO):
-    """See io.FileIO."""
+    """An io.FileIO whose writes fail with ENOSPC while the disk is full."""
 
     write = _with_enospc(io.FileIO.write)
 
 
 def _writer(raw: io.FileIO) -> Callable[[Any], Any]:
-    """Return what writes to a file, and does not hold it: or a file that nobody uses would stay open."""
+    """Return an ENOSPC-aware write function for ``raw``. Its reference is weak, so GC can close the file."""
     weak, same = ref(raw), Unbuffered(raw.fileno(), "w", closefd=False)
 
     def write(data: Any) -> Any:
@@ -76,7 +77,7 @@ def _writer(raw: io.FileIO) -> Callable[[Any], Any]:
 
 
 def install() -> None:
-    """Replace what writes to real files."""
+    """Patch the functions that write to real files."""
     _signal.signal(_signal.SIGXFSZ, _count_signal)
     real_open: Any = io.open
 
@@ -88,7 +89,7 @@ def install() -> None:
         opened = real_open(file, mode, buffering, *arguments, **named)
         if opened.writable():
             raw = getattr(opened, "buffer", opened).raw
-            raw.write = _writer(raw)  # the buffer writes through this name
+            raw.write = _writer(raw)  # the buffered layer looks up this attribute
         return opened
 
     builtins.open = io.open = open_file

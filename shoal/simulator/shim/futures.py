@@ -1,7 +1,7 @@
-"""Gives the futures of concurrent.futures an order that does not follow from their memory addresses.
+"""Makes the order of concurrent.futures' futures independent of their memory addresses.
 
-`wait` and `as_completed` keep futures in sets, and lock them in the order of their `id`. Addresses are not
-random here (start.py), but they change with what Python has loaded before.
+`wait` and `as_completed` keep futures in sets, and lock them in `id` order. ASLR is off (start.py), but
+addresses still depend on what Python has loaded before.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ _numbers = itertools.count()
 
 
 def _number_of(future: Any) -> int:
-    """Number a future when somebody asks for the first time."""
+    """Return a future's sequence number, assigned on first use."""
     return int(vars(future).setdefault("_shoal_number", next(_numbers)))
 
 

@@ -31,11 +31,11 @@ from .simulation import Clock
 from .threads import Threads
 
 WITHOUT_VALUE = frozenset("bBdEhiIOqsSuvxP")
-"""Options of python that change nothing here."""
+"""The options of python that take no value. They are accepted and ignored."""
 
 
 def become(description: dict[str, Any], connection: int) -> None:
-    """Run the program to its end, and leave the process.
+    """Run the program to completion and report its exit code. Does not return.
 
     ``description`` has: arguments (after "python"), environment, directory, hostname, seed, now, wall, jail,
     is_terminal, is_disk_full.
@@ -53,7 +53,7 @@ def become(description: dict[str, Any], connection: int) -> None:
     os.chdir(description["directory"])
     standard_streams.begin(is_terminal=description["is_terminal"])
     simulation.connection = connection
-    faulthandler.register(signal.SIGUSR2, file=2, all_threads=True)  # it tells where a hanging program is
+    faulthandler.register(signal.SIGUSR2, file=2, all_threads=True)  # dumps a hung program's stacks
     faulthandler.enable(file=2)
     signals.begin()
     full_disk.change(description["is_disk_full"])
@@ -83,7 +83,7 @@ def _run(arguments: list[str]) -> int:
 
 
 def _without_own_frames(trace: types.TracebackType | None) -> None:
-    """Let a traceback begin in the program, as its author expects it."""
+    """Strip the shim's frames from the current exception's traceback, so that it starts in the program."""
     error = sys.exc_info()[1]
     while (
         trace is not None
@@ -98,7 +98,7 @@ def _without_own_frames(trace: types.TracebackType | None) -> None:
 
 
 def _finish() -> int:
-    """Do what Python does at the end: wait for threads, call exit functions, write what is buffered."""
+    """Run interpreter shutdown: join threads, call atexit handlers, flush. Return 120 on error, else 0."""
     code = 0
     for last in (threading._shutdown, atexit._run_exitfuncs, _flush):  # type: ignore[attr-defined]
         try:
@@ -110,14 +110,14 @@ def _finish() -> int:
 
 
 def _flush() -> None:
-    """Write what is buffered. asyncio closes the streams that a program gives it."""
+    """Flush stdout and stderr, unless they are closed: asyncio closes the streams that it is given."""
     for file in (sys.stdout, sys.stderr):
         if file is not None and not file.closed:
             file.flush()
 
 
 def _start(arguments: list[str]) -> None:
-    """Find the program in the arguments of python, and run it as the module __main__."""
+    """Parse python's command line, and run the program as the module __main__."""
     rest = list(arguments)
     while rest and rest[0].startswith("-") and rest[0] not in ("-", "-c", "-m"):
         option = rest.pop(0)

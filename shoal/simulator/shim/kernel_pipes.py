@@ -1,4 +1,4 @@
-"""Named pipes and eventfd. The kernel keeps them, but never blocks: the thread waits on virtual time."""
+"""Supports named pipes and eventfd. They are real but non-blocking, and threads wait on virtual time."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _real_poll = select.poll
 
 
 class KernelPipe(FileDescription):
-    """A descriptor of the kernel that does not block."""
+    """Wraps a real non-blocking descriptor as a virtual one."""
 
     def __init__(self, fd: int, *, is_blocking: bool) -> None:
         super().__init__()
@@ -29,7 +29,6 @@ class KernelPipe(FileDescription):
 
     @property
     def ready(self) -> int:
-        """See FileDescription."""
         if self._fd < 0:
             return CLOSED
         events = sum(events for _, events in self._poll.poll(0))
@@ -38,26 +37,23 @@ class KernelPipe(FileDescription):
         return (READABLE if is_readable else 0) | (WRITABLE if is_writable else 0)
 
     def wait(self, bits: int, timeout: float | None) -> None:
-        """See FileDescription. With timeout 0, the kernel decides: a pipe without a writer is at EOF."""
+        """Wait until ready. With timeout 0, leave it to the real call: a pipe without a writer is at EOF."""
         count_poll() if timeout == 0.0 else super().wait(bits, timeout)
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See FileDescription."""
         return posix.read(self._fd, count)
 
     def write(self, data: bytes) -> int:
-        """See FileDescription."""
         return posix.write(self._fd, data)
 
     def end(self) -> None:
-        """See FileDescription."""
         Threads.polled.discard(self)
         posix.close(self._fd)
         self._fd = -1
 
 
 def open_named(path: Any, flags: int, dir_fd: int | None) -> int:
-    """Open a named pipe (fifo(7)). A writer waits here for a reader; a reader waits when it reads."""
+    """Open a named pipe (fifo(7)). A writer blocks here until there is a reader; a reader blocks in read."""
     is_blocking = not flags & os.O_NONBLOCK
     while True:
         try:
@@ -73,13 +69,13 @@ def open_named(path: Any, flags: int, dir_fd: int | None) -> int:
 
 
 def _eventfd(initval: int, flags: int = os.O_CLOEXEC) -> int:
-    """See os.eventfd."""
+    """Replace os.eventfd: return a virtual descriptor."""
     fd = posix.eventfd(initval, flags | os.O_NONBLOCK)
     return add(KernelPipe(fd, is_blocking=not flags & os.O_NONBLOCK))
 
 
 def _eventfd_write(fd: int, value: int) -> None:
-    """See os.eventfd_write."""
+    """Replace os.eventfd_write, for a virtual descriptor."""
     os.write(fd, value.to_bytes(8, sys.byteorder))
 
 
@@ -88,7 +84,7 @@ def _refuse_timer(*_: Any, **__: Any) -> None:
 
 
 def install() -> None:
-    """Replace the functions of os that this Python has."""
+    """Patch the eventfd and timerfd functions of os, where this Python has them."""
     replaced = {
         "eventfd": _eventfd,
         "eventfd_read": lambda fd: int.from_bytes(os.read(fd, 8), sys.byteorder),

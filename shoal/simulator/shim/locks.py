@@ -1,6 +1,6 @@
-"""Replaces the locks of _thread. Where a thread takes one, the seed lets another one run now and then.
+"""Replaces the locks of _thread. Acquiring one sometimes switches threads, as the seeded rng decides.
 
-This finds code that relies on an order of threads.
+This exposes code that relies on a particular thread order.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from .simulation import Clock
 from .threads import Thread, Threads, count_thread_poll, wait_for
 
 PREEMPT_PROBABILITY = 0.05
-"""How often a thread that takes a free lock lets others run first."""
+"""The probability that a thread yields to others before it acquires a free lock."""
 
 
 class Lock:
-    """Replaces _thread.lock. trio makes sure that it is one, by the name of its module."""
+    """Replaces _thread.lock. ``__module__`` is set because trio checks it."""
 
     __module__ = "_thread"
     __slots__ = ("__weakref__", "_is_held")
@@ -32,7 +32,7 @@ class Lock:
         return not self._is_held
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        """See threading.Lock."""
+        """Acquire the lock, waiting on virtual time. May switch threads even if the lock is free."""
         if timeout != -1:
             if not blocking:
                 raise ValueError("can't specify a timeout for a non-blocking call")
@@ -52,13 +52,11 @@ class Lock:
         return True
 
     def release(self) -> None:
-        """See threading.Lock."""
         if not self._is_held:
             raise RuntimeError("release unlocked lock")
         self._is_held = False
 
     def locked(self) -> bool:
-        """See threading.Lock."""
         count_thread_poll()
         return self._is_held
 
@@ -86,7 +84,6 @@ class RLock:
         self._count = 0
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
-        """See threading.RLock."""
         if self._owner is Threads.current:
             self._count += 1
             return True
@@ -96,7 +93,6 @@ class RLock:
         return True
 
     def release(self) -> None:
-        """See threading.RLock."""
         if self._owner is not Threads.current:
             raise RuntimeError("cannot release un-acquired lock")
         self._count -= 1
@@ -105,7 +101,6 @@ class RLock:
             self._lock.release()
 
     def locked(self) -> bool:
-        """See threading.RLock."""
         return self._lock.locked()
 
     def __enter__(self) -> bool:
@@ -161,7 +156,7 @@ def install() -> None:
 
 
 def install_polls() -> None:
-    """Let a loop end that asks an event or queue again and again. These methods take no lock."""
+    """Count Event.is_set and SimpleQueue.empty/qsize as polls: they take no lock, so a loop would hang."""
     import queue
     import threading
 

@@ -1,4 +1,4 @@
-"""Finds the addresses of names as the C library does: /etc/hosts, then the container's name server."""
+"""Resolves names as libc does: /etc/hosts first, then the container's DNS server."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _queries = 0
 
 
 def is_address(host: str) -> bool:
-    """Whether a text is an IPv4 address."""
+    """Return whether a string is an IPv4 address."""
     try:
         real.inet_pton(real.AF_INET, host)
     except OSError:
@@ -30,7 +30,7 @@ def is_address(host: str) -> bool:
 
 
 def _ask(what: str, about: str) -> Any:
-    """Ask the container's name server, and wait for the answer: the number of an error if there is none."""
+    """Run a lookup in the simulation and wait for it. Return its result, or an EAI_* code on failure."""
     global _queries
     _queries += 1
     query = ChannelState(-_queries)
@@ -51,7 +51,7 @@ def resolve(host: str) -> list[str]:
 
 
 def numeric(host: Any) -> str:
-    """Return the address that a program means: of a name, of all interfaces (""), of everybody."""
+    """Return the IPv4 address for a host argument: an address, a name, "" (any) or "<broadcast>"."""
     if isinstance(host, (bytes, bytearray)):
         host = bytes(host).decode("idna")
     if host == "":
@@ -62,7 +62,7 @@ def numeric(host: Any) -> str:
 
 
 def address_of(address: Any, call: str) -> tuple[str, int]:
-    """Return the address and port that a program gives to a socket. Raises TypeError, OverflowError."""
+    """Validate and resolve the (host, port) argument of a socket call. Raises TypeError, OverflowError."""
     if not isinstance(address, tuple):
         raise TypeError(f"{call}(): AF_INET address must be tuple, not {type(address).__name__}")
     if len(address) != 2:
@@ -96,7 +96,7 @@ def getaddrinfo(
     proto: int = 0,
     flags: int = 0,
 ) -> list[tuple[int, int, int, str, tuple[str, int]]]:
-    """See socket.getaddrinfo. There are IPv4 addresses only."""
+    """Replace socket.getaddrinfo. Only IPv4 is supported."""
     if isinstance(host, bytes):
         host = host.decode("idna")
     number = _port_of(port)
@@ -118,23 +118,23 @@ def getaddrinfo(
 
 
 class Host:
-    """The container's own name."""
+    """Holds the container's host name."""
 
     name = "localhost"
 
 
 def gethostname() -> str:
-    """See socket.gethostname."""
+    """Replace socket.gethostname: return the container's host name."""
     return Host.name
 
 
 def gethostbyname_ex(host: str) -> tuple[str, list[str], list[str]]:
-    """See socket.gethostbyname_ex."""
+    """Replace socket.gethostbyname_ex. The list of aliases is always empty."""
     return host, [], [host] if is_address(host) else resolve(host)
 
 
 def gethostbyaddr(host: str) -> tuple[str, list[str], list[str]]:
-    """See socket.gethostbyaddr."""
+    """Replace socket.gethostbyaddr with a reverse lookup in the simulation. Raises herror."""
     address = numeric(host)
     name: str | int = _ask("name_of", address)
     if isinstance(name, int):
@@ -143,7 +143,7 @@ def gethostbyaddr(host: str) -> tuple[str, list[str], list[str]]:
 
 
 def getnameinfo(address: Any, flags: int) -> tuple[str, str]:
-    """See socket.getnameinfo."""
+    """Replace socket.getnameinfo with a reverse lookup in the simulation. Raises gaierror."""
     host, port = address[:2]
     if not is_address(host):
         raise real.gaierror(real.EAI_NONAME, _GAI_MESSAGES[int(real.EAI_NONAME)])

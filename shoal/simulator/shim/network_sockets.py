@@ -1,6 +1,6 @@
-"""TCP and UDP sockets over IPv4, which the simulation keeps.
+"""The program's side of IPv4 TCP and UDP sockets, whose state is in the simulation.
 
-What has come lies here already (Channel.data), so most reads do not call the simulation.
+Received data is buffered here (ChannelState.data), so most reads need no call to the simulation.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from .simulation import DATA_BYTES_MAX, ENDED, FINISHED, READABLE, WRITABLE, Cha
 
 STREAM, DATAGRAM = int(real.SOCK_STREAM), int(real.SOCK_DGRAM)
 DATAGRAM_BYTES_MAX = 1200
-"""Longer ones are sent with a question, because they can fail (EMSGSIZE)."""
+"""Longer datagrams are sent with a blocking call, because they can fail with EMSGSIZE."""
 
 
 class NetworkSocket(FileDescription):
-    """A socket that the simulation keeps. Its channel has the number of its first descriptor."""
+    """A TCP or UDP socket in the simulation. Its channel number is that of its first descriptor."""
 
     family = int(real.AF_INET)
     is_socket = True
@@ -29,21 +29,20 @@ class NetworkSocket(FileDescription):
         self.is_closed = False
         self.aborts = False
         self.known: set[tuple[str, int]] = set()
-        """Where datagrams have been sent to without an error."""
+        """The addresses to which a datagram has already been sent without an error."""
         self.local: tuple[str, int] | None = None
         self.remote: tuple[str, int] | None = None
 
     def open(self) -> None:
-        """Tell the simulation."""
+        """Queue the call that creates the socket in the simulation."""
         queue_call(f'["socket",{self.channel.number},{self.kind}]')
 
     @property
     def ready(self) -> int:
-        """See FileDescription."""
         return self.channel.ready
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See FileDescription. Raises also the OSError with which the connection has failed."""
+        """Return up to ``count`` bytes, or b"" at EOF. Raises EAGAIN, or the connection's OSError."""
         if self.kind == DATAGRAM:
             return self.read_from(count, flags)[0]
         channel = self.channel
@@ -53,7 +52,7 @@ class NetworkSocket(FileDescription):
             data: bytes = simulation.ask("receive", channel.number)
             if not data:
                 return b""
-            # The same answer can bring what comes after them.
+            # The same response may have delivered the bytes that follow.
             channel.data = data if channel.data is None else data + channel.data
             channel.ready |= READABLE
         data = channel.data[:count]
@@ -77,7 +76,7 @@ class NetworkSocket(FileDescription):
         return data[:count], (host, port)
 
     def write(self, data: bytes) -> int:
-        """See FileDescription."""
+        """Send data and return the bytes accepted. TCP data that fits the buffer needs no round trip."""
         channel = self.channel
         if self.kind == STREAM:
             data = data[:DATA_BYTES_MAX]
@@ -91,7 +90,7 @@ class NetworkSocket(FileDescription):
         return taken
 
     def write_to(self, data: bytes, to: tuple[str, int]) -> int:
-        """Send a datagram. An error is told at once for the first to each address."""
+        """Send a datagram. The first to each address is sent with a blocking call, to report errors."""
         number = self.channel.number
         if to in self.known and len(data) <= DATAGRAM_BYTES_MAX:
             queue_call(f'["send_to",{number},"{encoded(data)}","{to[0]}",{to[1]}]', len(data))
@@ -101,7 +100,7 @@ class NetworkSocket(FileDescription):
         return len(data)
 
     def end(self) -> None:
-        """See FileDescription."""
+        """Close the socket. Unread TCP data, or SO_LINGER with time 0, resets the connection."""
         channel = self.channel
         del simulation.channels[channel.number]
         aborts = self.aborts or (self.kind == STREAM and channel.data is not None)

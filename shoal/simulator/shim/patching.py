@@ -1,7 +1,7 @@
-"""Replaces the modules of Python under the standard library, in the order in which they need each other.
+"""Installs all of the shim's patches to the standard library's low-level modules, in dependency order.
 
-What replaces a function in C must not become a method where a class keeps it: logging.Formatter.converter is
-time.localtime. A function in Python would get the instance there, so each is made a static method.
+A C function stored in a class does not bind as a method: logging.Formatter.converter is time.localtime. A
+Python replacement would bind and receive the instance, so each is wrapped in staticmethod.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Any
 
 from . import locks, threads
 
-threads.install()  # first of all: the modules below take their locks when they are imported
+threads.install()  # first: the modules below create their locks on import
 locks.install()
 
 import _thread  # noqa: E402
@@ -52,21 +52,21 @@ INTERFACES = ("lo", "eth0")
 
 
 def _if_nametoindex(name: str) -> int:
-    """See socket.if_nametoindex."""
+    """Replace socket.if_nametoindex, for the fixed INTERFACES."""
     if name not in INTERFACES:
         raise OSError(errno.ENODEV, "no interface with this name")
     return INTERFACES.index(name) + 1
 
 
 def _if_indextoname(number: int) -> str:
-    """See socket.if_indextoname."""
+    """Replace socket.if_indextoname, for the fixed INTERFACES."""
     if not 1 <= number <= len(INTERFACES):
         raise OSError(errno.ENXIO, os.strerror(errno.ENXIO))
     return INTERFACES[number - 1]
 
 
 def _socket_module() -> types.ModuleType:
-    """Make the module that stands for _socket: constants and pure functions are the real ones."""
+    """Build the replacement for the _socket module. Constants and pure functions are the real ones."""
     made = types.ModuleType("_socket")
     pure = ("inet_", "hto", "nto", "getserv", "getproto", "CMSG")
     for name, value in vars(real).items():
@@ -74,7 +74,7 @@ def _socket_module() -> types.ModuleType:
         if is_constant or name in ("error", "gaierror", "herror", "timeout", "CAPI") or name.startswith(pure):
             setattr(made, name, value)
     for name in ("AF_VSOCK", "IPPROTO_UDPLITE"):
-        vars(made).pop(name, None)  # programs then look for another way by themselves
+        vars(made).pop(name, None)  # programs then fall back to something else
 
     def set_default_timeout(timeout: float | None) -> None:
         if timeout is not None and timeout < 0:
@@ -106,7 +106,7 @@ def _socket_module() -> types.ModuleType:
 
 
 def _select_module() -> types.ModuleType:
-    """Make the module that stands for select."""
+    """Build the replacement for the select module."""
     made = types.ModuleType("select")
     replaced = {
         "select": polling.select,
@@ -123,21 +123,21 @@ def _select_module() -> types.ModuleType:
 
 
 def _static(module: types.ModuleType) -> None:
-    """Make static methods of the functions that this package has put into a module."""
-    static: Any = staticmethod if sys.version_info >= (3, 10) else partial  # which can be called there
+    """Wrap the shim's functions in ``module`` so that they do not bind as methods."""
+    static: Any = staticmethod if sys.version_info >= (3, 10) else partial  # callable only since 3.10
     for name, value in list(vars(module).items()):
         if isinstance(value, types.FunctionType) and value.__module__.startswith(f"{__package__}."):
             setattr(module, name, static(value))
 
 
 def _update_supports() -> None:
-    """Tell that the new functions of os take what the old ones took: shutil asks for that."""
+    """Add the patched functions to os.supports_dir_fd and the related sets, which shutil checks."""
     for functions in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
         functions.update([getattr(os, function.__name__) for function in functions])
 
 
 def install() -> None:
-    """Replace all of them. Only modules that Python itself needs may be imported before."""
+    """Install all patches. Only the modules that Python itself needs may have been imported before."""
     refused_modules.install()
     clock.install()
     full_disk.install()

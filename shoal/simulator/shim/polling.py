@@ -1,4 +1,4 @@
-"""Replaces select and poll. They wait for the file descriptors of descriptors.py."""
+"""Replaces select.select and select.poll, for the virtual file descriptors of descriptors.py."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ POLLIN, POLLPRI, POLLOUT, POLLERR, POLLHUP, POLLNVAL = 1, 2, 4, 8, 16, 32
 
 
 def ready(wanted: Iterable[tuple[int, int]], timeout: float | None) -> list[tuple[int, int]]:
-    """Return those of (descriptor, bits) that are ready, after at most ``timeout`` seconds."""
+    """Wait up to ``timeout`` virtual seconds, and return the (descriptor, bits) pairs that are ready."""
     files = [(fd, bits, fd_table.get(fd)) for fd, bits in wanted]
 
     def find() -> list[tuple[int, int]]:
@@ -37,17 +37,17 @@ def ready(wanted: Iterable[tuple[int, int]], timeout: float | None) -> list[tupl
 
 
 def find_within(find: Callable[[], list[Found]], timeout: float | None) -> list[Found]:
-    """Return what ``find`` finds, after at most ``timeout`` seconds."""
+    """Wait up to ``timeout`` virtual seconds until ``find`` returns a non-empty list. Return that, or []."""
     if timeout is not None and timeout <= 0:
         count_poll()
         if not Threads.waiting:
             return find()
-        timeout = 0.0  # who does not wait lets the other threads run
+        timeout = 0.0  # a non-blocking poll still yields to other threads
     return wait_for(None if timeout is None else Clock.now + timeout, find) or []
 
 
 def is_open(fd: int) -> bool:
-    """Whether a descriptor belongs to a file, of the simulation or of the machine."""
+    """Return whether a descriptor, virtual or real, is open."""
     try:
         return fd in fd_table or posix.fstat(fd) is not None
     except OSError:
@@ -57,7 +57,7 @@ def is_open(fd: int) -> bool:
 def select(
     rlist: Any, wlist: Any, xlist: Any, timeout: float | None = None
 ) -> tuple[list[Any], list[Any], list[Any]]:
-    """See select.select. Raises ValueError, TypeError, OSError EBADF."""
+    """Replace select.select, waiting on virtual time. Raises ValueError, TypeError, OSError EBADF."""
     if timeout is not None and not isinstance(timeout, (int, float)):
         raise TypeError("timeout must be a number or None")
     if timeout is not None and timeout < 0:
@@ -71,7 +71,7 @@ def select(
         return [], [], []
     found = set(ready(wanted, timeout))
     if not found and timeout == 0:
-        count_poll(BUSY_POLLS_MAX)  # some programs do nothing else, in a circle: each time takes a moment
+        count_poll(BUSY_POLLS_MAX)  # some programs spin on this, so each call costs a tick
     return (
         [each for fd, each in reading if (fd, READABLE) in found],
         [each for fd, each in writing if (fd, WRITABLE) in found],
@@ -80,7 +80,7 @@ def select(
 
 
 def poll_once(masks: Mapping[int, int], timeout: float | None) -> list[tuple[int, int]]:
-    """Wait for descriptors by the masks of poll(2), up to ``timeout`` seconds."""
+    """Implement poll(2): wait up to ``timeout`` virtual seconds, and return (descriptor, events) pairs."""
     closed = [(fd, POLLNVAL) for fd in masks if not is_open(fd)]
     if closed:
         return closed
@@ -95,29 +95,26 @@ def poll_once(masks: Mapping[int, int], timeout: float | None) -> list[tuple[int
 
 
 class Poll:
-    """See select.poll."""
+    """Replaces the object that select.poll returns."""
 
     def __init__(self) -> None:
         self._wanted: dict[int, int] = {}
         self._is_polling = False
 
     def register(self, fd: Any, eventmask: int = POLLIN | POLLPRI | POLLOUT) -> None:
-        """See select.poll."""
         self._wanted[fd_of(fd)] = _mask(eventmask)
 
     def modify(self, fd: Any, eventmask: int) -> None:
-        """See select.poll."""
         fileno = fd_of(fd)
         if fileno not in self._wanted:
             raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
         self._wanted[fileno] = _mask(eventmask)
 
     def unregister(self, fd: Any) -> None:
-        """See select.poll."""
         del self._wanted[fd_of(fd)]
 
     def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
-        """See select.poll. The timeout is in milliseconds."""
+        """Wait up to ``timeout`` virtual milliseconds, and return the ready (descriptor, events) pairs."""
         if self._is_polling:
             raise RuntimeError("concurrent poll() invocation")
         if timeout is not None:
@@ -130,7 +127,7 @@ class Poll:
 
 
 def _mask(events: Any) -> int:
-    """Return an unsigned short of C. Raises ValueError, OverflowError."""
+    """Validate an event mask as a C unsigned short, and return it. Raises ValueError, OverflowError."""
     mask = c_int(events)
     if mask < 0:
         raise ValueError("value must be positive")

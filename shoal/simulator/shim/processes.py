@@ -1,4 +1,4 @@
-"""What a program can say about processes: it is process 1 of its container, and starts no others."""
+"""Replaces the process functions of os: a program is PID 1 of its container, and cannot start processes."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ def _refuse_to_start(*_: Any, **__: Any) -> None:
 
 
 def _exit(status: int) -> None:
-    """See os._exit."""
+    """Replace os._exit: report the exit code to the simulation, which kills the process."""
     simulation.end(status)
 
 
 def install() -> None:
-    """Replace what tells about processors, and what subprocess takes when it is imported."""
+    """Report a single CPU, remove os.sendfile, and disable fork_exec before subprocess imports it."""
     _posixsubprocess.fork_exec = _refuse_to_start  # type: ignore[assignment]
     os.cpu_count = lambda: 1
     if hasattr(os, "sched_getaffinity"):
@@ -31,11 +31,11 @@ def install() -> None:
     if hasattr(os, "process_cpu_count"):
         os.process_cpu_count = lambda: 1
     if hasattr(os, "sendfile"):
-        del os.sendfile  # programs then send files by read and send
+        del os.sendfile  # programs then fall back to read and send
 
 
 def begin() -> None:
-    """This process is a program now: it starts no others."""
+    """Patch the fork, exec, exit and PID functions of os, once this process has become a program."""
     for name in SPAWN_FUNCTIONS:
         setattr(os, name, _refuse_to_start)
     os._exit = _exit  # type: ignore[assignment]

@@ -1,4 +1,4 @@
-"""Replaces what is random: os.urandom, and with it random, secrets and uuid. It follows from the seed."""
+"""Replaces os.urandom with a seeded rng, which makes random, secrets and uuid deterministic."""
 
 from __future__ import annotations
 
@@ -10,23 +10,23 @@ from typing import Any
 
 _rng = _random.Random(0)
 _library_rng = _random.Random(0)
-"""How much OpenSSL and SQLite draw depends on their versions. That does not move the program's numbers."""
+"""A separate rng for OpenSSL and SQLite. How much they draw varies by version, and must not affect `_rng`."""
 
 
 def urandom(size: int) -> bytes:
-    """See os.urandom."""
+    """Replace os.urandom: return bytes from the seeded rng."""
     if size < 0:
         raise ValueError("negative argument not allowed")
     return _rng.getrandbits(8 * size).to_bytes(size, "big") if size else b""
 
 
 def for_libraries(size: int) -> bytes:
-    """Return random bytes for a library in C."""
+    """Return seeded random bytes for a C library."""
     return _library_rng.getrandbits(8 * size).to_bytes(size, "big")
 
 
 class Random(_random.Random):
-    """Replaces _random.Random, the base of random.Random. Without a seed, C would ask the kernel for one."""
+    """Replaces _random.Random, the base of random.Random, whose default seed would come from the kernel."""
 
     __module__ = "_random"
 
@@ -34,12 +34,12 @@ class Random(_random.Random):
         Random.seed(self, seed)
 
     def seed(self, n: Any = None, /) -> None:
-        """See random.seed."""
+        """Seed the generator with ``n``, or from the program's seeded rng if it is None."""
         super().seed(_rng.getrandbits(256) if n is None else n)
 
 
 def install() -> None:
-    """Replace the system's random numbers. The module random may not be imported before."""
+    """Patch the sources of randomness. The module random must not have been imported yet."""
     for module in (os, posix):
         vars(module).update(urandom=urandom, getrandom=lambda size, flags=0: urandom(size))
     sys.modules["_uuid"] = None  # type: ignore[assignment]  # uuid1 reads the machine's clock there
@@ -48,7 +48,7 @@ def install() -> None:
 
 
 def begin(seed: str) -> int:
-    """Begin with the seed of this run of the program. Return a number for the choices between threads."""
+    """Seed all rngs for this run of the program. Return a seed for the thread scheduler."""
     import random
 
     _rng.seed(int.from_bytes(seed.encode(), "big"))

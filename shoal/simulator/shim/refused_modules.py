@@ -1,6 +1,6 @@
-"""Refuses to import libraries that wait in C, where virtual time is unknown. Many programs do without them.
+"""Blocks the import of libraries that wait in C, outside virtual time. Many programs have a fallback.
 
-uvicorn, for example, takes asyncio's own loop where uvloop cannot be imported.
+uvicorn, for example, uses asyncio's own loop if uvloop cannot be imported.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from importlib.machinery import ModuleSpec
 
 HIDDEN = frozenset(("_queue", "_uuid"))
-"""Parts of the standard library that it replaces by itself, in Python."""
+"""C modules for which the standard library falls back to pure Python."""
 REFUSED = {
     "uvloop": "asyncio's own loop",
     "gevent": "threads",
@@ -28,11 +28,11 @@ REFUSED = {
 
 
 class Finder:
-    """See importlib.abc.MetaPathFinder."""
+    """A meta path finder that fails the import of HIDDEN and REFUSED modules."""
 
     @staticmethod
     def find_spec(fullname: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
-        """Raise ImportError for what is refused; None leaves the others to Python."""
+        """Raise ImportError for a blocked module. Return None for others, so that the next finder runs."""
         if fullname in HIDDEN:
             raise ModuleNotFoundError(f"No module named {fullname!r}", name=fullname)
         if fullname in REFUSED:
@@ -45,5 +45,5 @@ class Finder:
 
 
 def install() -> None:
-    """Look at each import before Python does."""
+    """Put the finder first on sys.meta_path."""
     sys.meta_path.insert(0, Finder)

@@ -1,4 +1,4 @@
-"""Replaces the selector of asyncio and others."""
+"""Replaces selectors.DefaultSelector, which asyncio and others use."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from .simulation import ENDED, READABLE, WRITABLE
 
 
 class Selector(selectors._BaseSelectorImpl):
-    """See selectors.EpollSelector. It does not round to milliseconds.
+    """A selector for virtual descriptors. Unlike EpollSelector, it does not round timeouts to milliseconds.
 
-    EVENT_READ and EVENT_WRITE are READABLE and WRITABLE.
+    It relies on EVENT_READ and EVENT_WRITE being equal to READABLE and WRITABLE.
     """
 
     def __init__(self) -> None:
@@ -21,25 +21,21 @@ class Selector(selectors._BaseSelectorImpl):
         self._watched: dict[int, tuple[selectors.SelectorKey, FileDescription | None]] = {}
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
-        """See selectors.BaseSelector."""
         key = super().register(fileobj, events, data)
         self._watched[key.fd] = key, fd_table.get(key.fd)
         return key
 
     def unregister(self, fileobj: Any) -> selectors.SelectorKey:
-        """See selectors.BaseSelector."""
         key = super().unregister(fileobj)
         del self._watched[key.fd]
         return key
 
     def modify(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
-        """See selectors.BaseSelector."""
         key = super().modify(fileobj, events, data)
         self._watched[key.fd] = key, fd_table.get(key.fd)
         return key
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        """See selectors.BaseSelector."""
         return find_within(self._ready, timeout)
 
     def _ready(self) -> list[tuple[selectors.SelectorKey, int]]:
@@ -54,5 +50,5 @@ class Selector(selectors._BaseSelectorImpl):
 
 
 def install() -> None:
-    """Let others choose this one."""
+    """Make this the default selector."""
     selectors.DefaultSelector = Selector  # type: ignore[misc,assignment]

@@ -1,6 +1,6 @@
 """Lets multiprocessing work between threads: ThreadPool, dummy, and its locks, queues and values.
 
-Its semaphores would block in C, and lie in /dev/shm, which a jail does not have.
+Its real semaphores would block in C, and need /dev/shm, which a jail does not have.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ class SemLock:
     SEM_VALUE_MAX = (1 << 31) - 1
     handle = 0
     name = None
-    """With a name, multiprocessing would start a process that removes it in the end."""
+    """With a name, multiprocessing would start its resource tracker process to unlink the semaphore."""
 
     def __init__(self, kind: int, value: int, maxvalue: int, name: str, unlink: bool) -> None:
         self.kind, self.maxvalue = kind, maxvalue
@@ -30,7 +30,6 @@ class SemLock:
         self._owner: Thread | None = None
 
     def acquire(self, block: bool = True, timeout: float | None = None) -> bool:
-        """See multiprocessing.Lock."""
         count_thread_poll()
         if self.kind == RECURSIVE_MUTEX and self._is_mine():
             self._taken += 1
@@ -44,7 +43,6 @@ class SemLock:
         return True
 
     def release(self) -> None:
-        """See multiprocessing.Lock."""
         if self.kind == RECURSIVE_MUTEX:
             if not self._is_mine():
                 raise AssertionError("attempt to release recursive lock not owned by thread")

@@ -15,11 +15,11 @@ from .threads import wait_for
 blocked: set[int] = set()
 """Signals whose handlers are not called now."""
 pending: list[int] = []
-"""Blocked signals that have come."""
+"""Signals that arrived while blocked."""
 
 
 def _checked(signals: Iterable[int]) -> set[int]:
-    """Return the numbers of signals. Raises TypeError, ValueError."""
+    """Validate signal numbers, and return them as a set. Raises TypeError, ValueError."""
     signums = {int(signum) for signum in signals}
     for signum in signums:
         if not 1 <= signum < signal.NSIG:
@@ -39,7 +39,7 @@ def _block(signums: set[int]) -> None:
 
 
 def pthread_sigmask(how: int, mask: Iterable[int]) -> set[Any]:
-    """See signal.pthread_sigmask. All threads share one set."""
+    """Replace signal.pthread_sigmask. All threads share one mask."""
     signums, before = _checked(mask), _shown(blocked)
     if how not in (signal.SIG_BLOCK, signal.SIG_UNBLOCK, signal.SIG_SETMASK):
         raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
@@ -59,12 +59,12 @@ def pthread_sigmask(how: int, mask: Iterable[int]) -> set[Any]:
 
 
 def sigwait(sigset: Iterable[int]) -> Any:
-    """See signal.sigwait."""
+    """Replace signal.sigwait, waiting on virtual time."""
     return _shown([_take(_checked(sigset), None) or 0]).pop()
 
 
 def sigtimedwait(sigset: Iterable[int], timeout: float | None = None) -> Any:
-    """See signal.sigwaitinfo and signal.sigtimedwait."""
+    """Replace signal.sigwaitinfo and signal.sigtimedwait, waiting on virtual time."""
     if timeout is not None and timeout < 0:
         raise ValueError("timeout must be non-negative")
     signum = _take(_checked(sigset), None if timeout is None else Clock.now + timeout)
@@ -72,7 +72,7 @@ def sigtimedwait(sigset: Iterable[int], timeout: float | None = None) -> Any:
 
 
 def _take(wanted: set[int], until: float | None) -> int | None:
-    """Wait for one of these signals, and take it; None if the time comes first."""
+    """Wait for one of these signals, dequeue it and return it; None if the time ``until`` comes first."""
 
     def find() -> int:
         return next((signum for signum in [*pending, *simulation.signals] if signum in wanted), 0)
@@ -90,7 +90,7 @@ def _take(wanted: set[int], until: float | None) -> int | None:
 
 
 def install() -> None:
-    """Replace the functions of signal."""
+    """Patch the signal module's functions for masks and waiting."""
     replaced: dict[str, Callable[..., Any]] = {
         "pthread_sigmask": pthread_sigmask,
         "sigpending": lambda: _shown(pending),

@@ -1,6 +1,6 @@
-"""Replaces signals: those of `docker stop` and `docker kill`, of the alarm clock, and the program's own.
+"""Replaces signal handling, for `docker stop`, `docker kill`, timers, and signals that the program raises.
 
-The simulation ends a program that does not handle a signal, so it is told which ones are handled.
+The simulation kills a program on an unhandled signal, so the shim reports which signals are handled.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def _handler_of(signum: int) -> Handler:
 
 
 def set_handler(signalnum: int, handler: Handler) -> Handler:
-    """See signal.signal."""
+    """Replace signal.signal, and report to the simulation whether the signal is now handled."""
     signum = int(signalnum)
     if not 1 <= signum < signal.NSIG:
         raise ValueError("signal number out of range")
@@ -50,14 +50,14 @@ def set_handler(signalnum: int, handler: Handler) -> Handler:
 
 
 def set_wakeup_fd(fd: int, *, warn_on_full_buffer: bool = True) -> int:
-    """See signal.set_wakeup_fd."""
+    """Replace signal.set_wakeup_fd. Only a virtual descriptor is written to."""
     global _wakeup_fd
     before, _wakeup_fd = _wakeup_fd, fd
     return before
 
 
 def handle() -> None:
-    """Call the handlers of all signals that have come. They may raise."""
+    """Run the handlers of all signals that have arrived. Their exceptions propagate."""
     global _handled
     while simulation.signals:
         signum = simulation.signals.pop(0)
@@ -77,12 +77,12 @@ def handle() -> None:
 
 
 def _end(signum: int) -> None:
-    """End the program as a signal does: at once."""
+    """Exit at once with code 128 + ``signum``, as if killed by the signal."""
     simulation.end(128 + signum)
 
 
 def raise_signal(signum: int) -> None:
-    """See signal.raise_signal."""
+    """Replace signal.raise_signal. The handler runs at once only if this is the main thread."""
     if signum:
         simulation.signals.append(int(signum))
         if Threads.current is Threads.main:
@@ -90,7 +90,7 @@ def raise_signal(signum: int) -> None:
 
 
 def interrupt_main(signum: int = signal.SIGINT) -> None:
-    """See _thread.interrupt_main."""
+    """Replace _thread.interrupt_main: raise the signal if it has a Python handler."""
     if not 1 <= signum < signal.NSIG:
         raise ValueError("signal number out of range")
     if callable(_handler_of(signum)):
@@ -98,7 +98,7 @@ def interrupt_main(signum: int = signal.SIGINT) -> None:
 
 
 def kill(pid: int, signum: int) -> None:
-    """See os.kill. The program is process 1 of its container, and the only one that it can reach."""
+    """Replace os.kill and os.killpg. The program is PID 1 of its container, and can signal only itself."""
     if pid not in (0, 1, -1):
         raise error(errno.ESRCH)
     if signum in (signal.SIGKILL, signal.SIGSTOP):
@@ -107,7 +107,7 @@ def kill(pid: int, signum: int) -> None:
 
 
 def setitimer(which: int, seconds: float, interval: float = 0.0) -> tuple[float, float]:
-    """See signal.setitimer."""
+    """Replace signal.setitimer, on virtual time. Only ITIMER_REAL is supported."""
     global _interval_s
     if which not in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL, signal.ITIMER_PROF):
         raise signal.ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
@@ -120,24 +120,24 @@ def setitimer(which: int, seconds: float, interval: float = 0.0) -> tuple[float,
 
 
 def getitimer(which: int) -> tuple[float, float]:
-    """See signal.getitimer."""
+    """Replace signal.getitimer: return the remaining virtual seconds and the interval."""
     return (0.0 if Clock.alarm is None else max(0.0, Clock.alarm - Clock.now)), _interval_s
 
 
 def alarm(seconds: int) -> int:
-    """See signal.alarm."""
+    """Replace signal.alarm, on virtual time."""
     left, _ = setitimer(signal.ITIMER_REAL, seconds)
     return max(1, round(left)) if left else 0
 
 
 def pause() -> None:
-    """See signal.pause."""
+    """Replace signal.pause: block this thread until a signal has been handled."""
     seen = _handled
     wait_for(None, lambda: _handled > seen)
 
 
 def install() -> None:
-    """Replace the functions of signal."""
+    """Patch the signal module, os.kill and _thread.interrupt_main."""
     replaced: dict[str, Callable[..., Any]] = {
         "signal": set_handler,
         "getsignal": _handler_of,
@@ -160,5 +160,5 @@ def install() -> None:
 
 
 def begin() -> None:
-    """Tell the simulation which signals the program handles from its start: Python handles INT."""
+    """Report to the simulation that SIGINT is handled, as it is by default in Python."""
     queue_call(f'["handles",{int(signal.SIGINT)},true]')

@@ -1,10 +1,10 @@
-"""Calls the simulation, as other programs call the kernel.
+"""The shim's connection to the simulation, whose calls take the place of system calls.
 
-    ["wait", 7.5]                  the last call of a message; the program stands still until the answer comes
-    ["send", 1024, "aGk="] ...     the calls before it, which need no answer, travel with it
+    ["wait", 7.5]                  the last call of a message; the program blocks until the response arrives
+    ["send", 1024, "aGk="] ...     queued calls, which need no response, are sent with it
 
-The answer says what time it is, and what has come for the program's sockets. A call is JSON, because the
-simulation must not trust the program. The answer is marshalled, which is faster.
+The response carries the virtual time and the events for the program's sockets. Calls are JSON, because the
+simulation must not trust the program. Responses use marshal, which is faster.
 """
 
 from __future__ import annotations
@@ -20,59 +20,59 @@ from typing import Any
 from . import full_disk, unsent_output
 
 READABLE, WRITABLE, FINISHED, ENDED = 1, 2, 4, 8
-"""What an open file is ready for. FINISHED: no more data come. ENDED: it takes no more, or has failed."""
+"""Readiness bits. FINISHED: EOF was received. ENDED: writing is shut down, or the connection has failed."""
 
 ANSWER_BYTES_MAX = 1 << 19
 DATA_BYTES_MAX = 32_768
-"""What one call carries at most."""
+"""The maximum payload of one call."""
 PENDING_CALLS_MAX = 200
 PENDING_BYTES_MAX = 60_000
 KILLED_CODE = 137
 
 
 class ChannelState:
-    """What the program knows of something that the simulation keeps: a socket, its input, a question."""
+    """The program's cached state of a channel in the simulation: a socket, standard input or a DNS lookup."""
 
     __slots__ = ("data", "has_more", "number", "ready", "room")
 
     def __init__(self, number: int, ready: int = 0) -> None:
         self.number = number
-        """Names it in calls."""
+        """Identifies the channel in calls."""
         self.ready = ready
-        """READABLE, WRITABLE and ENDED."""
+        """The readiness bits."""
         self.data: Any = None
-        """What has come, and is not read yet: bytes, or a list of datagrams with their senders."""
+        """Received data that is still unread: bytes, or a list of datagrams with their senders."""
         self.has_more = 0
-        """READABLE and FINISHED, if the simulation keeps more for it or the end has come."""
+        """The simulation's own READABLE and FINISHED bits: it holds more data, or has seen EOF."""
         self.room = 0
-        """How many bytes it can send without asking."""
+        """Free bytes in the send buffer. The program can send that many without waiting for a response."""
         channels[number] = self
 
     def taken(self) -> None:
-        """The program has read all that has come: more can follow."""
+        """Clear the consumed buffer, and report that the simulation may deliver more data."""
         self.data = None
         self.ready = self.ready & ~READABLE | self.has_more
         queue_call(f'["taken",{self.number}]')
 
 
 class Clock:
-    """The time of the container's host, in seconds, as the last answer has told it."""
+    """The virtual time of the container's host, in seconds, as of the last response."""
 
     now = 0.0
-    """Since the start of the simulation."""
+    """Monotonic time since the start of the simulation."""
     wall = 0.0
-    """Since 1970."""
+    """Wall-clock time since the epoch."""
     alarm: float | None = None
-    """When the signal ALRM comes."""
+    """When SIGALRM is due, on the monotonic clock."""
 
 
 connection = -1
 """The descriptor of the socket to the simulation; below 0 while no program runs."""
 channels: dict[int, ChannelState] = {}
 signals: list[int] = []
-"""Signals that have come, and are not handled yet."""
+"""Signals that have arrived and are not handled yet."""
 settle: Callable[[], bool] = lambda: False  # noqa: E731 - durability.py replaces it
-"""Brings files up to date before time goes on. Returns whether that took a call."""
+"""A hook that updates files before time advances. Returns whether that took a call to the simulation."""
 _pending: list[str] = []
 _pending_bytes = 0
 _answer = bytearray(ANSWER_BYTES_MAX)
@@ -81,12 +81,12 @@ _read_into, _write, _exit = os.readv, os.write, os._exit
 
 
 def encoded(data: bytes) -> str:
-    """Write bytes as base64, for a call."""
+    """Encode bytes as base64, for a call."""
     return binascii.b2a_base64(data, newline=False).decode()
 
 
 def queue_call(call: str, size: int = 0) -> None:
-    """Add a call, as JSON, that needs no answer. ``size`` is that of its data, in bytes."""
+    """Queue a JSON call that needs no response; flush a full queue. ``size`` is its payload in bytes."""
     global _pending_bytes
     _pending.append(call)
     _pending_bytes += size
@@ -95,19 +95,19 @@ def queue_call(call: str, size: int = 0) -> None:
 
 
 def ask(name: str, *arguments: object) -> Any:
-    """Make a call, and return its result. Raises OSError with the number that the simulation gives."""
+    """Make a blocking call to the simulation, and return its result. Raises OSError if the call fails."""
     return _exchange(json.dumps((name, *arguments)))
 
 
 def wait(until: float | None) -> None:
     """Block until there is an event, or until this time. It can return earlier."""
     if settle():
-        return  # the answer may have brought events
+        return  # the response may have carried events
     _exchange('["wait",null]' if until is None else f'["wait",{until!r}]')
 
 
 def end(code: int) -> None:
-    """End the program. The simulation kills this process when it hears it."""
+    """Report the exit code. The simulation then kills this process, so the call does not return."""
     settle()
     ask("exit", code)
 
@@ -115,7 +115,7 @@ def end(code: int) -> None:
 def _exchange(call: str) -> Any:
     global _pending_bytes
     gc_was_enabled = gc.isenabled()
-    gc.disable()  # it can close sockets, and that would be a call within this one
+    gc.disable()  # a collection could close a socket, which would nest a call in this one
     if full_disk.is_full and (refused := full_disk.take_refused()):
         _pending.append(f'["writes_refused",{refused}]')
     _write(connection, f"[[{','.join(_pending)}],{call}]".encode())

@@ -1,6 +1,6 @@
-"""Replaces _socket.socket: the sockets under socket.py.
+"""Replaces _socket.socket, the C class on which the standard library's socket.py is built.
 
-A blocking call is the call that does not block, and a wait for as long as the socket's timeout says.
+A blocking call waits for readiness, up to the socket's timeout, and then makes the non-blocking call.
 """
 
 from __future__ import annotations
@@ -18,26 +18,24 @@ from .simulation import DATA_BYTES_MAX, ENDED, READABLE, WRITABLE
 from .unix_sockets import UNIX, UnixStream, pair
 
 Address = Any
-"""(host, port), which programs may write in several ways; or that of a Unix socket."""
+"""A (host, port) pair in any of its accepted forms, or the address of a Unix socket."""
 DATAGRAM_BYTES_MAX = 65_535
 
 
 class Socket(BaseSocket):
-    """See _socket.socket."""
+    """Replaces _socket.socket for TCP, UDP and Unix sockets. The methods behave as documented for socket."""
 
     __slots__ = ()
 
     # -- connections ------------------------------------------------------------------------------
 
     def bind(self, address: Address) -> None:
-        """See socket.socket."""
         if self._family == UNIX:
             self._file.bind(address)
         else:
             self._file.local = self._ask("bind", *address_of(address, "bind"))
 
     def listen(self, backlog: int = 128) -> None:
-        """See socket.socket."""
         backlog = max(0, arguments.c_int(backlog))
         if isinstance(self._file, UnixStream):
             self._file.listen(backlog)
@@ -46,7 +44,7 @@ class Socket(BaseSocket):
         self._options[int(real.SOL_SOCKET), int(real.SO_ACCEPTCONN)] = 1
 
     def _accept(self) -> tuple[int, Address]:
-        """Return the descriptor of a new connection, and the address of the other side."""
+        """Accept a connection, and return its descriptor and the peer's address."""
         file = self._ready(READABLE)
         if isinstance(file, UnixStream):
             accepted = file.accept()
@@ -61,13 +59,11 @@ class Socket(BaseSocket):
         return connection.channel.number, connection.remote
 
     def connect(self, address: Address) -> None:
-        """See socket.socket."""
         number = self._connect(address)
         if number:
             raise error(number)
 
     def connect_ex(self, address: Address) -> int:
-        """See socket.socket."""
         try:
             return self._connect(address)
         except TimeoutError:
@@ -78,7 +74,7 @@ class Socket(BaseSocket):
             return failure.errno
 
     def _connect(self, address: Address) -> int:
-        """Connect, and return an errno. Raises TimeoutError."""
+        """Connect, and return 0 or an errno. Raises TimeoutError."""
         file = self._file
         if self._family == UNIX:
             file.connect(address, self._timeout)
@@ -97,7 +93,6 @@ class Socket(BaseSocket):
         return self._error()
 
     def shutdown(self, how: int) -> None:
-        """See socket.socket."""
         how = arguments.c_int(how)
         if how not in (real.SHUT_RD, real.SHUT_WR, real.SHUT_RDWR):
             raise error(errno.EINVAL)
@@ -107,7 +102,6 @@ class Socket(BaseSocket):
             self._ask("shutdown", how)
 
     def getsockname(self) -> Any:
-        """See socket.socket."""
         file = self._opened(self._fd) if self._fd >= 0 else self._ask("local_address")
         if file.family == UNIX:
             return file.local
@@ -116,7 +110,6 @@ class Socket(BaseSocket):
         return file.local
 
     def getpeername(self) -> Any:
-        """See socket.socket."""
         file = self._file
         if file.remote is None or (
             self._type == STREAM and file.family != UNIX and not file.ready & (WRITABLE | ENDED)
@@ -127,7 +120,6 @@ class Socket(BaseSocket):
     # -- data -------------------------------------------------------------------------------------
 
     def recv(self, count: int, flags: int = 0) -> bytes:
-        """See socket.socket."""
         count = arguments.size(count, "recv")
         data: bytes = self._ready(READABLE, flags).read(count, flags)
         if flags & real.MSG_WAITALL and self._type == STREAM:
@@ -136,7 +128,6 @@ class Socket(BaseSocket):
         return data
 
     def recvfrom(self, count: int, flags: int = 0) -> tuple[bytes, Any]:
-        """See socket.socket."""
         count = arguments.size(count, "recvfrom")
         if self._type == STREAM:
             return self.recv(count, flags), None
@@ -144,11 +135,9 @@ class Socket(BaseSocket):
         return data, sender
 
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
-        """See socket.socket."""
         return self.recvfrom_into(buffer, nbytes, flags)[0]
 
     def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
-        """See socket.socket."""
         view = arguments.writable_view(buffer)
         if nbytes < 0:
             raise ValueError("negative buffersize in recv_into")
@@ -159,7 +148,7 @@ class Socket(BaseSocket):
         return len(data), sender
 
     def recvmsg(self, bufsize: int, ancbufsize: int = 0, flags: int = 0) -> tuple[bytes, list[Any], int, Any]:
-        """See socket.socket. There are no ancillary data."""
+        """Receive as socket.recvmsg does. The ancillary data is always empty."""
         count = arguments.size(bufsize, "recvmsg")
         arguments.size(ancbufsize, "recvmsg")
         if self._type == STREAM:
@@ -170,7 +159,7 @@ class Socket(BaseSocket):
     def recvmsg_into(
         self, buffers: Any, ancbufsize: int = 0, flags: int = 0
     ) -> tuple[int, list[Any], int, Any]:
-        """See socket.socket. There are no ancillary data."""
+        """Receive as socket.recvmsg_into does. The ancillary data is always empty."""
         views = [arguments.writable_view(buffer) for buffer in buffers]
         data, ancillary, msg_flags, sender = self.recvmsg(sum(map(len, views)), ancbufsize, flags)
         rest = data
@@ -180,20 +169,18 @@ class Socket(BaseSocket):
         return len(data), ancillary, msg_flags, sender
 
     def send(self, data: Any, flags: int = 0) -> int:
-        """See socket.socket."""
         piece = bytes(arguments.view(data))
         sent: int = self._ready(WRITABLE | ENDED, flags).write(piece)
         return sent
 
     def sendall(self, data: Any, flags: int = 0) -> None:
-        """See socket.socket."""
         rest = arguments.view(data)
         while rest:
-            # Not by self.send, which SSLSocket replaces.
+            # Avoid self.send, which SSLSocket overrides.
             rest = rest[self._ready(WRITABLE | ENDED, flags).write(bytes(rest[:DATA_BYTES_MAX])) :]
 
     def sendto(self, data: Any, *rest: Any) -> int:
-        """See socket.socket: sendto(data, address) or sendto(data, flags, address)."""
+        """Send to an address: sendto(data, address) or sendto(data, flags, address)."""
         if not 1 <= len(rest) <= 2:
             raise TypeError(f"sendto() takes 2 or 3 arguments ({len(rest) + 1} given)")
         data = arguments.view(data)
@@ -210,7 +197,7 @@ class Socket(BaseSocket):
         return sent
 
     def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
-        """See socket.socket."""
+        """Send the joined buffers. Raises UnsupportedCall for ancillary data."""
         data = b"".join(bytes(arguments.view(each)) for each in buffers)
         flags = arguments.c_int(flags)
         if ancdata:
@@ -222,6 +209,6 @@ class Socket(BaseSocket):
 
 
 def socketpair(family: int = 1, type: int = 1, proto: int = 0) -> tuple[Socket, Socket]:
-    """See socket.socketpair. Both ends belong to this program, so nobody else has to know."""
+    """Replace socket.socketpair. Both ends are in this process, so the simulation is not involved."""
     one, other = (Socket(fileno=add(end)) for end in pair(type & 15))
     return one, other

@@ -1,6 +1,6 @@
-"""Opens the files that tell the time or give random numbers, and named pipes, at which a thread would wait.
+"""Intercepts opens of files that would break determinism: random devices, time files in /proc, named pipes.
 
-They are known by what stat says, so each path to them leads here.
+They are recognized by stat, so it does not matter through which path they are opened.
 """
 
 from __future__ import annotations
@@ -32,30 +32,28 @@ STANDARD_PATHS = {
     for path in (f"/dev/{name}", f"/dev/fd/{fd}", f"/proc/self/fd/{fd}", f"/proc/1/fd/{fd}")
 }
 TICKS = 100
-"""In a second: USER_HZ of proc(5)."""
+"""Clock ticks per second: USER_HZ of proc(5)."""
 
 
 class Process:
-    """What /proc says of this program."""
+    """The values for this program's virtual /proc files."""
 
     started_s = 0.0
     boot_id = b""
 
 
 class RandomDevice(FileDescription):
-    """See random(4)."""
+    """/dev/random and /dev/urandom (random(4)), backed by the seeded rng. Writes are discarded."""
 
     ready = READABLE | WRITABLE
     file_type = stat.S_IFCHR
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See FileDescription."""
         return randomness.urandom(count)
 
     read_at = read
 
     def write(self, data: bytes) -> int:
-        """See FileDescription."""
         return len(data)
 
 
@@ -66,14 +64,14 @@ def _uuid(data: bytes) -> str:
 
 
 def _system_status() -> str:
-    """See proc_stat(5)."""
+    """Return the content of a virtual /proc/stat (proc_stat(5))."""
     times = f"0 0 0 {int(clock.monotonic() * TICKS)} 0 0 0 0 0 0"
     rest = f"btime {round(Clock.wall - Clock.now)}\nprocesses 1\nprocs_running 1\nprocs_blocked 0\nsoftirq 0"
     return f"cpu  {times}\ncpu0 {times}\nintr 0\nctxt 0\n{rest}"
 
 
 def _process_status() -> str:
-    """See proc_pid_stat(5): fields 14 and 22 are the processor time and the start."""
+    """Return a virtual /proc/1/stat (proc_pid_stat(5)). Fields 14 and 22 are the CPU time and start time."""
     used, started = int(cpu_time() * TICKS), int(Process.started_s * TICKS)
     return f"1 (python) R 0 1 1 0 -1 0 0 0 0 0 {used} 0 0 0 20 0 1 0 {started}{' 0' * 30}"
 
@@ -89,7 +87,7 @@ _TEXTS: dict[str, Callable[[], str]] = {
 
 
 def _open_text(text: str) -> int:
-    if full_disk.is_full:  # that holds for a file in memory, too
+    if full_disk.is_full:  # RLIMIT_FSIZE applies to a memfd too
         fd, writing = posix.pipe()
         posix.write(writing, f"{text}\n".encode())
         posix.close(writing)
@@ -126,7 +124,7 @@ def _flags(mode: str) -> int:
 
 
 class _AnyFileIO(ABCMeta):
-    """Lets the raw files that `open` makes in C be instances of FileIO, too."""
+    """A metaclass under which the raw files that `open` creates in C also count as instances of FileIO."""
 
     def __instancecheck__(cls, instance: Any) -> bool:
         return cls.__subclasscheck__(type(instance))
@@ -139,7 +137,7 @@ class FileIO(Unbuffered, metaclass=_AnyFileIO):
     """Replaces io.FileIO."""
 
     def __new__(cls, *arguments: Any, **named: Any) -> Any:
-        """Return a RawFile for a file that the shim keeps."""
+        """Return a RawFile instead if the file has a virtual descriptor."""
         raw = _open_raw(*arguments, **named) if cls is FileIO else None
         return super().__new__(cls) if raw is None else raw
 
@@ -157,11 +155,11 @@ def _refuse_other_ways(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 def install() -> None:
-    """Replace what opens files."""
+    """Patch open, os.open and io.FileIO to intercept special files."""
     real_open, real_os_open = io.open, os.open
 
     def open_file(file: Any, mode: str = "r", *arguments: Any, **named: Any) -> Any:
-        """See io.open."""
+        """Replace io.open, intercepting special files."""
         opener = named.get("opener")
         if opener is not None and _is_named_pipe(file):  # the opener may add O_NONBLOCK
             return real_open(opener(file, _flags(mode)), mode, *arguments, **named)
@@ -169,7 +167,7 @@ def install() -> None:
         return real_open(file if fd is None else fd, mode, *arguments, **named)
 
     def os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
-        """See os.open."""
+        """Replace os.open, intercepting special files."""
         fd = None if flags & syscalls.O_PATH else _open(path, flags, dir_fd)
         return real_os_open(path, flags, mode, dir_fd=dir_fd) if fd is None else fd
 
@@ -186,7 +184,7 @@ def _is_named_pipe(path: Any) -> bool:
 
 
 def begin(seed: str) -> None:
-    """Begin with the seed of this run of the program. Its first part is that of the host."""
+    """Record the program's start time, and derive the boot ID from the host's part of the seed."""
     Process.started_s = Clock.now
     Process.boot_id = seed.partition("/")[0].encode()[-16:].rjust(16)
     sys.addaudithook(_refuse_other_ways)

@@ -1,7 +1,7 @@
 """Gives SQLite virtual time, random numbers from the seed, and the simulated disk.
 
-SQLite reaches the system through tables of functions, its VFS (sqlite3_vfs and sqlite3_io_methods in
-sqlite3.h). Some of them are replaced here. So it does not matter how a database was opened.
+SQLite reaches the OS through tables of function pointers, its VFS (sqlite3_vfs and sqlite3_io_methods in
+sqlite3.h). This module replaces some of them, so it does not matter how a database was opened.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from .threads import Thread, Threads, called_from_c, count_poll, wait_for
 
 OK, SYNC_ERROR, DIRECTORY_SYNC_ERROR = 0, 1034, 1290
 UNIX_EPOCH_MS, DAY_MS = 210_866_760_000_000, 86_400_000
-"""As a Julian day."""
+"""In milliseconds. The epoch is counted from Julian day 0."""
 WITHOUT_VFS = (
     "shoal: this Python hides the C functions of SQLite: its clock, random() and busy timeout are real, "
     "and a power failure can take what is in an attached database. Use your distribution's Python"
@@ -65,14 +65,14 @@ class _Methods(ctypes.Structure):
 
 
 _kept: list[Any] = []
-"""What C points to."""
+"""Keeps alive the objects that C code points to."""
 _methods: dict[int, _Methods] = {}
 """Our copies of SQLite's tables, which are read-only, by the address of the original."""
 _paths: dict[int, str] = {}
-"""By the address of the sqlite3_file."""
+"""The path of each open file, by the address of its sqlite3_file."""
 _synced: set[str] = set()
 _users: dict[Any, Thread] = {}
-"""The thread that is in a call of a connection."""
+"""The thread that is currently inside a call, by the id() of the connection."""
 
 
 def _randomness(vfs: int, size: int, target: int) -> int:
@@ -138,7 +138,7 @@ def _deleter(real: Any) -> Any:
         file_times.name_changes(path)
         if code == OK and path in _synced:
             # Only synchronous=EXTRA syncs the directory now. Otherwise the journal could come back, and undo
-            # a commit. Programs that take SQLite's defaults for durable are not accused of that.
+            # a commit. Make the unlink durable, so that programs with SQLite's defaults do not fail on that.
             _synced.remove(path)
             simulation.ask("unlinked", durability.encoded(path))
         if code == OK and syncs_directory:
@@ -149,7 +149,7 @@ def _deleter(real: Any) -> Any:
 
 
 def _replace_vfs(address: int | None) -> None:
-    """Change each VFS for files. The one for memory passes its calls on to them."""
+    """Patch each file-backed VFS in the linked list. The in-memory VFS delegates to them."""
     while address:
         vfs = _Vfs.from_address(address)
         if vfs.name.startswith(b"unix"):
@@ -162,11 +162,11 @@ def _replace_vfs(address: int | None) -> None:
 
 
 def _serialized(method: Any, connection_of: Callable[[Any], Any]) -> Any:
-    """Let a thread wait here while another one uses the connection. In C, it would block on its mutex."""
+    """Wrap a method to wait on virtual time, not on SQLite's mutex, while its connection is in use."""
 
     @wraps(method)
     def call(self: Any, /, *arguments: Any, **named: Any) -> Any:
-        count_poll()  # the program may ask the database in a loop
+        count_poll()  # the program may poll the database in a loop
         key = id(connection_of(self))
         if _users.get(key) is Threads.current:
             return method(self, *arguments, **named)
@@ -182,7 +182,7 @@ def _serialized(method: Any, connection_of: Callable[[Any], Any]) -> Any:
 
 
 def _sync_all_writes(event: str, arguments: tuple[Any, ...]) -> None:
-    """Without the VFS, all that SQLite writes into a database counts as synced."""
+    """Treat all writes to a database as synced. This audit hook is the fallback for an unpatchable VFS."""
     if event == "sqlite3.connect":
         name = os.fsdecode(arguments[0])
         if name.startswith("file:"):
@@ -209,5 +209,5 @@ def _patch(module: Any) -> None:
 
 
 def install() -> None:
-    """Change SQLite when a program imports it."""
+    """Patch SQLite when a program imports it."""
     after_import("_sqlite3", _patch)

@@ -1,4 +1,4 @@
-"""Standard input, output and error: those of the container, not of this process."""
+"""Connects the program's stdin, stdout and stderr to its container, instead of to the real process."""
 
 from __future__ import annotations
 
@@ -21,14 +21,12 @@ class StdinFile(FileDescription):
 
     @property
     def ready(self) -> int:
-        """See FileDescription."""
         return self._channel.ready
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See FileDescription."""
         channel = self._channel
         if channel.data is None and channel.has_more == READABLE:
-            simulation.ask("nothing")  # the rest comes with the answer
+            simulation.ask("nothing")  # the response delivers the remaining data
         if channel.data is None:
             if channel.has_more:
                 if self.is_terminal:  # more can come after ^D
@@ -44,7 +42,7 @@ class StdinFile(FileDescription):
 
 
 class OutputFile(FileDescription):
-    """Standard output or error. What is written comes to the container's log at its virtual time."""
+    """Standard output or error. Writes reach the container's log with their virtual time."""
 
     ready = WRITABLE
 
@@ -53,7 +51,6 @@ class OutputFile(FileDescription):
         self._fd = fd
 
     def write(self, data: bytes) -> int:
-        """See FileDescription."""
         piece = data[: simulation.DATA_BYTES_MAX]
         call = f'["output",{self._fd},"{encoded(piece)}"]'
         unsent_output.add(call)
@@ -62,7 +59,7 @@ class OutputFile(FileDescription):
 
 
 def _terminal_size(fd: int = 1) -> os.terminal_size:
-    """See os.get_terminal_size. `docker run -t` tells the size in the environment."""
+    """Replace os.get_terminal_size. `docker run -t` passes the size in COLUMNS and LINES."""
     file = fd_table.get(fd)
     if file is None or not file.is_terminal:
         raise OSError(errno.ENOTTY, os.strerror(errno.ENOTTY))
@@ -70,7 +67,7 @@ def _terminal_size(fd: int = 1) -> os.terminal_size:
 
 
 def begin(*, is_terminal: bool) -> None:
-    """Open the three streams for the program."""
+    """Create the virtual descriptors 0, 1 and 2, and point sys.stdin, sys.stdout and sys.stderr to them."""
     files: tuple[FileDescription, ...] = (StdinFile(), OutputFile(1), OutputFile(2))
     for fd, file in enumerate(files):
         file.is_terminal = is_terminal

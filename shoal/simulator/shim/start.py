@@ -1,7 +1,7 @@
-"""Begins the fork server: python -S -s start.py SOCKET FOLDER jails|plain MODULE ...
+"""The fork server's entry point: python -S -s start.py SOCKET FOLDER jails|plain MODULE ...
 
-It runs in the user's Python, where Shoal is unknown. So it gives Shoal's folder a name of its own, for shim/
-and linux/.
+It runs in the user's Python, where Shoal may not be installed. So it registers Shoal's directory as the
+package `_shoal`, to import simulator/shim/ and linux/ from it.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ REEXECUTED = "SHOAL_SHIM_BEGUN_AGAIN"
 
 
 def _disable_aslr() -> None:
-    """Begin again with the same memory addresses in each run.
+    """Re-execute this process with ASLR off, so that memory addresses are the same in each run.
 
-    The order of objects in a set follows from them.
+    The iteration order of a set of objects depends on their addresses.
     """
     if os.environ.pop(REEXECUTED, ""):
         return

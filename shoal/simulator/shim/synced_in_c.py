@@ -1,4 +1,4 @@
-"""Tells the simulation of the syncs that mmap, dbm.gnu and dbm.ndbm do in C. SQLite has sqlite.py."""
+"""Reports to the simulation the syncs that mmap, dbm.gnu and dbm.ndbm do in C. For SQLite, see sqlite.py."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def _patch_mmap(module: Any) -> None:
             return self
 
         def flush(self, *arguments: Any, **named: Any) -> None:
-            """See mmap.flush. The whole file counts as synced."""
+            """Flush the mapping, and report the whole file as synced."""
             super().flush(*arguments, **named)
             if self._file is not None:
                 durability.sync_file(*self._file)
@@ -39,7 +39,7 @@ def _patch_mmap(module: Any) -> None:
 
 
 class Database:
-    """Stands for an open database of dbm.gnu or dbm.ndbm. Both sync when they are closed."""
+    """Wraps an open dbm.gnu or dbm.ndbm database to report its syncs. Both also sync on close."""
 
     def __init__(self, real: Any, paths: list[str], *, syncs_writes: bool) -> None:
         self._real = real
@@ -65,7 +65,6 @@ class Database:
         return call_and_sync
 
     def close(self) -> None:
-        """See dbm.gnu."""
         self._real.close()
         self._sync()
         self._paths = []
@@ -103,7 +102,7 @@ def _patch_dbm(module: Any, suffixes: tuple[str, ...]) -> None:
     real_open = module.open
 
     def open_database(filename: Any, flags: str = "r", mode: int = 0o666, /) -> Any:
-        """See dbm.gnu.open."""
+        """Replace the module's open function, wrapping writable databases in Database."""
         real = real_open(filename, flags, mode)
         if flags.startswith("r"):
             return real
@@ -117,7 +116,7 @@ def _patch_dbm(module: Any, suffixes: tuple[str, ...]) -> None:
 
 
 def install() -> None:
-    """Change these modules when a program imports them."""
+    """Patch mmap, dbm.gnu and dbm.ndbm when a program imports them."""
     after_import("mmap", _patch_mmap)
     after_import("_gdbm", lambda module: _patch_dbm(module, ("",)))
     after_import("_dbm", lambda module: _patch_dbm(module, NDBM_SUFFIXES))

@@ -1,4 +1,4 @@
-"""Tells that a thread has failed that no threading.Thread looks after."""
+"""Reports an uncaught exception in a raw _thread thread, which has no threading.Thread to do that."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import types
 
 
 def report(function: object) -> None:
-    """Tell that a thread has failed."""
+    """Report the current exception of the thread that ran ``function``, as sys.unraisablehook does."""
     kind, error, trace = sys.exc_info()
     what = "Exception ignored in thread started by"
     if sys.unraisablehook is sys.__unraisablehook__:  # its argument's type cannot be made in Python

@@ -1,7 +1,7 @@
-"""Replaces threads. Threads are real, but one runs at a time, and the seed chooses which.
+"""Replaces threads. They are real, but only one runs at a time, and a seeded rng picks which.
 
-A thread runs until it waits: for a lock, a socket or a time. Then another one runs that can go on. If none
-can, the program calls the simulation, and blocks until there is an event. Locks are in locks.py.
+A thread runs until it waits: for a lock, a socket or a time. Then a runnable one takes over. If there is
+none, the program calls the simulation, and blocks until there is an event. Locks are in locks.py.
 
 threading, queue and concurrent.futures use the functions of _thread, so they need no change.
 """
@@ -21,24 +21,24 @@ from .simulation import Clock
 from .thread_errors import report
 
 BUSY_POLLS_MAX = 2000
-"""After so many looks at the clock or at sockets without waiting, a moment passes: so busy waiting ends."""
+"""After this many non-blocking polls of clocks or sockets, time advances by TICK_S, so busy waits end."""
 TICK_S = 0.001
 SWITCH_INTERVAL_S = 1000.0
-"""Python itself interrupts no thread: they change places where they wait."""
+"""So long that CPython never preempts a thread. Threads switch only where they wait."""
 POLL_S = 0.01
-"""How often a waiting thread looks at what another process can change: a lock on a file, a named pipe."""
+"""The polling interval for state that another process can change: file locks and named pipes."""
 LARGE_STACKS_MAX, SMALL_STACK_BYTES = 32, 2 << 20
-"""Further threads get small stacks, or 128 of them would take all memory that a program may have."""
+"""Threads beyond this number get small stacks. Otherwise 128 would use up a program's memory limit."""
 
 _allocate_lock, _start_new_thread = _thread.allocate_lock, _thread.start_new_thread
 _real_sentinel: Any = getattr(_thread, "_set_sentinel", None)
-"""Makes a lock that is released when the thread is gone (until Python 3.12)."""
+"""Returns a lock that is released when the real thread has exited (until Python 3.12)."""
 _start_joinable_thread: Any = getattr(_thread, "start_joinable_thread", None)
 _thread_handle: Any = getattr(_thread, "_ThreadHandle", None)
 
 
 class Thread:
-    """One thread of the program. It runs while it holds its turn."""
+    """The scheduler's state for one thread, which blocks on the real lock ``turn`` until it is picked."""
 
     __slots__ = ("condition", "ident", "is_in_c", "sentinel", "turn", "until", "value")
     last_ident = 1
@@ -46,7 +46,7 @@ class Thread:
     def __init__(self) -> None:
         Thread.last_ident += 1
         self.ident = Thread.last_ident
-        """Replaces the system's own number, which differs from run to run."""
+        """A deterministic thread ID. The real one differs from run to run."""
         self.turn = _allocate_lock()
         self.turn.acquire()
         self.until: float | None = None
@@ -55,22 +55,22 @@ class Thread:
         self.sentinel: Any = None
         """A lock that is released when the thread ends."""
         self.is_in_c = False
-        """Whether a library in C has called the shim."""
+        """Whether the thread is inside a callback from a C library."""
 
 
 class Threads:
-    """What all threads share."""
+    """The global state of the thread scheduler."""
 
     main = current = Thread()
     waiting: dict[Thread, None] = {}  # noqa: RUF012 - one program, one table
     polled: set[object] = set()  # noqa: RUF012
-    """Open files that another process can make ready."""
+    """The files that must be polled, because another process can make them ready."""
     rng = _random.Random(0)
     busy_polls = 0
     ticks = 0
-    """How many moments have passed for busy waiting."""
+    """How many ticks of TICK_S have passed in busy waits."""
     ended: Callable[[], object] | None = None
-    """Waits until the thread is gone that had the last turn, if it has ended."""
+    """If the previous thread has finished, a function that waits until its real thread has exited."""
     handle_signals: Callable[[], None] = staticmethod(lambda: None)
 
 
@@ -89,7 +89,7 @@ def wait_for(until: float | None = None, condition: Callable[[], Any] | None = N
         if thread is Threads.main and simulation.signals and not thread.is_in_c:
             Threads.waiting.pop(thread, None)
             Threads.handle_signals()
-            # The handler may have waited, too.
+            # The handler may have called wait_for too, and overwritten these.
             thread.until, thread.condition = until, condition
             thread.value = condition() if condition is not None else None
             if not thread.value and not (until is not None and until <= Clock.now):
@@ -99,10 +99,10 @@ def wait_for(until: float | None = None, condition: Callable[[], Any] | None = N
 
 
 def count_poll(count: int = 1) -> None:
-    """Count a look at the clock or at sockets without waiting; or something that takes as long as several."""
+    """Count ``count`` non-blocking polls. Beyond BUSY_POLLS_MAX, sleep one tick so that time advances."""
     Threads.busy_polls += count
     if Threads.busy_polls > BUSY_POLLS_MAX and simulation.connection >= 0:
-        # A finalizer can run in a thread that waits already. The lock of imports is a real one.
+        # Do not switch in a finalizer of a thread that already waits, or under the real import lock.
         if Threads.current in Threads.waiting or _imp.lock_held():
             return
         Threads.ticks += 1
@@ -110,14 +110,14 @@ def count_poll(count: int = 1) -> None:
 
 
 def count_thread_poll() -> None:
-    """Count a look at something that only another thread can change."""
+    """Count a poll of state that only another thread can change, if there is another thread."""
     if Threads.waiting:
         count_poll()
 
 
 @contextmanager
 def called_from_c() -> Iterator[None]:
-    """Handle no signal in the block, as in a call of C: what a handler raises would be lost."""
+    """Defer signal handlers during a callback from C, where their exceptions would be lost."""
     thread = Threads.current
     before, thread.is_in_c = thread.is_in_c, True
     try:
@@ -127,7 +127,7 @@ def called_from_c() -> Iterator[None]:
 
 
 def _switch_thread(thread: Thread | None) -> None:
-    """Choose the next thread, and stand still until it is this one's turn again; None: this one has ended."""
+    """Run the next thread, and block until ``thread`` is picked again. A finished thread passes None."""
     chosen = _next()
     del Threads.waiting[chosen]
     if chosen is thread:
@@ -139,9 +139,9 @@ def _switch_thread(thread: Thread | None) -> None:
 
 
 def _take_turn(thread: Thread) -> None:
-    """Stand still until it is this thread's turn, and the one before it, if it has ended, is gone.
+    """Block until this thread is picked, and until the previous real thread has exited, if it finished.
 
-    Otherwise both would take and free memory at the same time, and its addresses would hang on luck.
+    Otherwise both would allocate and free memory concurrently, and addresses would be nondeterministic.
     """
     thread.turn.acquire()
     if Threads.ended is not None:
@@ -150,7 +150,7 @@ def _take_turn(thread: Thread) -> None:
 
 
 def _next() -> Thread:
-    """Choose a thread that can go on. If there is none, wait for the simulation."""
+    """Pick a runnable thread with the seeded rng. While there is none, wait for the simulation."""
     Threads.busy_polls += 1
     if Threads.busy_polls > BUSY_POLLS_MAX:
         Threads.busy_polls = 0
@@ -182,7 +182,7 @@ def _next() -> Thread:
 def start_new_thread(
     function: Callable[..., object], args: tuple[Any, ...], kwargs: dict[str, Any] | None = None
 ) -> int:
-    """See _thread.start_new_thread. The new thread runs when this one waits, or a little earlier."""
+    """Replace _thread.start_new_thread. The new thread first runs when this one waits or is preempted."""
     if not callable(function):
         raise TypeError("first arg must be callable")
     thread = Thread()
@@ -225,7 +225,7 @@ def start_new_thread(
 
 
 def _ident() -> int:
-    """See threading.get_ident."""
+    """Replace _thread.get_ident: return the current thread's deterministic ID."""
     return Threads.current.ident
 
 
@@ -233,7 +233,7 @@ class ThreadHandle:
     """Replaces _thread._ThreadHandle (Python 3.13 and later)."""
 
     running: dict[ThreadHandle, None] = {}  # noqa: RUF012 - one program, one table
-    """Those of threads that the program waits for before it ends."""
+    """The handles of the non-daemon threads, which the program joins before it exits."""
 
     def __init__(self, ident: int | None = None) -> None:
         self.ident = ident
@@ -259,7 +259,7 @@ class ThreadHandle:
 def start_joinable_thread(
     function: Callable[[], object], handle: ThreadHandle | None = None, daemon: bool = True
 ) -> ThreadHandle:
-    """See _thread.start_joinable_thread."""
+    """Replace _thread.start_joinable_thread (Python 3.13 and later)."""
     handle = handle or ThreadHandle()
 
     def run() -> None:
@@ -277,7 +277,7 @@ def start_joinable_thread(
 
 
 def join_all() -> None:
-    """Wait for all threads that are no daemons."""
+    """Wait for all non-daemon threads."""
     while ThreadHandle.running:
         next(iter(ThreadHandle.running)).join()
 

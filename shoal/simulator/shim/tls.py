@@ -1,7 +1,7 @@
-"""Lets blocking sockets have TLS. OpenSSL works on memory, and its bytes go through the program's sockets.
+"""Supports TLS on blocking sockets: OpenSSL works on memory BIOs, and the shim's sockets carry the bytes.
 
-asyncio does so by itself. OpenSSL gets its random numbers from the seed: they decide how long
-a signature is.
+asyncio already works that way. OpenSSL's random numbers come from the seed, because they affect the length of
+signatures.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class TlsSocket:
             Socket.sendall(self._sock, self._to_send.read())
 
     def _run(self, call: Any, *arguments: Any) -> Any:
-        """Call OpenSSL, and get it more bytes until it is content."""
+        """Call OpenSSL, exchanging bytes with the socket until the call no longer wants to read."""
         while True:
             try:
                 result = call(*arguments)
@@ -55,20 +55,16 @@ class TlsSocket:
                 return result
 
     def do_handshake(self) -> None:
-        """See ssl.SSLSocket."""
         self._run(self._inner.do_handshake)
 
     def read(self, *arguments: Any) -> Any:
-        """See ssl.SSLSocket."""
         return self._run(self._inner.read, *arguments)
 
     def write(self, data: Any) -> int:
-        """See ssl.SSLSocket."""
         sent: int = self._run(self._inner.write, data)
         return sent
 
     def shutdown(self) -> Any:
-        """See ssl.SSLSocket."""
         self._run(self._inner.shutdown)
         return self._sock
 
@@ -100,14 +96,14 @@ _method = (ctypes.c_void_p * 6)(None, _bytes, None, None, _bytes, _status)
 
 
 def _random_bytes(n: int, /) -> bytes:
-    """See ssl.RAND_bytes."""
+    """Replace ssl.RAND_bytes: return bytes from the seeded rng."""
     if n < 0:
         raise ValueError("num must be positive")
     return randomness.for_libraries(n)
 
 
 def install() -> None:
-    """Replace what makes the inner part of ssl.SSLSocket, and OpenSSL's random numbers."""
+    """Patch SSLContext._wrap_socket, and OpenSSL's random number generator."""
     ssl.SSLContext._wrap_socket = _wrap_socket  # type: ignore[attr-defined]
     set_method = getattr(ctypes.CDLL(getattr(_ssl, "__file__", None)), "RAND_set_rand_method", None)
     if set_method is not None:

@@ -1,9 +1,9 @@
-"""Unix sockets whose both ends are in this program (unix(7)). The simulation does not know of them.
+"""Unix sockets with both ends in this program (unix(7)). The simulation is not involved.
 
     bind("/run/app.sock") --> a socket file in the container's folder, and an entry in `_bound`
     connect("/run/app.sock") --> the socket file says which entry; without one, nobody listens
 
-A socket file can outlive its program, and other programs of the container see it. They find nobody there.
+A socket file can outlive its program. Other programs of the container see it, but get ECONNREFUSED.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ from .threads import wait_for
 UNIX = int(real.AF_UNIX)
 PATH_BYTES_MAX = 107
 DATAGRAMS_MAX = 512
-"""How many a socket keeps that nobody has read."""
+"""The maximum number of unread datagrams in a socket's queue."""
 Address = Any
 """A path (str), an abstract name (bytes), "" for a socket without a name, or None for no socket."""
 
 _bound: dict[Any, Any] = {}
-"""The sockets that have a name: by the device and number of the file, or by the abstract name."""
+"""The bound sockets, by the (device, inode) of their file, or by their abstract name."""
 
 
 def _address(given: Any) -> Address:
-    """Check the address that a program gives. Raises TypeError, OSError."""
+    """Validate and normalize a Unix socket address. Raises TypeError, OSError."""
     try:
         name = os.fsencode(given) if isinstance(given, str) else bytes(memoryview(given))
     except TypeError:
@@ -43,7 +43,7 @@ def _address(given: Any) -> Address:
 
 
 def _bind(socket: Any, given: Any) -> None:
-    """Give a socket a name. Raises OSError EINVAL, EADDRINUSE, ENOENT."""
+    """Bind a socket to a path or an abstract name. Raises OSError EINVAL, EADDRINUSE, ENOENT."""
     address = _address(given)
     if socket.local or not address:
         raise error(errno.EINVAL)
@@ -61,7 +61,7 @@ def _bind(socket: Any, given: Any) -> None:
 
 
 def _key_of(path: str) -> tuple[int, int]:
-    """What stays the same if a file is renamed. Raises OSError ENOENT, ECONNREFUSED."""
+    """Return a socket file's (device, inode), which survives a rename. Raises ENOENT, ECONNREFUSED."""
     status = os.stat(path)
     if not stat.S_ISSOCK(status.st_mode):
         raise error(errno.ECONNREFUSED)
@@ -69,7 +69,7 @@ def _key_of(path: str) -> tuple[int, int]:
 
 
 def _find(given: Any, kind: type) -> Any:
-    """Return the socket with a name. Raises OSError ENOENT, ECONNREFUSED, EPROTOTYPE."""
+    """Return the socket bound to an address. Raises OSError ENOENT, ECONNREFUSED, EPROTOTYPE."""
     address = _address(given)
     socket = _bound.get(_key_of(address) if isinstance(address, str) else address)
     if socket is None:
@@ -80,13 +80,13 @@ def _find(given: Any, kind: type) -> Any:
 
 
 def _forget(socket: Any) -> None:
-    """A socket is closed. Its file stays, as on Linux."""
+    """Unbind a closed socket. Its file stays, as on Linux."""
     for key in [key for key, other in _bound.items() if other is socket]:
         del _bound[key]
 
 
 def _wait(has_room: Callable[[], bool], timeout: float | None) -> None:
-    """Wait for room at the other side. Raises BlockingIOError for a timeout of 0, and TimeoutError."""
+    """Wait until the peer's queue has room. Raises TimeoutError, or BlockingIOError if timeout is 0."""
     if has_room():
         return
     if timeout == 0.0:
@@ -96,7 +96,7 @@ def _wait(has_room: Callable[[], bool], timeout: float | None) -> None:
 
 
 class UnixStream(PipeEnd):
-    """A stream socket: new, listening, or connected."""
+    """A Unix stream socket: new, listening, or connected."""
 
     family, kind = UNIX, int(real.SOCK_STREAM)
     is_socket = True
@@ -105,24 +105,23 @@ class UnixStream(PipeEnd):
         super().__init__()
         self.local: Address = ""
         self.remote: Address = None
-        """None: it is not connected."""
+        """The peer's address; None if not connected."""
         self._arrived: deque[UnixStream] | None = None
-        """Connections that wait for accept(); None: it does not listen."""
+        """The accept queue; None if not listening."""
         self._backlog = 0
 
     @property
     def ready(self) -> int:
-        """See FileDescription."""
         if self._arrived is not None:
             return READABLE if self._arrived else 0
         return CLOSED if self.remote is None else super().ready
 
     def bind(self, address: Any) -> None:
-        """See bind(2)."""
+        """Bind to a path or an abstract name (bind(2))."""
         _bind(self, address)
 
     def listen(self, backlog: int) -> None:
-        """See listen(2). Raises OSError EINVAL."""
+        """Start listening (listen(2)). Raises OSError EINVAL."""
         if not self.local or self.remote is not None:
             raise error(errno.EINVAL)
         self._backlog = backlog
@@ -130,7 +129,7 @@ class UnixStream(PipeEnd):
             self._arrived = deque()
 
     def accept(self) -> UnixStream:
-        """See accept(2). Raises OSError EINVAL, EAGAIN."""
+        """Return the next queued connection (accept(2)). Raises OSError EINVAL, EAGAIN."""
         if self._arrived is None:
             raise error(errno.EINVAL)
         if not self._arrived:
@@ -138,7 +137,7 @@ class UnixStream(PipeEnd):
         return self._arrived.popleft()
 
     def connect(self, address: Any, timeout: float | None) -> None:
-        """See connect(2). Raises OSError ENOENT, ECONNREFUSED, EISCONN, EAGAIN, TimeoutError."""
+        """Connect to a listener. Raises OSError ENOENT, ECONNREFUSED, EISCONN, EAGAIN, TimeoutError."""
         listener = _find(address, UnixStream)
         if self.remote is not None:
             raise error(errno.EISCONN)
@@ -157,19 +156,19 @@ class UnixStream(PipeEnd):
         self.remote, other.remote = other.local, self.local
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See FileDescription. Raises also OSError EINVAL."""
+        """Read as from a pipe. Raises OSError EINVAL if not connected."""
         if self.remote is None:
             raise error(errno.EINVAL)
         return super().read(count, flags)
 
     def write(self, data: bytes) -> int:
-        """See FileDescription. Raises also OSError ENOTCONN."""
+        """Write as to a pipe. Raises OSError ENOTCONN if not connected."""
         if self.remote is None:
             raise error(errno.ENOTCONN)
         return super().write(data)
 
     def shutdown(self, how: int) -> None:
-        """See shutdown(2). Raises OSError ENOTCONN."""
+        """Shut down reading, writing or both (shutdown(2)). Raises OSError ENOTCONN."""
         if self.remote is None:
             raise error(errno.ENOTCONN)
         if how != real.SHUT_RD:
@@ -178,7 +177,6 @@ class UnixStream(PipeEnd):
             self.has_ended = True
 
     def end(self) -> None:
-        """See FileDescription."""
         _forget(self)
         arrived, self._arrived = self._arrived, None
         for connection in arrived or ():
@@ -187,7 +185,7 @@ class UnixStream(PipeEnd):
 
 
 class UnixDatagrams(FileDescription):
-    """A datagram socket."""
+    """A Unix datagram socket."""
 
     family, kind = UNIX, int(real.SOCK_DGRAM)
     is_socket = True
@@ -202,7 +200,6 @@ class UnixDatagrams(FileDescription):
 
     @property
     def ready(self) -> int:
-        """See FileDescription."""
         if self.is_closed:
             return CLOSED
         has_room = self._peer is None or self._peer._has_room()
@@ -212,27 +209,26 @@ class UnixDatagrams(FileDescription):
         return self.is_closed or len(self._received) < DATAGRAMS_MAX
 
     def bind(self, address: Any) -> None:
-        """See bind(2)."""
+        """Bind to a path or an abstract name (bind(2))."""
         _bind(self, address)
 
     def connect(self, address: Any, timeout: float | None) -> None:
-        """See connect(2): where datagrams go from now on. Raises OSError ENOENT, ECONNREFUSED."""
+        """Set the default destination (connect(2)). Raises OSError ENOENT, ECONNREFUSED."""
         self._peer = _find(address, UnixDatagrams)
         self.remote = self._peer.local
 
     def read(self, count: int, flags: int = 0) -> bytes:
-        """See FileDescription."""
         return self.read_from(count, flags)[0]
 
     def read_from(self, count: int, flags: int) -> tuple[bytes, Address]:
-        """Return the oldest datagram, cut to ``count`` bytes, and its sender; None if he has no name."""
+        """Return the oldest datagram, truncated to ``count`` bytes, and its sender (None if unbound)."""
         if not self._received:
             raise error(errno.EAGAIN)
         data, sender = self._received[0] if flags & real.MSG_PEEK else self._received.popleft()
         return data[:count], sender
 
     def write(self, data: bytes) -> int:
-        """See FileDescription. Raises OSError ENOTCONN, ECONNREFUSED."""
+        """Send a datagram to the connected peer. Raises OSError ENOTCONN, ECONNREFUSED."""
         if self._peer is None:
             raise error(errno.ENOTCONN)
         return self._send(data, self._peer, 0.0)
@@ -249,18 +245,17 @@ class UnixDatagrams(FileDescription):
         return len(data)
 
     def shutdown(self, how: int) -> None:
-        """See shutdown(2). Raises OSError ENOTCONN."""
+        """Raise OSError ENOTCONN if the socket is not connected; otherwise do nothing."""
         if self._peer is None:
             raise error(errno.ENOTCONN)
 
     def end(self) -> None:
-        """See FileDescription."""
         _forget(self)
         self.is_closed = True
 
 
 def pair(kind: int) -> tuple[FileDescription, FileDescription]:
-    """Make two sockets that are connected with each other."""
+    """Return two connected Unix sockets of the type ``kind``."""
     if kind == UnixDatagrams.kind:
         one, other = UnixDatagrams(), UnixDatagrams()
         one._peer, other._peer, one.remote, other.remote = other, one, "", ""

@@ -1,4 +1,4 @@
-"""Keeps a copy of the output that waits for the next message, in memory that the simulation can read.
+"""Keeps a copy of queued output in shared memory, where the simulation can read it.
 
 A program that crashes in C, or never waits again, sends no next message. Its last lines must not be lost.
 The copy is the calls as JSON, each followed by a line break, and then a zero byte.
@@ -11,7 +11,7 @@ import posix
 from typing import Any
 
 BYTES_MAX = 1 << 18
-"""As UNSENT_BYTES_MAX in shoal/simulator/kernel/fork_server.py. A message is sent long before it is full."""
+"""Must equal UNSENT_BYTES_MAX in shoal/simulator/kernel/fork_server.py. The queue is flushed long before."""
 READ_AND_WRITE, SHARED = 3, 1
 
 _map: Any = None
@@ -20,7 +20,7 @@ _size = 0
 
 
 def install() -> None:
-    """Find mmap of the C library. The module mmap would keep a descriptor."""
+    """Look up libc's mmap. The mmap module would keep a file descriptor open."""
     global _map
     import ctypes  # not before threads are replaced: it imports threading in newer Pythons
 
@@ -45,7 +45,7 @@ def begin(file: int) -> None:
 
 
 def add(call: str) -> None:
-    """Copy a call with output."""
+    """Append an "output" call to the shared buffer."""
     global _size
     line = f"{call}\n\0".encode()
     _memory[_size : _size + len(line)] = line
@@ -53,6 +53,6 @@ def add(call: str) -> None:
 
 
 def clear() -> None:
-    """All is sent."""
+    """Empty the shared buffer, after the queued calls have been sent."""
     global _size
     _memory[0] = _size = 0
