@@ -1,5 +1,5 @@
 """Network drivers: null, host, bridge, macvlan and overlay, and remote for plugins.
 
-Begin with base.py, which says what a driver does. machine.py is the simulated hardware on which they build,
-and firewall.py holds the host's rules between networks.
+Start with base.py, the driver interface. machine.py is the host's simulated network hardware, which all
+drivers use, and firewall.py holds the host's rules for forwarding between networks.
 """

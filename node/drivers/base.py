@@ -1,15 +1,15 @@
-"""Defines what a network driver does (moby: libnetwork/driverapi), and finds drivers by name.
+"""The network driver interface (moby: libnetwork/driverapi), and the table of drivers by name.
 
-    create(network)                      agree to a network, before its record is committed
+    create(network)                      accept a network, before its record is committed
       open(network)                        make it usable on this node
         join(network, endpoint, sandbox)     put an endpoint's interface into a sandbox   -> JoinInfo
         leave(network, endpoint, sandbox)
       close(network)
-    delete(network)                      the network is gone, or was not committed
+    delete(network)                      the network was removed, or was never committed
 
-A driver may refuse create and join, and may have to ask a plugin first, so these are awaited. open and close
-only follow what the store says, and cannot fail. Drivers do not call back, and do not know each other. They
-all build on the Machine (machine.py).
+create and join may fail and may call a plugin, so they are async. open and close only apply what the store
+already holds, and cannot fail. Drivers make no callbacks and do not know each other. All of them build on the
+Machine (machine.py).
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ class JoinInfo:
     interface: str = ""
     gateway: str = ""
     mac: str = ""
-    """Empty if the endpoint keeps the one that it has; so is the address."""
+    """Empty if the endpoint keeps its current MAC. The same goes for ``address``."""
     address: str = ""
     gateway_service: bool = True
-    """The gateway bridge leads the container outside if none of its networks does."""
+    """Whether to attach the container to docker_gwbridge if none of its networks gives it a gateway."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,51 +52,51 @@ class Peer:
 
 
 class Driver:
-    """Builds networks of one kind. What a driver does not override, it accepts without doing anything."""
+    """Base class of network drivers. The default methods accept everything and do nothing."""
 
     name: str
     data_scope: Scope
-    """Which store has the records of its networks."""
+    """Which store holds the records of this driver's networks."""
     gives_gateway = False
-    """Endpoints get the default route through this network."""
+    """Whether endpoints get a default route through this driver's networks."""
     active = True
-    """Whether it can be used now."""
+    """Whether the driver is usable; a plugin's driver is not until the plugin is activated."""
 
     def check(self, spec: NetworkSpec) -> None:
-        """Refuse options that this driver does not accept. Raises NodeError."""
+        """Validate the driver's options. Raises NodeError."""
 
     def check_conflicts(self, network: NetworkRecord, others: list[NetworkRecord]) -> None:
-        """Refuse a network that conflicts with the driver's other networks on this node. Raises NodeError."""
+        """Raise NodeError if a network conflicts with the driver's other networks on this node."""
 
     async def skips_gateway(self, spec: NetworkSpec | NetworkRecord) -> bool:
-        """Whether a network needs no gateway, so that none is chosen unless the user names one.
+        """Return whether a network needs no gateway, so that none is allocated unless the user gives one.
 
         Raises NodeError.
         """
         return False
 
     def choose_mac(self, address: str) -> str:
-        """The MAC address of a new endpoint, "" if the driver gives none. ``address`` may be empty."""
+        """Return a new endpoint's MAC address, or "" if the driver assigns none. ``address`` may be ""."""
         return ""
 
     async def ready(self) -> None:
-        """Get ready for use. Before this, only ``name`` may be used. Raises NotFound, Failed."""
+        """Activate the driver. Until then, only ``name`` may be used. Raises NotFound, Failed."""
 
     async def create(self, network: NetworkRecord) -> Mapping[str, str]:
-        """Agree to a network before it is committed. Returns what the drivers of all nodes must know of it.
+        """Accept a network before it is committed, and return driver state to store in its record.
 
-        Raises NodeError; ``delete`` is called then too.
+        Raises NodeError; the caller must then call ``delete``.
         """
         return {}
 
     async def delete(self, network: NetworkRecord) -> None:
-        """Undo create: the network was removed, or was not committed. Never refuses."""
+        """Undo ``create``: the network was removed, or was never committed. Never fails."""
 
     def open(self, network: NetworkRecord) -> None:
         """Make the network usable on this node."""
 
     def close(self, network: NetworkRecord) -> None:
-        """Undo open; the network has no endpoints any more."""
+        """Undo ``open``. The network has no endpoints left."""
 
     async def join(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox, options: EndpointOptions
@@ -105,27 +105,27 @@ class Driver:
         return JoinInfo()
 
     async def leave(self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox) -> None:
-        """Take the interface out again. Never refuses."""
+        """Remove the endpoint's interface from the sandbox. Never fails."""
 
     def add_peer(self, network: NetworkRecord, peer: Peer) -> None:
-        """The network has an endpoint on another node."""
+        """Register an endpoint that the network has on another node."""
 
     def remove_peer(self, network_id: str, endpoint: str) -> None:
-        """The endpoint is gone; without effect if it is not known."""
+        """Undo ``add_peer``. Unknown endpoints are ignored."""
 
     async def program_external_connectivity(
         self, endpoint: EndpointRecord, ports: Sequence[PublishedPort]
     ) -> None:
-        """Lead connections from outside through this endpoint now, to these ports. Raises Failed."""
+        """Route external traffic through this endpoint, to the given published ports. Raises Failed."""
 
     async def revoke_external_connectivity(self, endpoint: EndpointRecord) -> None:
-        """Lead none through it any more. Never refuses."""
+        """Undo ``program_external_connectivity``. Never fails."""
 
 
 class DriverTable(dict[str, Driver]):
-    """Finds drivers by name. Every unknown name is taken as that of a plugin, which is activated when needed.
+    """Drivers by name. An unknown name is taken to be a plugin, which is activated lazily.
 
-    So the networks of plugins exist as soon as a node starts, even if the plugin does not answer yet.
+    So a node has its plugin networks as soon as it starts, even if the plugin does not respond yet.
     """
 
     def __init__(self, built_in: Iterable[Driver], remote: Callable[[str], Driver]) -> None:
@@ -137,7 +137,7 @@ class DriverTable(dict[str, Driver]):
         return driver
 
     async def resolve(self, name: str) -> Driver:
-        """The driver of this name, ready for use. Raises NotFound, Failed; then a new name is not kept."""
+        """Return the named driver, activated. Raises NotFound, Failed; a new name is then not cached."""
         driver = self.get(name) or self._remote(name)
         await driver.ready()
         driver = self.setdefault(name, driver)

@@ -34,14 +34,14 @@ TRUSTED_OPTION = "com.docker.network.bridge.trusted_host_interfaces"
 SOURCE_OPTION = "com.docker.network.host_ipv4"
 LATER_SOURCE_OPTION = "com.docker.network.host_ipv6"
 LATER_MODE_OPTION = "com.docker.network.bridge.gateway_mode_ipv6"
-"""These two are checked, but have no effect on a network without IPv6."""
+"""The two IPv6 options are validated, but have no effect on a network without IPv6."""
 DEFAULT_OPTION = "com.docker.network.bridge.default_bridge"
 GATEWAY_KEY = "DefaultGatewayIPv4"
-"""The auxiliary address of this name is the containers' gateway, instead of the host's own address."""
+"""An auxiliary address with this name replaces the host's address as the containers' gateway."""
 MODES = (NAT, NAT_UNPROTECTED, ROUTED, ISOLATED)
 MTU_DEFAULT = 1500
 BRIDGES_MAX = 16_000
-"""The most bridges of one host. Each needs an interface and a route in the host's stack."""
+"""Maximum number of bridges per host. Each needs an interface and a route in the host's stack."""
 
 
 @dataclass(slots=True)
@@ -57,7 +57,7 @@ class Bridge:
 
 
 class BridgeDriver(Driver):
-    """Builds bridge networks. The methods are those of Driver (base.py)."""
+    """The driver of bridge networks: one segment per network, with the host as its gateway."""
 
     name = "bridge"
     data_scope: Scope = "local"
@@ -68,7 +68,7 @@ class BridgeDriver(Driver):
         self._open: dict[str, Bridge] = {}
 
     def check(self, spec: NetworkSpec) -> None:
-        """Refuse wrong options. Raises NodeError."""
+        """Validate the bridge options. Raises NodeError."""
         if len([subnet for subnet in spec.subnets if subnet.subnet]) > 1:
             raise Forbidden("bridge driver doesn't support multiple subnets")
         for key in (ICC_OPTION, MASQUERADE_OPTION, INHIBIT_OPTION):
@@ -87,14 +87,14 @@ class BridgeDriver(Driver):
             raise InvalidParameter("no gateway can be set on an internal bridge network")
 
     async def skips_gateway(self, spec: NetworkSpec | NetworkRecord) -> bool:
-        """Yes if the host has no address on the bridge and nothing leads outside."""
+        """Return True in isolated mode, or if the network is internal and the host has no address on it."""
         return spec.options.get(MODE_OPTION) == ISOLATED or (spec.internal and _is_unreachable(spec))
 
     def check_conflicts(self, network: NetworkRecord, others: list[NetworkRecord]) -> None:
-        """Refuse a device name that exists, and addresses of another bridge. Raises Forbidden, Failed.
+        """Reject a duplicate device name, or a subnet that overlaps another bridge's.
 
-        Addresses can overlap only if the pools were not compared: with an address range or an IPAM plugin.
-        Names can be equal only if a user chose one.
+        Subnets can overlap only if the pools were not compared: with an IP range or an IPAM plugin. Names can
+        collide only if a user chose one. Raises Forbidden, Failed.
         """
         if len(others) >= BRIDGES_MAX:
             raise Forbidden(f"a host has at most {BRIDGES_MAX} bridges here: remove some")
@@ -115,7 +115,7 @@ class BridgeDriver(Driver):
             raise Failed(f"existing interface {bridge_name(network)} is not a bridge")
 
     def choose_mac(self, address: str) -> str:
-        """A random address, or one that follows from the IPv4 address."""
+        """Return a random MAC address or, if so configured, one derived from the IPv4 address."""
         return self._machine.new_mac(address)
 
     def open(self, network: NetworkRecord) -> None:
@@ -150,7 +150,7 @@ class BridgeDriver(Driver):
         )
         port.isolated = bridge.isolated
         bridge.ports[endpoint.id] = port
-        # Another container may have had the address a moment ago. This updates the ARP tables of the others.
+        # The address may just have been another container's. Gratuitous ARP updates the neighbors' caches.
         sandbox.announce(endpoint.interface, announcement_schedule(network.options))
         other_gateway = network.subnets[0].auxiliary.get(GATEWAY_KEY, "")
         return JoinInfo(endpoint.interface, endpoint.gateway and (other_gateway or endpoint.gateway))
@@ -164,23 +164,23 @@ class BridgeDriver(Driver):
         self._machine.detach(port, sandbox, endpoint.interface)
 
     def link(self, source: EndpointRecord, target: EndpointRecord, ports: Iterable[tuple[int, str]]) -> None:
-        """Open ports of one container for another, where the bridge isolates containers."""
+        """Let ``source`` reach these ports of ``target`` even if the bridge isolates containers (--link)."""
         bridge = self._open[source.network]
         known = [(PROTOCOLS[protocol], number) for number, protocol in ports if protocol in PROTOCOLS]
         bridge.ports[source.id].openings[bridge.ports[target.id].mac] = frozenset(known)
 
     def unlink(self, source: EndpointRecord) -> None:
-        """Close all ports that links have opened for a container."""
+        """Close all ports that ``link`` opened for a container."""
         self._open[source.network].ports[source.id].openings.clear()
 
 
 def bridge_name(network: NetworkRecord) -> str:
-    """The name of the bridge's device: the option's value, or br- and the short id."""
+    """Return the bridge's device name: the option's value, or "br-" plus the network's short id."""
     return network.options.get(NAME_OPTION) or f"br-{short(network.id)}"
 
 
 def _mode(options: Mapping[str, str], key: str) -> str:
-    """A gateway mode. Raises InvalidParameter."""
+    """Parse a gateway mode option. Raises InvalidParameter."""
     mode = options.get(key, NAT)
     if mode not in MODES:
         raise parse_error(key, mode, f"unknown gateway mode {mode}")
@@ -188,7 +188,7 @@ def _mode(options: Mapping[str, str], key: str) -> str:
 
 
 def _address(options: Mapping[str, str], key: str) -> bytes | None:
-    """An IPv4 address, or None if the option is not given. Raises InvalidParameter, NotImplemented."""
+    """Parse an IPv4 address option; None if it is absent. Raises InvalidParameter, NotImplemented."""
     address = _check_address(options, key)
     if isinstance(address, IPv6Address):
         raise errors.NotImplemented(f"IPv6 is not simulated: {key} takes an IPv4 address here")
@@ -196,7 +196,7 @@ def _address(options: Mapping[str, str], key: str) -> bytes | None:
 
 
 def _check_address(options: Mapping[str, str], key: str) -> IPv4Address | IPv6Address | None:
-    """An address of any kind, or None if the option is not given. Raises InvalidParameter."""
+    """Parse an IPv4 or IPv6 address option; None if it is absent. Raises InvalidParameter."""
     if key not in options:
         return None
     try:

@@ -41,16 +41,16 @@ class BridgeRules:
     masquerade: bool = True
     mode: str = NAT
     snat_address: bytes | None = None
-    """The source address of containers outside; None is the host's own address."""
+    """Source address for masqueraded traffic; None means the host's own address."""
     trusted: tuple[str, ...] = ()
     """Host interfaces from which containers may be reached directly."""
 
 
 class Firewall:
-    """Decides which packets may pass between a host's interfaces, and where published ports lead.
+    """Filters the packets that a host forwards between its interfaces, and does NAT for published ports.
 
-    ``lan`` is the host's interface to the outside. ``port_gate`` is asked about everything that comes to a
-    published port, ``tracking_gate`` whenever conversations are to be forgotten.
+    ``lan`` names the host's external interface. ``port_failpoint`` is evaluated for every packet to a
+    published port, ``tracking_failpoint`` before tracked connections are flushed.
     """
 
     def __init__(
@@ -59,15 +59,15 @@ class Firewall:
         self.bridges: dict[str, BridgeRules] = {}
         """By name of the host's interface."""
         self.offline: Callable[[Packet], None] | None = lambda packet: None
-        """Hears of packets to the internet, which are refused; None if the host has the internet."""
+        """Callback for packets to the internet, which are rejected. None if the host has internet access."""
         self._host = host
         self._lan = lan
         self._published: dict[tuple[int, int], dict[bytes, End]] = {}
-        """The container's end, by protocol, port and address of the host."""
+        """The container's address and port, by (protocol, host port) and then by host address."""
         self._for_containers: dict[tuple[int, int], None] = {}
-        """Published ports to which the host's containers come without a proxy."""
+        """Published ports that the host's own containers reach by DNAT instead of through docker-proxy."""
         self._direct: dict[tuple[int, End], None] = {}
-        """Ports of containers that can be reached directly, without translation."""
+        """Container ports that are reachable directly, without NAT."""
         self._port_gate = port_failpoint
         self._tracking_gate = tracking_failpoint
         self.translator = Translator(self._find_published, self._is_taken)
@@ -85,18 +85,18 @@ class Firewall:
 
     @property
     def published(self) -> list[tuple[int, int]]:
-        """Protocol number and port of everything that is published."""
+        """(protocol number, port) of every published port."""
         return list(self._published)
 
     def is_published(self, protocol: int, destination: End) -> bool:
-        """Whether an address and port of the host lead to a container."""
+        """Return whether this address and port of the host are forwarded to a container."""
         holders = self._published.get((protocol, destination[1]), {})
         return destination[0] in holders or (ZERO_IPV4 in holders and self._is_own(destination[0]))
 
     def publish(self, protocol: str, host: End, serving: End, *, for_containers: bool = False) -> None:
-        """Send what comes from outside to a port of the host to a container. The address may be 0.0.0.0.
+        """Forward incoming traffic from ``host`` (its address may be 0.0.0.0) to a container's ``serving``.
 
-        ``for_containers``: also what comes from the host's containers, as with ports of services (moby:
+        With ``for_containers``, also forward traffic from the host's containers, as for service ports (moby:
         libnetwork/service_linux.go, programIngress).
         """
         key = PROTOCOLS[protocol], host[1]
@@ -105,7 +105,7 @@ class Firewall:
             self._for_containers[key] = None
 
     def unpublish(self, protocol: str, host: End) -> None:
-        """Undo publish, and end its conversations.
+        """Undo ``publish``, and flush the container's tracked connections.
 
         Otherwise a client that keeps sending UDP would go on sending to a container that is gone (moby#8795).
         """
@@ -126,15 +126,16 @@ class Firewall:
         del self._direct[PROTOCOLS[protocol], serving]
 
     def admit(self, packet: Packet, now: float) -> Rejection | None:
-        """Refuse a packet to a published port if its failpoint says so; None if the packet may come in.
+        """Return why an incoming packet is rejected, or None to accept it.
 
-        Without the internet, packets to it are refused, too: programs would wait long for an answer.
+        The failpoint may reject packets to published ports. An offline host rejects packets to the internet,
+        so that programs fail fast instead of timing out.
         """
         number = int.from_bytes(packet.payload[2:4], "big")
         if self.offline is not None:
             is_question = (packet.protocol, number) == (ipv4.PROTOCOL_UDP, NAME_SERVER_PORT)
             if is_question and self._is_gateway(packet.destination):
-                self.offline(packet)  # the gateway of --host-port knows only its own name
+                self.offline(packet)  # the gateway of --host-port resolves only its own name
             elif (is_question or _is_global(packet.destination)) and _is_far(self._host, packet.destination):
                 self.offline(packet)
                 return Rejection(
@@ -151,13 +152,13 @@ class Firewall:
         return any(route.gateway == address for route in self._host.stack.routes.of_interface(self._lan))
 
     def _is_own(self, address: bytes, interface: str = "") -> bool:
-        """Whether the host has an address, on this interface if one is named."""
+        """Return whether the host has this address, on ``interface`` if one is given."""
         interfaces = self._host.stack.interfaces
         chosen = [interfaces[interface]] if interface else interfaces.values()
         return any(own.address == address for one in chosen for own in one.addresses)
 
     def judge(self, crossing: ForwardedPacket) -> Drop | None:
-        """Why a packet may not pass from one interface of the host to another; None if it may."""
+        """Return the reason to drop a packet that the host would forward, or None to let it pass."""
         if crossing.is_known:
             return None
         inside = self.bridges.get(crossing.in_interface)
@@ -173,7 +174,7 @@ class Firewall:
         return Drop.NOT_PUBLISHED
 
     def snat_address(self, crossing: ForwardedPacket) -> bytes | None:
-        """The source address outside for a new conversation from a bridge; None if it keeps its own."""
+        """Return the SNAT address for a new connection from a bridge, or None to keep its source."""
         inside = self.bridges.get(crossing.in_interface)
         if inside is None or not inside.masquerade or inside.mode == ROUTED:
             return None
@@ -187,7 +188,7 @@ class Firewall:
         return packet.protocol == ipv4.PROTOCOL_ICMP or (packet.protocol, wanted) in self._direct
 
     def _find_published(self, protocol: int, destination: End, interface: str) -> End | None:
-        """The container behind a port. Other containers use the proxy, except for ports of services."""
+        """Return the DNAT target of a host port, if any. For containers, only service ports have one."""
         is_container = interface not in (self._lan, LOOPBACK)
         if is_container and (protocol, destination[1]) not in self._for_containers:
             return None
@@ -201,7 +202,7 @@ class Firewall:
         return serving
 
     def _is_taken(self, answer: Flow) -> bool:
-        """Whether a program of the host already has a conversation with these addresses and ports."""
+        """Return whether a socket of the host already uses this flow's addresses and ports."""
         stack = self._host.stack
         if answer.protocol == ipv4.PROTOCOL_TCP:
             return stack.tcp.table.find(answer.destination, answer.source) is not None

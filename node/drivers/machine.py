@@ -32,7 +32,7 @@ LAN_MTU = 1500
 
 
 class Machine:
-    """Holds a node's switchboard, its host sandbox with the firewall, and the LAN that joins the hosts."""
+    """A host's simulated network hardware: switchboard, host sandbox, firewall and the LAN between hosts."""
 
     def __init__(
         self,
@@ -57,10 +57,10 @@ class Machine:
         self.lan_port.macvlan = Role.PARENT
         host.set_default_route(config.lan_gateway, LAN_INTERFACE)
         host.stack.forwarding = True
-        host.files["/etc/hosts"] = f"127.0.0.1\tlocalhost\n127.0.1.1\t{config.name}\n"  # as Debian has it
+        host.files["/etc/hosts"] = f"127.0.0.1\tlocalhost\n127.0.1.1\t{config.name}\n"  # as on Debian
 
     def new_mac(self, address: str = "") -> str:
-        """A random MAC address; with the settings of engines before 28, one that follows from ``address``."""
+        """Return a random MAC address, or derive it from ``address`` if configured like Docker before 28."""
         if address and self._macs_from_addresses:
             return format_mac(address_mac(parse_ipv4(address)))
         return format_mac(random_mac(self.rng))
@@ -68,7 +68,7 @@ class Machine:
     def attach(
         self, segment: Segment, sandbox: Sandbox, interface: str, mac: str, address: str, mtu: int = LAN_MTU
     ) -> Port:
-        """Connect a new interface to a segment; ``address`` has its prefix length, or is empty."""
+        """Connect a new interface of the sandbox to a segment. ``address`` is in CIDR notation, or ""."""
         port = Port(f"{sandbox.name}/{interface}", parse_mac(mac), sandbox.receiver(interface), mtu)
         transmit = self.switchboard.transmit
         sandbox.attach(interface, mac, mtu, lambda frame, now: transmit(port, frame, now), address)
@@ -91,7 +91,7 @@ class Machine:
         return segment
 
     def add_to_lan(self, underlay_address: str) -> None:
-        """Send the LAN's frames to another host, too."""
+        """Add another host as a peer of the LAN and of all its VLANs."""
         for vtep in self._lan_vteps():
             vtep.add_peer(underlay_address)
 

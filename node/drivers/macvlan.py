@@ -40,7 +40,7 @@ class Macvlan:
 
 
 class MacvlanDriver(Driver):
-    """Builds macvlan networks. The methods are those of Driver (base.py)."""
+    """The driver of macvlan networks: attaches containers to a parent interface of the host."""
 
     name = "macvlan"
     data_scope: Scope = "local"
@@ -53,7 +53,7 @@ class MacvlanDriver(Driver):
         self._open: dict[str, Macvlan] = {}
 
     def check(self, spec: NetworkSpec) -> None:
-        """Refuse an unknown mode, and the loopback as a parent. Raises Failed."""
+        """Reject an unknown mode, or the loopback interface as the parent. Raises Failed."""
         mode = spec.options.get(MODE_OPTION) or Role.BRIDGE
         if mode not in MODES:
             raise Failed(
@@ -63,7 +63,7 @@ class MacvlanDriver(Driver):
             raise Failed("loopback interface is not a valid macvlan parent link")
 
     def check_conflicts(self, network: NetworkRecord, others: list[NetworkRecord]) -> None:
-        """Refuse a parent that cannot exist or is not free. Passthru mode needs it alone."""
+        """Reject a parent that cannot be created, or that a passthru network would share. Raises Failed."""
         parent = parent_of(network)
         for other in others:
             if parent_of(other) != parent:
@@ -81,11 +81,11 @@ class MacvlanDriver(Driver):
             self._parents.check(parent)
 
     async def skips_gateway(self, spec: NetworkSpec | NetworkRecord) -> bool:
-        """Yes for an internal network, and for one without a parent, which is internal too."""
+        """Return True for an internal network. A network without a parent is internal, too."""
         return spec.internal or not spec.options.get(PARENT_OPTION)
 
     def choose_mac(self, address: str) -> str:
-        """A random address, or one that follows from the IPv4 address."""
+        """Return a random MAC address or, if so configured, one derived from the IPv4 address."""
         return self._machine.new_mac(address)
 
     def open(self, network: NetworkRecord) -> None:
@@ -118,7 +118,7 @@ class MacvlanDriver(Driver):
         port.macvlan = macvlan.role
         macvlan.ports[endpoint.id] = port
         if macvlan.role is Role.PASSTHRU:
-            macvlan.parent.port.up = False  # the host itself receives nothing through it any more
+            macvlan.parent.port.up = False  # passthru takes the interface away from the host
         sandbox.announce(endpoint.interface, announcement_schedule(network.options))
         return JoinInfo(endpoint.interface, endpoint.gateway, gateway_service=False)
 
@@ -131,7 +131,7 @@ class MacvlanDriver(Driver):
 
 
 def parent_of(network: NetworkRecord) -> str:
-    """The name of the parent interface: the option's value, or that of a dummy interface."""
+    """Return the name of the parent interface: the option's value, or a dummy interface's name."""
     return network.options.get(PARENT_OPTION) or f"{DUMMY_PREFIX}{short(network.id)}"
 
 

@@ -1,4 +1,4 @@
-"""The drivers of the networks `none` and `host`, which build nothing."""
+"""The drivers of the predefined networks `none` and `host`, which create no interfaces."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ from .base import Driver
 
 
 class NullDriver(Driver):
-    """Of the network `none`: a sandbox has only its loopback interface (moby: drivers/null)."""
+    """The driver of the network `none`: a sandbox has only its loopback interface (moby: drivers/null)."""
 
     name = "null"
     data_scope: Scope = "local"
 
     def check(self, spec: NetworkSpec) -> None:
-        """Refuse every network: only the node itself creates one. Raises Forbidden."""
+        """Always raise Forbidden: the only network of this driver is the predefined one."""
         raise Forbidden(f'only one instance of "{self.name}" network is allowed')
 
 
 class HostDriver(NullDriver):
-    """Of the network `host`: a container uses the host's own sandbox (moby: drivers/host).
+    """The driver of the network `host`: a container shares the host's sandbox (moby: drivers/host).
 
-    Its interfaces, ports and routes are the host's, and two web servers cannot have the same port.
+    It uses the host's interfaces, ports and routes, so two such containers cannot bind the same port.
     """
 
     name = "host"

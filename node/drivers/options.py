@@ -10,9 +10,9 @@ from ..stack.neighbors import AnnouncementSchedule
 
 MTU_OPTION = "com.docker.network.driver.mtu"
 ENCRYPTED_OPTION = "encrypted"
-"""An option of overlays. It has no value: its presence counts."""
+"""An overlay option. Its value is ignored; only its presence matters."""
 MTU_MIN = 68
-"""Every link must carry this much (RFC 791)."""
+"""The smallest MTU that IPv4 allows, in bytes (RFC 791)."""
 MTU_MAX = 65535
 
 TIMES_OPTION = "com.docker.network.advertise_addr_nmsgs"
@@ -21,7 +21,7 @@ TIMES_MIN, TIMES_MAX = 0, 3
 INTERVAL_MS_MIN, INTERVAL_MS_MAX = 100, 2000
 
 DEVICE_NAME_MAX = 15
-"""Characters (Linux: IFNAMSIZ, with the zero at its end)."""
+"""In characters (Linux: IFNAMSIZ minus the terminating NUL)."""
 
 _TRUE = ("1", "t", "T", "TRUE", "true", "True")
 _FALSE = ("0", "f", "F", "FALSE", "false", "False")
@@ -45,12 +45,12 @@ def parse_int(text: str) -> int:
 
 
 def parse_error(key: str, text: str, reason: object) -> InvalidParameter:
-    """The engine's error for a value that cannot be parsed."""
+    """Return the engine's error for an option value that cannot be parsed."""
     return InvalidParameter(f"failed to parse {key} value: {text} ({reason})")
 
 
 def boolean(options: Mapping[str, str], key: str, *, default: bool) -> bool:
-    """The value of a boolean option. Raises InvalidParameter."""
+    """Parse a boolean option. Raises InvalidParameter."""
     if key not in options:
         return default
     try:
@@ -60,7 +60,7 @@ def boolean(options: Mapping[str, str], key: str, *, default: bool) -> bool:
 
 
 def mtu(options: Mapping[str, str], default: int) -> int:
-    """The MTU in bytes; 0 means the default. Raises InvalidParameter, Failed."""
+    """Parse the MTU option, in bytes. Absent or 0 means ``default``. Raises InvalidParameter, Failed."""
     if MTU_OPTION not in options:
         return default
     try:
@@ -75,7 +75,7 @@ def mtu(options: Mapping[str, str], default: int) -> int:
 
 
 def announcement_schedule(options: Mapping[str, str]) -> AnnouncementSchedule:
-    """How often new addresses are announced by ARP (moby: libnetwork/network_unix.go). Raises Failed."""
+    """Parse the count and interval of gratuitous ARPs (moby: libnetwork/network_unix.go). Raises Failed."""
     problems: list[str] = []
     found: dict[str, int] = {}
     for key, kind, low, high in (
@@ -99,7 +99,7 @@ def announcement_schedule(options: Mapping[str, str]) -> AnnouncementSchedule:
 
 
 def check_device_name(name: str) -> None:
-    """Refuse a name that no device can have (Linux: dev_valid_name). Raises Failed."""
+    """Raise Failed if ``name`` is not a valid network device name (Linux: dev_valid_name)."""
     if len(name) > DEVICE_NAME_MAX:
         raise Failed("numerical result out of range")
     if name in (".", "..") or re.search(r"[/:\s]", name):

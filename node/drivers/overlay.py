@@ -32,7 +32,7 @@ from .options import mtu
 
 UNDERLAY_MTU_DEFAULT = 1500
 DIRECT_RETURN_OPTION = "dsr"
-"""moby: libnetwork/controller.go, overlayDSROptionString."""
+"""Direct server return (moby: libnetwork/controller.go, overlayDSROptionString)."""
 
 
 @dataclass(slots=True)
@@ -43,11 +43,11 @@ class Subnetwork:
     vtep: Vtep
     ports: dict[str, Port] = field(default_factory=dict)
     written: dict[str, Peer] = field(default_factory=dict)
-    """Peers in its tables, by endpoint."""
+    """The peers that are in the segment's neighbor and forwarding tables, by endpoint id."""
 
 
 class OverlayDriver(Driver):
-    """Builds overlay networks. ``static_peers``: tunnel endpoints that are no nodes, by network name."""
+    """The driver of overlay networks. ``static_peers``: addresses of non-node VTEPs, by network name."""
 
     name = "overlay"
     data_scope: Scope = "swarm"
@@ -62,13 +62,13 @@ class OverlayDriver(Driver):
         self._static_peers = static_peers
         self._make_sandbox = make_sandbox
         self._routers: dict[str, OverlayRouter] = {}
-        """By network id, of overlays with several subnets."""
+        """By network id. Only overlays with several subnets have a router."""
         self._open: dict[tuple[str, int], Subnetwork] = {}
         self._peers: dict[str, dict[str, tuple[int, Peer]]] = {}
         """Endpoints on other nodes and the index of their subnet, by network and endpoint."""
 
     def check(self, spec: NetworkSpec) -> None:
-        """Refuse an invalid MTU, and options for services. Raises NodeError."""
+        """Reject an invalid MTU and the unsupported option `dsr`. Raises NodeError."""
         mtu(spec.options, UNDERLAY_MTU_DEFAULT)
         if DIRECT_RETURN_OPTION in spec.options:
             raise errors.NotImplemented(
@@ -76,7 +76,7 @@ class OverlayDriver(Driver):
             )
 
     def choose_mac(self, address: str) -> str:
-        """The MAC address follows from the IPv4 address."""
+        """Derive the MAC address from the IPv4 address."""
         return format_mac(address_mac(parse_ipv4(address)))
 
     # -- local endpoints --------------------------------------------------------------------------
@@ -125,7 +125,7 @@ class OverlayDriver(Driver):
     def _open_subnet(self, network: NetworkRecord, index: int) -> Subnetwork:
         vtep = Vtep(network.vnis[index])
         for address in self._static_peers.get(network.name, ()):
-            # The store does not know the endpoints there: flooding and learning must find them.
+            # Endpoints behind a static peer are not in the store, so flooding and learning must find them.
             vtep.flood = vtep.learning = True
             vtep.add_peer(address)
         suffix = f"/{index}" if index else ""
@@ -140,7 +140,7 @@ class OverlayDriver(Driver):
     # -- endpoints on other nodes -----------------------------------------------------------------
 
     def add_peer(self, network: NetworkRecord, peer: Peer) -> None:
-        """The network has an endpoint on another node."""
+        """Remember a remote endpoint, and add it to its subnet's tables if the segment exists here."""
         self.remove_peer(network.id, peer.endpoint)
         index = _index_of(network, peer.address)
         self._peers.setdefault(network.id, {})[peer.endpoint] = (index, peer)
@@ -148,7 +148,6 @@ class OverlayDriver(Driver):
             _write(subnetwork, peer)
 
     def remove_peer(self, network_id: str, endpoint: str) -> None:
-        """The endpoint is gone; without effect if it is not known."""
         peers = self._peers.get(network_id, {})
         index, peer = peers.pop(endpoint, (0, None))
         if not peers:
@@ -159,7 +158,7 @@ class OverlayDriver(Driver):
 
 
 def _mtu(network: NetworkRecord) -> int:
-    """The MTU of its endpoints: less than the underlay's by the headers of VXLAN."""
+    """Return the MTU of the network's endpoints: the underlay's MTU minus the VXLAN overhead."""
     return mtu(network.options, UNDERLAY_MTU_DEFAULT) - OVERHEAD_BYTES
 
 
@@ -184,7 +183,7 @@ def _erase(subnetwork: Subnetwork, peer: Peer) -> None:
 
 
 def _index_of(network: NetworkRecord, address: str) -> int:
-    """Which of the network's subnets an address with prefix length lies in."""
+    """Return the index of the network's subnet that contains ``address`` (CIDR notation)."""
     if len(network.subnets) == 1:
         return 0
     wanted = IPv4Interface(address).ip

@@ -38,9 +38,9 @@ class Parents:
         self._parents: dict[str, Parent] = {}
 
     def check(self, name: str) -> None:
-        """Refuse a parent that does not exist and cannot be created. Raises Failed.
+        """Raise Failed if a parent interface does not exist and cannot be created.
 
-        The engine's texts and order (moby: libnetwork/drivers/macvlan/macvlan_setup.go).
+        Messages and order of checks are the engine's (moby: libnetwork/drivers/macvlan/macvlan_setup.go).
         """
         if name == LAN_INTERFACE or name in self._parents:
             return
@@ -53,7 +53,7 @@ class Parents:
             raise Failed(f"failed to create {name} vlan link: file exists")
 
     def acquire(self, name: str, network: str) -> Parent:
-        """The parent of this name, created if needed. It exists at least until the network releases it."""
+        """Return the named parent, creating it if needed. It lives at least until ``network`` releases it."""
         parent = self._parents.get(name)
         if parent is None:
             parent = self._parents[name] = self._make(name)
@@ -61,7 +61,7 @@ class Parents:
         return parent
 
     def release(self, name: str, network: str) -> None:
-        """The network no longer uses the parent; after the last network it is removed."""
+        """Drop a network's reference to the parent, and remove the parent if that was the last one."""
         parent = self._parents[name]
         del parent.networks[network]
         if parent.networks:
@@ -81,7 +81,7 @@ class Parents:
             mac = machine.new_mac()
         else:
             segment = machine.add_vlan(int(name.partition(".")[2]))
-            mac = format_mac(machine.lan_port.mac)  # a VLAN's interface has the hardware address of its own
+            mac = format_mac(machine.lan_port.mac)  # a VLAN interface inherits its parent link's MAC
         port = machine.attach(segment, machine.host, name, mac, "", LAN_MTU)
         port.macvlan = Role.PARENT
         if segment.vtep is not None:
@@ -90,7 +90,7 @@ class Parents:
 
 
 def _vlan_number(name: str, interfaces: Collection[str]) -> int:
-    """The VLAN of an interface's name, 10 for "eth0.10". Raises Failed."""
+    """Parse the VLAN id from an interface name: 10 for "eth0.10". Raises Failed."""
     parts = name.split(".")
     if len(parts) != 2:
         raise Failed(

@@ -1,11 +1,11 @@
-"""The driver of networks that a plugin builds: it asks the plugin what other drivers decide themselves.
+"""The remote driver: delegates a network's decisions to a network plugin.
 
     create:    AllocateNetwork (global scope, once) or CreateNetwork (local scope)
       join:      CreateNetwork (global scope, first endpoint here) -> CreateEndpoint -> Join -> segment
       leave:     segment -> Leave -> DeleteEndpoint -> DeleteNetwork (global scope, last endpoint here)
     delete:    FreeNetwork or DeleteNetwork
 
-Undoing is always the same: make the calls that were written down for it (node/plugins/compensations.py).
+Every step is undone the same way: by making its recorded compensating calls (node/plugins/compensations.py).
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ from .remote_segments import RemoteSegments
 
 
 class RemoteDriver(Driver):
-    """Builds networks by a plugin. Its scope is known only after ``ready``."""
+    """A network driver backed by a plugin. Its scope is known only after ``ready``."""
 
     def __init__(self, plugin: Plugin, compensations: Compensations, machine: Machine) -> None:
         self.name = plugin.name
         self.data_scope: Scope = "local"
         self.spans = False
-        """Whether its networks connect nodes; the plugin is then told which nodes join and leave."""
+        """Whether its networks span nodes. If so, the plugin is notified when nodes join and leave."""
         self.active = False
         self.plugin = NetworkPlugin(plugin, compensations)
         self._compensations = compensations
@@ -50,13 +50,13 @@ class RemoteDriver(Driver):
         self._machine = machine
         self._checks_gateway = False
         self._users: dict[str, set[str]] = {}
-        """Endpoints on this node for each network of the swarm, also while they are joining."""
+        """Ids of this node's endpoints, including those still joining, by swarm network id."""
         self._created: set[str] = set()
         """Networks of the swarm that the plugin has created on this node."""
         self._lock = asyncio.Lock()
 
     async def ready(self) -> None:
-        """Find and activate the plugin, and ask what it can do. Raises NotFound, Failed."""
+        """Find and activate the plugin, and fetch its capabilities. Raises NotFound, Failed."""
         if self.active:
             return
         await self.plugin.plugin.activate(NETWORK_DRIVER)
@@ -69,18 +69,18 @@ class RemoteDriver(Driver):
     # -- networks ---------------------------------------------------------------------------------
 
     async def skips_gateway(self, spec: NetworkSpec | NetworkRecord) -> bool:
-        """Whether the plugin needs no gateway. Raises Failed."""
+        """Ask the plugin, if it supports GwAllocCheck, whether no gateway is needed. Raises Failed."""
         return self._checks_gateway and await self.plugin.skips_gateway(spec)
 
     async def create(self, network: NetworkRecord) -> Mapping[str, str]:
-        """Ask for the network. Raises Failed; the caller then undoes it by ``delete``."""
+        """Have the plugin allocate or create the network. Raises Failed; the caller then calls ``delete``."""
         if network.scope == "swarm":
             return await self.plugin.allocate(network)
         await self.plugin.create_network(network, network.id)
         return {}
 
     async def delete(self, network: NetworkRecord) -> None:
-        """Undo create. If the plugin is away, it is told later."""
+        """Undo ``create``. If the plugin is unreachable, the call is retried later."""
         await self._compensations.compensate(network.id, NETWORK_DRIVER)
 
     async def _create_locally(self, network: NetworkRecord, endpoint: EndpointRecord) -> None:
@@ -95,7 +95,7 @@ class RemoteDriver(Driver):
                 self._created.add(network.id)
 
     async def _delete_locally(self, network: NetworkRecord, endpoint: EndpointRecord) -> None:
-        """Undo _begin_here after the last endpoint."""
+        """Undo ``_create_locally`` once the network's last endpoint on this node is gone."""
         users = self._users.get(network.id)
         if users is None:
             return
@@ -145,25 +145,22 @@ class RemoteDriver(Driver):
         )
 
     async def leave(self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox) -> None:
-        """Disconnect the interface, and tell the plugin; if it is away, it is told later."""
+        """Disconnect the interface and notify the plugin. If it is unreachable, that is retried later."""
         self._segments.unplug(network.id, endpoint.id, sandbox)
         await self._compensations.compensate(endpoint.id, NETWORK_DRIVER)
         await self._delete_locally(network, endpoint)
 
     def add_peer(self, network: NetworkRecord, peer: Peer) -> None:
-        """See Driver."""
         self._segments.add_peer(network.id, peer)
 
     def remove_peer(self, network_id: str, endpoint: str) -> None:
-        """See Driver."""
         self._segments.remove_peer(network_id, endpoint)
 
-    # -- the way outside --------------------------------------------------------------------------
+    # -- external connectivity --------------------------------------------------------------------
 
     async def program_external_connectivity(
         self, endpoint: EndpointRecord, ports: Sequence[PublishedPort]
     ) -> None:
-        """See Driver."""
         try:
             await self.plugin.program_external_connectivity(endpoint, ports)
         except Failed:
@@ -171,17 +168,16 @@ class RemoteDriver(Driver):
             raise
 
     async def revoke_external_connectivity(self, endpoint: EndpointRecord) -> None:
-        """See Driver."""
         await self._compensations.compensate(endpoint.id, f"{NETWORK_DRIVER}.RevokeExternalConnectivity")
 
 
 def _local_owner(network: NetworkRecord) -> str:
-    """The owner of compensations for a network of the swarm on this node, while it has endpoints here."""
+    """Return the owner id for the compensations of a swarm network's CreateNetwork on this node."""
     return f"{network.id} here"
 
 
 def _free_name(sandbox: Sandbox, prefix: str) -> str:
-    """The prefix with the lowest number that is free in the sandbox; "" without a prefix."""
+    """Return the first unused interface name ``prefix`` + number in the sandbox; "" without a prefix."""
     number = 0
     while f"{prefix}{number}" in sandbox.stack.interfaces:
         number += 1
@@ -189,7 +185,7 @@ def _free_name(sandbox: Sandbox, prefix: str) -> str:
 
 
 def _check_gateway(endpoint: EndpointRecord, routes: Sequence[StaticRoute]) -> None:
-    """Refuse a gateway that the interface cannot reach directly. Raises InvalidAnswer."""
+    """Raise InvalidAnswer if the gateway is not directly reachable from the interface."""
     connected = [route.Destination or "" for route in routes if route.RouteType == ROUTE_CONNECTED]
     near = [IPv4Interface(text).network for text in (endpoint.address, *connected) if text]
     if endpoint.gateway and not any(IPv4Address(endpoint.gateway) in network for network in near):

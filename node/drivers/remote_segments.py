@@ -44,7 +44,7 @@ class RemoteSegment:
 
 
 class RemoteSegments:
-    """The segments of all plugins' networks on this node."""
+    """The segments that carry the frames of plugin networks on this node, one per network."""
 
     def __init__(self, machine: Machine) -> None:
         self._machine = machine
@@ -68,7 +68,7 @@ class RemoteSegments:
         sandbox.announce(endpoint.interface, announcement_schedule(network.options))
 
     def unplug(self, network_id: str, endpoint_id: str, sandbox: Sandbox) -> None:
-        """Undo plug; without effect if the endpoint is not connected."""
+        """Undo ``plug``. Does nothing if the endpoint is not connected."""
         remote = self._open.get(network_id)
         if remote is None or endpoint_id not in remote.ports:
             return
@@ -108,13 +108,13 @@ class RemoteSegments:
     # -- endpoints on other nodes -----------------------------------------------------------------
 
     def add_peer(self, network_id: str, peer: Peer) -> None:
-        """The network has an endpoint on another node."""
+        """Remember a remote endpoint, and add its node as a VXLAN peer if the segment exists here."""
         self.remove_peer(network_id, peer.endpoint)
         self._peers.setdefault(network_id, {})[peer.endpoint] = peer.underlay_address
         self._with_vtep(network_id, lambda vtep: vtep.add_peer(peer.underlay_address))
 
     def remove_peer(self, network_id: str, endpoint: str) -> None:
-        """The endpoint is gone; without effect if it is not known."""
+        """Undo ``add_peer``. Unknown endpoints are ignored."""
         peers = self._peers.get(network_id, {})
         underlay_address = peers.pop(endpoint, None)
         if not peers:

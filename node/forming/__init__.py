@@ -1,4 +1,4 @@
-"""How a node enters a swarm and leaves it, while its containers and its own networks live on.
+"""Creating, joining and leaving a swarm, while the node's containers and local networks keep running.
 
-Begin with participation.py: it runs all parts that serve the swarm.
+Start with participation.py: it runs the tasks that a node needs while it is in a swarm.
 """

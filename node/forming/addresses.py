@@ -18,12 +18,12 @@ Address = tuple[str, int]
 
 
 def listen_address(text: str, interfaces: Mapping[str, str]) -> Address:
-    """Where a manager listens. ``interfaces``: addresses by name. Raises InvalidParameter."""
+    """Parse --listen-addr. ``interfaces`` maps interface names to addresses. Raises InvalidParameter."""
     return _parse_address(text or f"0.0.0.0:{JOIN_PORT}", interfaces, JOIN_PORT, LISTEN)
 
 
 def advertised_address(text: str, own: str, port: int, interfaces: Mapping[str, str]) -> Address:
-    """Where others reach this node; by default its ``own`` address. Raises InvalidParameter."""
+    """Parse --advertise-addr, which defaults to ``own`` and ``port``. Raises InvalidParameter."""
     parsed = _parse_address(text or own, interfaces, port, ADVERTISE)
     if IPv4Address(parsed[0]).is_unspecified:
         raise InvalidParameter(ADVERTISE)
@@ -31,7 +31,7 @@ def advertised_address(text: str, own: str, port: int, interfaces: Mapping[str, 
 
 
 def check_data_path(address: str, port: int, interfaces: Mapping[str, str]) -> int:
-    """Return the port of VXLAN. Raises InvalidParameter, Failed."""
+    """Validate --data-path-addr and --data-path-port; return the port. Raises InvalidParameter, Failed."""
     if address:
         parsed = _parse_address(address, interfaces, -1, DATA_PATH)
         if parsed[1] != -1 or IPv4Address(parsed[0]).is_unspecified:
@@ -42,7 +42,7 @@ def check_data_path(address: str, port: int, interfaces: Mapping[str, str]) -> i
 
 
 def check_pools(pools: Sequence[str], size: int) -> None:
-    """Check the pools of overlay networks. Raises Failed."""
+    """Validate the default address pools of overlay networks, and their subnet size. Raises Failed."""
     if size > SUBNET_SIZE_MAX:
         raise Failed(f"subnet size is out of range: {size}")
     seen: list[IPv4Network] = []

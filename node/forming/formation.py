@@ -1,11 +1,11 @@
-"""Answers `docker swarm init`, `join`, `leave` and `unlock`, and remembers the swarm when the node starts.
+"""Implements `docker swarm init`, `join`, `leave` and `unlock`, and rejoins the swarm after a restart.
 
     init --> a new store --> the swarm's record and join tokens in it --.
     join --> a manager on the LAN --> role, addresses of the store -----+--> enrolment --> participation
-    start --> the enrolment of last time, or what the settings say -----'
+    start --> the saved enrolment, or the swarm in the node's config ---'
     leave --> containers leave the swarm's networks --> participation ends --> empty enrolment
 
-The texts of errors are the engine's (moby: daemon/cluster/errors.go, swarm.go).
+Error messages are the engine's (moby: daemon/cluster/errors.go, swarm.go).
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ STORE_TIMEOUT_S = 15.0
 """How long a new store may take to start."""
 RETRY_S = 0.1
 JOIN_RETRY_S = 2.0
-"""Between attempts to join in the background."""
+"""Delay between attempts to join in the background."""
 SETTLING_S = 3.0
 """How long `docker swarm init` waits until the swarm has a leader."""
 
@@ -71,7 +71,7 @@ class AddressOptions:
 
 @dataclass(frozen=True, slots=True)
 class NewSwarm:
-    """What a user chooses when a swarm is formed."""
+    """The options of `docker swarm init`."""
 
     spec: SwarmSpec
     address_options: AddressOptions = AddressOptions()
@@ -79,12 +79,12 @@ class NewSwarm:
     subnet_size: int = 24
     data_port: int = 0
     recovers: bool = False
-    """Keep the swarm that this manager belongs to, without the other managers: they are lost."""
+    """--force-new-cluster: keep this manager's swarm, but without the other managers, which are lost."""
 
 
 @dataclass(slots=True)
 class Formation:
-    """Lets the user of a node form, join and leave swarms."""
+    """Creates, joins, leaves and unlocks swarms, and saves the node's enrolment across restarts."""
 
     config: NodeConfig
     own: StoreCache
@@ -96,10 +96,10 @@ class Formation:
     rng: random.Random
     tasks: TaskScope
     disconnect_containers: Callable[[], Awaitable[None]]
-    """Takes all containers of this node out of the swarm's networks."""
+    """Disconnects all containers of this node from the swarm's networks."""
     _joining: asyncio.Task[None] | None = None
     _lock: str = ""
-    """The digest of the key that this manager needs after its next start, as it has remembered it."""
+    """Digest of the unlock key that this manager needs after a restart, as saved in its enrolment."""
 
     def __post_init__(self) -> None:
         self.participation.cache.listeners.append(self._on_changes)
@@ -107,9 +107,9 @@ class Formation:
     # -- the node starts --------------------------------------------------------------------------
 
     async def resume(self, store: Store | None, identity: str) -> None:
-        """Enter the swarm of last time, or else that of the settings, which has this ``store``.
+        """Rejoin the swarm of the saved enrolment or, if there is none, the configured swarm in ``store``.
 
-        ``identity`` is the node's id there. Raises Failed.
+        ``identity`` is the node's id in the configured swarm. Raises Failed.
         """
         enrolment = await self._enrolment()
         if enrolment is None and store is not None:
@@ -123,7 +123,7 @@ class Formation:
             await self._enroll(enrolment)
 
     async def _enrolment(self) -> Enrolment | None:
-        """What the node has remembered. Raises Failed."""
+        """Load the saved enrolment from the node's own store. Raises Failed."""
         stored = await self.own.store.get(keys.ENROLMENT)
         if stored is None:
             return None
@@ -133,14 +133,14 @@ class Formation:
             raise Failed(f"{keys.ENROLMENT} in the node's own store cannot be read: {error}") from None
 
     async def end(self) -> None:
-        """End all tasks, because the node ends. It stays a part of its swarm."""
+        """Stop all tasks at shutdown. The node remains in its swarm."""
         await self.tasks.close()
         await self.participation.end()
 
-    # -- what users do ----------------------------------------------------------------------------
+    # -- user commands ----------------------------------------------------------------------------
 
     async def init(self, new_swarm: NewSwarm) -> str:
-        """Form a swarm with this node as its only one; return the node's id. Raises NodeError."""
+        """Create a swarm with this node as its only member, and return the node's id. Raises NodeError."""
         cache, me = self.participation.cache, self.participation.membership
         if new_swarm.recovers and me.is_manager:
             await cache.change(lambda view: node_changes.make_only_manager(view, me.record.id))
@@ -176,7 +176,7 @@ class Formation:
         return node.id
 
     async def join(self, address_options: AddressOptions, managers: tuple[str, ...], token: str) -> None:
-        """Join the swarm of these managers, "address:port". Raises NodeError."""
+        """Join a swarm through one of its ``managers`` ("address:port"). Raises NodeError."""
         self._check_outside()
         interfaces = _interfaces(self.host)
         listens_at = addresses.listen_address(address_options.listen, interfaces)
@@ -219,7 +219,7 @@ class Formation:
         await self._remember(Enrolment())
 
     async def unlock(self, key: str) -> None:
-        """Enter the swarm after a start, if the key is the right one. Raises NodeError."""
+        """Rejoin a locked swarm after a restart, if ``key`` is its unlock key. Raises NodeError."""
         enrolment = await self._enrolment()
         if self.swarm.outside.state != "locked" or enrolment is None:
             self.swarm.managing()
@@ -271,7 +271,7 @@ class Formation:
         raise last_error or Failed("no manager is given")
 
     async def _retry_join(self, enrolment: Enrolment, managers: tuple[str, ...], token: str) -> None:
-        """Ask the managers again until one answers. `docker info` shows what it says."""
+        """Retry joining until a manager responds. `docker info` shows the outcome."""
         while True:
             await self.clock.sleep(JOIN_RETRY_S)
             try:
@@ -284,7 +284,7 @@ class Formation:
             return
 
     async def _enroll(self, enrolment: Enrolment, *, keep: bool = False) -> None:
-        """Take part in a swarm; ``keep``: also after the node's next start."""
+        """Start taking part in a swarm. With ``keep``, save the enrolment so that it survives a restart."""
         assert enrolment.node is not None
         if keep:
             await self._remember(enrolment)
@@ -295,7 +295,7 @@ class Formation:
         await self.participation.enter(store, enrolment.node, self.config.lease_s)
 
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
-        """Remember the lock when the swarm gets another one, or when this node becomes a manager."""
+        """Save the enrolment again when the unlock key changes or, with autolock, this node's role does."""
         membership = self.participation.membership
         if not self.participation.cache.is_present or not changes:
             return
@@ -335,14 +335,14 @@ class Formation:
 
 
 def _manager_address(manager: str, config: NodeConfig) -> addresses.Address:
-    """The address and port of a manager, given as "192.168.65.2:2377" or with the name of a host."""
+    """Parse a manager's "host:port", where the host is an address or a neighbor's name."""
     host, _, port = manager.partition(":")
     neighbor = config.neighbors.get(host)
     return neighbor.lan_address if neighbor is not None else host, int(port or addresses.JOIN_PORT)
 
 
 def _interfaces(host: Sandbox) -> Mapping[str, str]:
-    """The addresses of the host's interfaces, by name."""
+    """Return the first address of each of the host's interfaces, by interface name."""
     return {
         interface.name: interface.addresses[0].cidr.partition("/")[0]
         for interface in host.inspect().interfaces

@@ -1,9 +1,9 @@
-"""Lets nodes join over the LAN between the simulated hosts, at the address that users type.
+"""The join protocol over the simulated LAN, at the address that users give to `docker swarm join`.
 
     new node --- TCP to 192.168.65.2:2377 ---> manager
-             <-- Greeting: the certificate of the swarm's authority, and a nonce
+             <-- JoinChallenge: the swarm's CA certificate, and a nonce
              --> ChallengeResponse: its name, and a proof that it knows the secret of the join token
-             <-- JoinResult: its role and the addresses of the swarm's store, or why not
+             <-- JoinResult: its role and the addresses of the swarm's store, or an error
 
 The secret itself is never sent. Each message is one line of JSON.
 """
@@ -35,30 +35,30 @@ from .addresses import JOIN_PORT
 
 MESSAGE_BYTES_MAX = 16 * 1024
 MESSAGE_S = 5.0
-"""How long one message may take."""
+"""Timeout for receiving one message."""
 RETRY_S = 1.0
 CONNECTIONS_MAX = 16
-"""Nodes that may ask at the same time."""
+"""Maximum number of join requests that are served concurrently."""
 DIGEST_MAX = 1 << 256
 Message = TypeVar("Message", bound=msgspec.Struct)
 
 
 class JoinChallenge(msgspec.Struct, frozen=True):
-    """What a manager says first. ``authority`` is a certificate (PEM)."""
+    """The manager's first message in a join. ``authority`` is the swarm's CA certificate (PEM)."""
 
     authority: str
     nonce: str
 
 
 class ChallengeResponse(msgspec.Struct, frozen=True):
-    """What a new node answers."""
+    """The joining node's reply to a JoinChallenge: its name, and an HMAC of the nonce."""
 
     name: str
     proof: str
 
 
 class JoinResult(msgspec.Struct, frozen=True):
-    """Lets the node in, unless there is an ``error``."""
+    """The manager's last message in a join: the node's role and the store's addresses, or an ``error``."""
 
     error: str = ""
     role: Role = "worker"
@@ -66,16 +66,16 @@ class JoinResult(msgspec.Struct, frozen=True):
 
 
 class ManagerUnreachable(NodeError):
-    """No host has the address, or it cannot be reached now."""
+    """The manager's address belongs to no host, or is unreachable at the moment."""
 
 
 def proof(secret: str, nonce: str) -> str:
-    """Prove that one knows a secret, without telling it."""
+    """Return HMAC-SHA256(secret, nonce) in hex, which proves knowledge of the secret."""
     return hmac.new(secret.encode(), nonce.encode(), hashlib.sha256).hexdigest()
 
 
 def role_of(tokens: JoinTokens | None, nonce: str, shown: str) -> Role | None:
-    """Return the role whose secret the proof was made with."""
+    """Return the role whose join secret produced the proof ``shown``, or None."""
     roles: tuple[Role, ...] = ("manager", "worker")
     for role in roles if tokens is not None else ():
         if hmac.compare_digest(proof(getattr(tokens, role), nonce).encode(), shown.encode()):
@@ -84,7 +84,7 @@ def role_of(tokens: JoinTokens | None, nonce: str, shown: str) -> Role | None:
 
 
 class JoinListener:
-    """Answers nodes that want to join, while this node is a manager."""
+    """Serves join requests from new nodes while this node is a manager."""
 
     def __init__(
         self,
@@ -95,7 +95,7 @@ class JoinListener:
         clock: Clock,
         key_rng: random.Random,
     ) -> None:
-        """Nobody can guess what ``key_rng`` gives, so a proof that somebody has heard is worth nothing."""
+        """``key_rng`` must be unpredictable: it generates the nonces that prevent replay of a proof."""
         self.store: tuple[str, ...] = ()
         """The addresses of the swarm's store, which new nodes get."""
         self.listens_at = ("0.0.0.0", JOIN_PORT)  # noqa: S104 - inside the simulation
@@ -107,13 +107,13 @@ class JoinListener:
         self._key_rng = key_rng
 
     async def run(self, tasks: TaskScope) -> None:
-        """Listen on the host's LAN whenever this node is a manager, for ever."""
+        """Listen on the host's LAN whenever this node is a manager, until cancelled."""
         while True:
             await self._cache.until(lambda _: self._membership.is_manager)
             try:
                 listener = self._host.listen_tcp(*self.listens_at)
             except OSError:
-                await self._clock.sleep(RETRY_S)  # a program of the host has the port
+                await self._clock.sleep(RETRY_S)  # a program on the host has bound the port
                 continue
             serving = tasks.start(self._serve(listener, tasks), "join connections")
             try:
@@ -140,13 +140,13 @@ class JoinListener:
             answer = JoinResult(error=NO_TOKEN) if role is None else JoinResult("", role, self.store)
             await _send(stream, answer)
         except (OSError, Unavailable):
-            return  # the caller has gone, or says something else
+            return  # the client disconnected, or violated the protocol
         finally:
             stream.close()
 
 
 async def ask_to_join(host: Sandbox, manager: tuple[str, int], token: str, name: str) -> JoinResult:
-    """Ask a manager to let this node in. Raises NodeError with the engine's text, ManagerUnreachable."""
+    """Run the client side of the join protocol. Raises NodeError (engine's message), ManagerUnreachable."""
     known = parse(token) if token else ("", "")
     if known is None:
         raise Failed("invalid join token")
@@ -186,7 +186,7 @@ async def _send(stream: TcpStream, message: msgspec.Struct) -> None:
 
 
 async def _receive(stream: TcpStream, kind: type[Message], clock: Clock) -> Message:
-    """Raises OSError, Unavailable if it is no such message, or if it is too long or too slow."""
+    """Read one message. Raises OSError, or Unavailable if it is malformed, too long or too slow."""
     timer = clock.call_at(clock.now() + MESSAGE_S, stream.abort)
     text = b""
     try:

@@ -1,11 +1,11 @@
-"""Runs the parts of a node that serve its swarm, from the moment when it enters one until it leaves.
+"""Runs a node's swarm tasks, from when it enters a swarm until it leaves.
 
-    enter --> follow the store, be a member, connect to ingress, and whatever else was added
+    enter --> watch the store, hold a member's lease, connect to ingress, run services, accept joins
                 |
-    leave --> end all of it, and empty the view: drivers and name servers hear that all is gone
+    leave --> stop all of that and clear the view: drivers and name servers see every record deleted
 
-The ledger, the membership and everything that listens to them are made once, with the node. In between
-swarms they are empty.
+The store cache, the membership and their listeners are created once, with the node. Between swarms they are
+empty.
 """
 
 from __future__ import annotations
@@ -38,11 +38,11 @@ TIMEOUT_S = 1.5
 
 @dataclass(slots=True)
 class Participation:
-    """Lets a node take part in one swarm after another."""
+    """Starts a node's swarm tasks when it enters a swarm, and stops them when it leaves. Reusable."""
 
     store: OptionalStore
     cache: StoreCache
-    """The ledger of ``store``."""
+    """The cache of ``store``."""
     membership: Membership
     balancers: Balancers
     join_listener: JoinListener
@@ -52,12 +52,12 @@ class Participation:
     telemetry: Telemetry
     rng: random.Random
     failed: Callable[[str, BaseException], None]
-    """Hears of tasks that crash: (name, error)."""
+    """Called with (task name, exception) when a task crashes."""
     _following: TaskScope | None = None
     _tasks: TaskScope | None = None
 
     async def enter(self, store: Store, record: NodeRecord, lease_s: float) -> None:
-        """Take part in the swarm of this store. If it is away, the node becomes a member later."""
+        """Enter the swarm kept in ``store``. If the store is unreachable, the node becomes a member later."""
         cache, clock, membership, name = self.cache, self.clock, self.membership, record.name
         self.store.current, cache.is_present = store, True
         membership.begin(record, rfc3339(clock.wall()))
@@ -74,7 +74,7 @@ class Participation:
                 await cache.until(lambda view: view.revision > 0)
                 await membership.join(lease_s)
                 await cache.until(lambda view: name in view.members)
-                await self.balancers.attempted.wait()  # before any container: it has the first address
+                await self.balancers.attempted.wait()  # before any container, so ingress-sbox is first
         except (TimeoutError, StoreError) as error:
             reason = str(error) or f"the store did not answer within {TIMEOUT_S:g} s"
             self.telemetry.emit("swarm.away", node=name, reason=reason)
@@ -84,7 +84,7 @@ class Participation:
         tasks.start(membership.probe_others(clock, self.rng), "probes")
 
     async def leave(self, disconnect_containers: Callable[[], Awaitable[None]]) -> None:
-        """Leave the swarm: this node's endpoints go first, and then all that it knows of the swarm."""
+        """Leave the swarm: remove this node's endpoints, then end its membership and clear the cache."""
         assert self._following is not None
         assert self._tasks is not None
         await self._tasks.close()
@@ -97,7 +97,7 @@ class Participation:
         self._following = self._tasks = None
 
     async def end(self) -> None:
-        """End all tasks, because the node ends. It stays a part of the swarm."""
+        """Stop all tasks at shutdown. The node remains in the swarm."""
         for tasks in (self._tasks, self._following):
             if tasks is not None:
                 await tasks.close()

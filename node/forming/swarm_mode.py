@@ -1,4 +1,4 @@
-"""Builds the parts of a node that have to do with swarms, so that the agent needs to know only one object."""
+"""Wires up a node's swarm components, so that the agent deals with one object."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class SwarmMode:
     own: StoreCache
     store: OptionalStore
     cache: StoreCache
-    """The ledger of ``store``."""
+    """The cache of ``store``."""
     membership: Membership
     containers: Containers
     transfers: Transfers
@@ -51,11 +51,11 @@ class SwarmMode:
     clock: Clock
     rng: random.Random
     key_rng: random.Random
-    """Nobody can guess what it gives."""
+    """An unpredictable rng, for keys, tokens and nonces."""
     telemetry: Telemetry
     calls: Control
     failed: Callable[[str, BaseException], None]
-    """Hears of tasks that crash: (name, error)."""
+    """Called with (task name, exception) when a task crashes."""
     swarm: Swarm = field(init=False)
     services: SwarmServices = field(init=False)
     formation: Formation = field(init=False)

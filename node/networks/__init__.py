@@ -1,6 +1,6 @@
-"""The networks of a node, with their endpoints, addresses, names and published ports.
+"""The networks of a node, with their endpoints, addresses, DNS names and published ports.
 
-Begin with controller.py: it answers `docker network`. lifecycle.py creates and removes networks,
-endpoints.py connects containers to them. reconciler.py then makes drivers and name servers agree with the
-stores. Which address an endpoint gets is decided in node/state/ipam.py, or by a plugin (ipam_drivers.py).
+Start with controller.py: it implements `docker network`. lifecycle.py creates and removes networks, and
+endpoints.py connects containers to them. reconciler.py then syncs drivers and DNS zones with the stores. An
+endpoint's address is chosen in node/state/ipam.py, or by a plugin (ipam_drivers.py).
 """

@@ -1,4 +1,4 @@
-"""Connects the node itself to networks with services, where it balances between their tasks.
+"""Attaches the node's load balancer sandboxes to the networks that have services.
 
     ingress-sbox --- ingress-endpoint          in the network ingress: every node of the swarm has this one
                 '--- gateway_ingress-sbox      on docker_gwbridge, the first address after its gateway
@@ -6,8 +6,8 @@
 
 Each is a sandbox that belongs to no container, with an address of its own (moby: daemon/network.go,
 setupIngress; libnetwork/network.go, createLoadBalancerSandbox). In the ingress network a node keeps its
-address across restarts and crashes: it uses the endpoint again that the store still has. If a network is
-full, the node tries again, less and less often.
+address across restarts and crashes: it reuses the endpoint that is still in the store. If a network is full,
+the node retries with exponential backoff.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ from .running_sandbox import RunningSandbox
 from .service_directory import ServiceDirectory
 
 RETRY_S, RETRY_MAX_S = 1.0, 60.0
-"""Until the next attempt, after the first failure and after many."""
+"""Initial and maximum backoff after a failure to connect."""
 
 
 class Balancers:
-    """Keeps the node connected to the networks in which it balances."""
+    """Keeps one load balancer sandbox in each network where this node needs one."""
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class Balancers:
         self.running: dict[str, RunningSandbox] = {}
         """By the network's id."""
         self.attempted = asyncio.Event()
-        """Set after the first attempt to connect, whether it succeeded or not."""
+        """Set after the first attempt to connect to the ingress network, successful or not."""
         self._node = node
         self._swarm = swarm
         self._endpoints = endpoints
@@ -63,14 +63,14 @@ class Balancers:
         self._rng = rng
         self._wakeup = asyncio.Event()
         self._pauses_s: dict[str, float] = {}
-        """How long the node has waited since the last failure, by the network's id."""
+        """The latest backoff delay, by network id."""
         self._backing_off: set[str] = set()
-        """Networks that are not tried now."""
+        """Ids of the networks whose backoff has not expired yet."""
         swarm.listeners.append(self._changed)
 
     @property
     def address_for_hosts(self) -> str:
-        """Where this node's host reaches published ports of services; "" if it cannot."""
+        """The address of ingress-sbox on docker_gwbridge, where the host sends service ports; "" if none."""
         for running in self.running.values():
             if (gateway := running.attachments.get(GATEWAY_BRIDGE)) is not None:
                 return gateway.endpoint.address.partition("/")[0]
@@ -85,7 +85,7 @@ class Balancers:
                     self._wakeup.set()
 
     async def run(self, clock: Clock, telemetry: Telemetry) -> None:
-        """Connect and disconnect as the swarm changes, for ever."""
+        """Connect and disconnect balancers as the swarm changes, until cancelled."""
         self.attempted.clear()
         self._backing_off.clear()
         while True:
@@ -96,7 +96,7 @@ class Balancers:
             await self._wakeup.wait()
 
     def _rest(self, network: str, clock: Clock) -> None:
-        """Leave a network alone for a while, and the longer, the more often it has refused the node."""
+        """Back off from a network. The delay doubles with each failure, up to RETRY_MAX_S."""
 
         def end() -> None:
             self._backing_off.discard(network)
@@ -107,7 +107,7 @@ class Balancers:
         clock.call_at(clock.now() + pause_s, end)
 
     async def _update(self) -> dict[str, str]:
-        """Connect and disconnect what has changed. Return why some networks refuse the node, by id."""
+        """Connect and disconnect balancers as needed. Return the errors of failed connects, by network id."""
         wanted, reasons = self._wanted(), {}
         for identity in self._pauses_s.keys() - wanted.keys():
             del self._pauses_s[identity]
@@ -125,7 +125,7 @@ class Balancers:
         return reasons
 
     async def leave(self) -> None:
-        """Disconnect the node from all these networks, because it leaves the swarm."""
+        """Disconnect all balancers, because the node is leaving the swarm."""
         for identity in list(self.running):
             await self._disconnect(identity)
 
@@ -136,7 +136,7 @@ class Balancers:
         running.close()
 
     def _wanted(self) -> dict[str, NetworkRecord]:
-        """The networks in which this node is to balance. It stays while it has containers there."""
+        """Return the networks that need a balancer here. One stays as long as local containers are there."""
         view = self._swarm.view
         if self._node not in view.nodes:
             return {}
@@ -165,13 +165,13 @@ class Balancers:
         self._services.balance(network.id, sandbox)
 
     def _former_endpoint(self, network: NetworkRecord) -> EndpointRecord | None:
-        """The endpoint in the ingress network that this node had before it was restarted."""
+        """Return this node's endpoint in the ingress network from before its restart, if any."""
         for endpoint in self._swarm.view.endpoints_on(self._node).values():
             if endpoint.network == network.id and endpoint.container == INGRESS_SANDBOX:
                 return endpoint
         return None
 
     def close(self) -> None:
-        """Close the sandboxes when the node ends. It keeps its endpoint in the ingress network."""
+        """Close the sandboxes at shutdown. The node's endpoint in the ingress network stays in the store."""
         for running in self.running.values():
             running.close()

@@ -1,4 +1,4 @@
-"""Creates what a node has before its user does anything: its identity and the predefined networks."""
+"""Creates a node's initial state: its identity and the predefined networks."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _DEFAULT_BRIDGE_OPTIONS = {
     _BRIDGE + "default_bridge": "true",
     _BRIDGE + "enable_icc": "true",
     _BRIDGE + "enable_ip_masquerade": "true",
-    _BRIDGE + "host_binding_ipv4": "0.0.0.0",  # noqa: S104 - the engine's text, bound by nobody
+    _BRIDGE + "host_binding_ipv4": "0.0.0.0",  # noqa: S104 - the engine's default; nothing binds to it
     _BRIDGE + "name": "docker0",
     "com.docker.network.driver.mtu": "1500",
 }
@@ -43,18 +43,18 @@ _GATEWAY_BRIDGE_OPTIONS = {
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """The ids of a node, for its engine and for its swarm. They stay the same across restarts."""
+    """A node's engine id, swarm node id and private key. They persist across restarts."""
 
     engine_id: str
     node_id: str
     private_key: bytes = b""
-    """Opens what others have sealed for this node (X25519)."""
+    """The X25519 key that decrypts what other nodes have sealed for this node."""
 
 
 async def refuse_newer_records(own: StoreCache) -> None:
-    """Raises Failed if a newer Shoal has written to the node's own store.
+    """Raise Failed if a newer version of Shoal has written to the node's own store.
 
-    A start without these records would delete the files, addresses and layers that belong to them.
+    Starting without those records would delete the files, addresses and layers that belong to them.
     """
     for key in list(own.view.undecodable):
         if (stored := await own.store.get(key)) is not None:
@@ -65,9 +65,9 @@ async def refuse_newer_records(own: StoreCache) -> None:
 
 
 async def load_identity(own: StoreCache, rng: random.Random, key_rng: random.Random) -> Identity:
-    """The node's identity from its own store; a new one when it starts for the first time. Raises Failed.
+    """Load the node's identity from its own store, or create it on the first start. Raises Failed.
 
-    Nobody can guess what ``key_rng`` gives.
+    ``key_rng`` generates the private key, so it must be unpredictable.
     """
     stored = await own.store.get(keys.IDENTITY)
     if stored is None:
@@ -88,9 +88,9 @@ async def load_identity(own: StoreCache, rng: random.Random, key_rng: random.Ran
 async def create_predefined_networks(
     lifecycle: NetworkLifecycle, clock: Clock, rng: random.Random, *, icc: bool = True
 ) -> None:
-    """Create bridge, host and none, where they do not exist yet.
+    """Create the networks bridge, host and none, unless they exist.
 
-    ``icc``: containers on the default bridge may talk with each other; it counts when that bridge is created.
+    ``icc`` allows traffic between containers on the default bridge. It applies only when that is created.
     """
     options = {**_DEFAULT_BRIDGE_OPTIONS, _BRIDGE + "enable_icc": "true" if icc else "false"}
     for spec in (
@@ -116,7 +116,7 @@ async def _create_missing(
 
 
 async def create_ingress_network(lifecycle: NetworkLifecycle, clock: Clock, rng: random.Random) -> None:
-    """Create the swarm's first network as soon as the store can be reached, if no other manager has."""
+    """Create the ingress network once the store is reachable, unless another manager already has."""
     swarm = lifecycle.caches["swarm"]
     await swarm.until(lambda view: view.revision > 0)
     while swarm.view.index.named.get(INGRESS) is None:
@@ -127,7 +127,7 @@ async def create_ingress_network(lifecycle: NetworkLifecycle, clock: Clock, rng:
         try:
             await lifecycle.create(spec, NewNetwork(swarm_id(rng), rfc3339(clock.wall()), "swarm"))
         except Conflict:
-            return  # another node was first
+            return  # another manager won the race
         except Unavailable:
             await clock.sleep(RETRY_S)
         else:

@@ -1,4 +1,4 @@
-"""Answers `docker network`: lists, finds, creates and removes networks of the node and of the swarm.
+"""Implements `docker network`: lists, finds, creates and removes local and swarm networks.
 
 The driver decides the scope of a network. If its data scope is the swarm, the network's record is in the
 swarm's store, else in the node's own. Everything after that is the same for both.
@@ -37,7 +37,7 @@ Endpoints: TypeAlias = list[EndpointRecord]
 
 
 class Controller:
-    """Lists, finds, creates and removes networks, as `docker network` asks for it."""
+    """The backend of `docker network`: lists, finds, creates and removes networks."""
 
     def __init__(
         self,
@@ -57,10 +57,10 @@ class Controller:
         self._lifecycle = lifecycle
         self._membership = membership
 
-    # -- looking ----------------------------------------------------------------------------------
+    # -- queries ----------------------------------------------------------------------------------
 
     def list(self) -> Sequence[NetworkRecord]:
-        """Networks that this node shows, the swarm's first (moby: network_routes.go getNetworksList).
+        """Return the visible networks, the swarm's first (moby: network_routes.go, getNetworksList).
 
         A worker shows a network of the swarm only while one of its own containers has an endpoint there.
         """
@@ -72,7 +72,7 @@ class Controller:
         return [*networks, *self._caches["local"].view.networks.values()]
 
     def find(self, term: str, scope: str = "") -> NetworkRecord:
-        """By full id, then full name, then the beginning of an id. Raises NotFound, InvalidParameter."""
+        """Find a network by full id, else by name, else by id prefix. Raises NotFound, InvalidParameter."""
         views = [cache.view for name, cache in self._caches.items() if scope in ("", name)]
         for view in views:
             if (network := view.networks.get(term)) is not None:
@@ -94,15 +94,15 @@ class Controller:
         return matching[0]
 
     def endpoints(self, network: NetworkRecord) -> Sequence[EndpointRecord]:
-        """All endpoints of a network, on whichever node."""
+        """Return a network's endpoints on all nodes."""
         return [*self._caches[network.scope].view.endpoints(network.id).values()]
 
     def attached(self, network: NetworkRecord) -> Sequence[EndpointRecord]:
-        """Endpoints of a network on this node, in the order of their creation."""
+        """Return a network's endpoints on this node, in order of creation."""
         return [e for e in self.endpoints(network) if e.node == self._node]
 
     def peers(self, network: NetworkRecord) -> Sequence[tuple[str, str]]:
-        """Every living node with an endpoint in an overlay: its name with a short id, and its LAN address."""
+        """Return ("name-shortid", LAN address) for each live node with an endpoint in an overlay."""
         if network.driver != "overlay":
             return []
         nodes = dict.fromkeys(endpoint.node for endpoint in self.endpoints(network))
@@ -114,10 +114,10 @@ class Controller:
         ]
 
     def services(self, network: NetworkRecord) -> Sequence[ServiceInNetwork]:
-        """The services with running tasks in a network of the swarm, by name."""
+        """Return the services with running tasks in a swarm network, sorted by name."""
         return services_in(self._caches["swarm"].view, network) if network.scope == "swarm" else []
 
-    # -- changing ---------------------------------------------------------------------------------
+    # -- changes ----------------------------------------------------------------------------------
 
     async def create(self, spec: NetworkSpec) -> tuple[str, str]:
         """Create a network; returns its id, and a warning or "". The checks run in the engine's order."""
@@ -181,7 +181,7 @@ class Controller:
                 raise Unavailable(NOT_A_MANAGER)
             self._membership.check_quorum()
         await self._lifecycle.remove(network)
-        if network.scope == "local" and not network.config_only:  # of those the engine keeps silent
+        if network.scope == "local" and not network.config_only:  # the engine emits no event for those
             self._emit("destroy", network.id, network.name, network.driver)
 
     async def prune(self, wanted: Callable[[NetworkRecord], bool]) -> Sequence[str]:
@@ -195,18 +195,18 @@ class Controller:
             try:
                 await self.remove(network.id)
             except (Forbidden, InvalidParameter, NotFound):
-                continue  # it is in use by now, or somebody else has removed it
+                continue  # it is in use by now, or was removed concurrently
             removed.append(network.name)
         self._events.emit("network", "prune", "", {"reclaimed": "0"})
         return removed
 
     def _emit(self, action: str, identity: str, name: str, driver: str) -> None:
-        """Tell of a network of this node. Managers tell of the swarm's (node/services/manager_events.py)."""
+        """Emit a local network's event. Those of swarm networks come from services/manager_events.py."""
         self._events.emit("network", action, identity, {"name": name, "type": driver})
 
 
 def _for_swarm(spec: NetworkSpec) -> tuple[NetworkSpec, list[str]]:
-    """The part of a spec that the swarm's managers respect, and warnings about the rest.
+    """Strip from a spec what swarm managers ignore; return the new spec and warnings about it.
 
     (moby: daemon/cluster/convert/network.go, BasicNetworkCreateToGRPC.)
     """

@@ -26,15 +26,15 @@ from ..wire.ipv4 import PROTOCOL_TCP, PROTOCOL_UDP
 
 CLIENTS_MAX = 4096
 BACKLOG = 4096
-"""Go's, which takes the system's net.core.somaxconn."""
+"""As in Go, which uses the system's net.core.somaxconn."""
 HANDSHAKES_MAX = 64
-"""Under way at once towards one container."""
+"""Maximum number of concurrent TCP handshakes from one proxy to its container."""
 UDP_IDLE_S = 90.0
 """The engine's UDPConnTrackTimeout."""
 
 
 class TcpProxy:
-    """Passes TCP connections to a container. Raises OSError EADDRINUSE, EADDRNOTAVAIL."""
+    """Relays TCP connections from a host port to a container. Raises OSError (EADDRINUSE, EADDRNOTAVAIL)."""
 
     def __init__(self, host: Sandbox, listen: TextAddress, serving: TextAddress, tasks: TaskScope) -> None:
         self._sandbox = host.share("docker-proxy")
@@ -50,7 +50,7 @@ class TcpProxy:
         self._accepting = tasks.start(self._accept(), f"proxy {listen[0]}:{listen[1]}")
 
     async def connect(self) -> Conversation:
-        """Connect a program of the real machine to the container. Raises OSError."""
+        """Connect to the container on behalf of a client on the real machine. Raises OSError."""
         return await _connect_for(None, self._sandbox, self._serving)
 
     async def _accept(self) -> None:
@@ -78,7 +78,7 @@ class TcpProxy:
         await join(client, server)
 
     def close(self) -> None:
-        """Release the port, and end all connections."""
+        """Release the port, and close all connections."""
         self._accepting.cancel()
         for task in list(self._clients):
             task.cancel()
@@ -86,7 +86,7 @@ class TcpProxy:
 
 
 async def _connect_for(client: TcpStream | None, host: Sandbox, serving: TextAddress) -> TcpStream:
-    """Connect to a container for a client; None is a program of the real machine. Raises OSError."""
+    """Connect to a container on behalf of ``client`` (None: one on the real machine). Raises OSError."""
     relays = host.stack.rules.relays
     came = None if client is None else _flow(PROTOCOL_TCP, client.remote, client.local)
     with relays.opening(_end(serving), came):
@@ -112,7 +112,7 @@ def _flow(protocol: int, source: TextAddress, destination: TextAddress) -> Flow:
 
 
 class UdpProxy:
-    """Passes datagrams to a container, with one socket for each client. Raises OSError EADDRINUSE."""
+    """Relays datagrams from a host port to a container, one socket per client. Raises OSError EADDRINUSE."""
 
     def __init__(
         self, host: Sandbox, listen: TextAddress, serving: TextAddress, tasks: TaskScope, clock: Clock
@@ -135,7 +135,7 @@ class UdpProxy:
         ]
 
     async def connect(self) -> Conversation:
-        """As a TcpProxy's."""
+        """Open a UDP socket to the container on behalf of a client on the real machine."""
         return Datagrams(self._sandbox, self._serving)
 
     async def _take(self) -> None:
@@ -165,7 +165,7 @@ class UdpProxy:
                 data, _ = await towards.receive()
                 self._socket.send(data, client)
             except ConnectionRefusedError:
-                continue  # no program listens in the container; the engine's proxy is silent, too
+                continue  # nothing listens in the container; the engine's proxy ignores this, too
 
     async def _forget_idle(self) -> None:
         while True:
@@ -192,13 +192,13 @@ class RealWorldProxy:
         self._serving = serving
 
     async def connect(self) -> Conversation:
-        """As a TcpProxy's."""
+        """Connect to the container on behalf of a client on the real machine. Raises OSError."""
         if self._protocol == "udp":
             return Datagrams(self._sandbox, self._serving)
         return await _connect_for(None, self._sandbox, self._serving)
 
     def close(self) -> None:
-        """End all connections."""
+        """Close all connections."""
         self._sandbox.close()
 
 
@@ -206,17 +206,17 @@ Proxy = TcpProxy | UdpProxy | RealWorldProxy
 
 
 class Datagrams:
-    """Exchanges datagrams of the host with one server, as a Conversation (node/interfaces.py)."""
+    """A connected UDP socket of the host, with the Conversation interface (node/interfaces.py)."""
 
     def __init__(self, host: Sandbox, serving: TextAddress) -> None:
-        """Raises OSError."""
+        """Connect a new UDP socket to ``serving``. Raises OSError."""
         self._socket = host.udp_socket()
         self._socket.connect(*serving)
         goes = _flow(PROTOCOL_UDP, self._socket.local, serving)
         host.stack.rules.relays.add(goes, None, lambda: self._socket.is_open)
 
     async def read(self) -> bytes:
-        """The next datagram."""
+        """Wait for the next datagram, ignoring ICMP port unreachable errors."""
         while True:
             try:
                 return (await self._socket.receive())[0]
@@ -229,7 +229,7 @@ class Datagrams:
             self._socket.send(data)
 
     def finish(self) -> None:
-        """Nothing to do: datagrams have no end."""
+        """Do nothing: UDP has no half-close."""
 
     def close(self) -> None:
         """Close the socket."""

@@ -1,17 +1,16 @@
-"""Connects the sandboxes of this node to networks, and disconnects them; an endpoint is such a connection.
+"""Connects this node's sandboxes to networks, and disconnects them. An endpoint is one such connection.
 
     connect     interface name                                                       interfaces.py
-                address and record, in one transaction (an IPAM plugin is asked before)
+                address and record, in one transaction (an IPAM plugin is called first)
                 driver.join: the interface appears in the sandbox                    drivers/
                 attach: default route and name server                                running_sandbox.py
-                gateway bridge, if no network leads outside
+                gateway bridge, if no network provides a gateway
+    disconnect  the same steps in reverse
 
-    disconnect  the same steps back
-
-If a step fails, the steps before it are undone, also if a bug is the reason. An endpoint is **in use** from
-before its record can exist until it is disconnected. A record of this node that is not in use is a left-over,
-and the reconciler releases it. So a container can always be stopped, even while the store is away. What
-plugins did for an endpoint is undone as soon as it is not in use (node/plugins/compensations.py).
+If a step fails, even through a bug, the earlier steps are rolled back. An endpoint is **in use** from before
+its record can exist until it is disconnected. A record of this node that is not in use is a left-over, which
+the reconciler releases. So a container can always be stopped, even while the store is unreachable. Plugin
+calls for an endpoint are undone as soon as it is not in use (node/plugins/compensations.py).
 """
 
 from __future__ import annotations
@@ -89,7 +88,7 @@ class EndpointLifecycle:
 
     @property
     def in_swarm(self) -> bool:
-        """The node belongs to a swarm."""
+        """Whether the node belongs to a swarm."""
         return self._caches["swarm"].is_present
 
     # -- connect ----------------------------------------------------------------------------------
@@ -117,9 +116,9 @@ class EndpointLifecycle:
     async def connect_balancer(
         self, running: RunningSandbox, network: NetworkRecord, earlier: EndpointRecord | None
     ) -> EndpointRecord:
-        """Connect a balancer of this node to its network. Raises NodeError, leaving nothing behind.
+        """Connect one of this node's load balancers to its network. Raises NodeError after rolling back.
 
-        ``earlier``: the endpoint that the node had before its restart; it is used again.
+        ``earlier`` is an endpoint from before the node's restart, to be reused.
         """
         if earlier is None:
             endpoint = await self._create(network, self._draft(running, network, f"{network.name}-endpoint"))
@@ -127,7 +126,7 @@ class EndpointLifecycle:
             endpoint = earlier
             self._compensations.mark_in_use(endpoint.id)
         await self._join(running, network, endpoint)
-        if network.ingress:  # from outside, clients come in through the gateway bridge
+        if network.ingress:  # external clients arrive through the gateway bridge
             await self._ensure_gateway(running, network)
         return endpoint
 
@@ -171,7 +170,7 @@ class EndpointLifecycle:
             await self._caches[network.scope].change(plan)
         except Unavailable:
             self._compensations.mark_unused(draft.id)
-            raise  # the store may have written the record: the reconciler and the compensations find out
+            raise  # outcome unknown: the reconciler and the compensations clean up later
         except Exception:
             self._compensations.mark_unused(draft.id)
             await self._compensations.compensate(draft.id)
@@ -220,7 +219,7 @@ class EndpointLifecycle:
             raise
 
     async def update_gateway_bridge(self, running: RunningSandbox) -> None:
-        """Connect a sandbox to the gateway bridge if no other network leads outside; else disconnect it."""
+        """Connect a sandbox to docker_gwbridge if no other network gives it a gateway; else disconnect it."""
         if not running.needs_gateway_bridge:
             await self._leave_gateway_bridge(running)
         elif GATEWAY_BRIDGE not in running.attachments:
@@ -236,7 +235,7 @@ class EndpointLifecycle:
     # -- disconnect -------------------------------------------------------------------------------
 
     async def disconnect(self, running: RunningSandbox, network: NetworkRecord) -> None:
-        """Disconnect a sandbox from a network, also while the store is away: then the record goes later."""
+        """Disconnect a sandbox from a network. If the store is unreachable, the record is deleted later."""
         attachment = running.detach(network)
         await self._drivers[network.driver].leave(network, attachment.endpoint, running.sandbox)
         await self._release(network, attachment.endpoint)
@@ -251,7 +250,7 @@ class EndpointLifecycle:
                 await self.disconnect(running, attachment.network)
 
     async def _release(self, network: NetworkRecord, endpoint: EndpointRecord) -> None:
-        """Remove the endpoint's record, and give its address back."""
+        """Delete the endpoint's record, and release its address."""
         self._compensations.mark_unused(endpoint.id)
         cache = self._caches[network.scope]
         if not cache.connected:
@@ -274,7 +273,7 @@ class EndpointLifecycle:
             running.attachments[attachment.network.name] = replace(attachment, endpoint=renamed)
 
     def link(self, running: RunningSandbox, target: EndpointRecord, ports: Iterable[tuple[int, str]]) -> None:
-        """Let a container reach ports of another one on the default bridge, also where it forbids that."""
+        """Let a container reach ports of ``target`` on the default bridge, even with ICC disabled."""
         self._default_bridge.link(running.attachments[DEFAULT_BRIDGE].endpoint, target, ports)
 
     def unlink(self, running: RunningSandbox) -> None:
@@ -300,7 +299,7 @@ class EndpointLifecycle:
 
 
 def _completed(endpoint: EndpointRecord, info: JoinInfo) -> EndpointRecord:
-    """The endpoint with what its driver has decided."""
+    """Return the endpoint, updated with the results of the driver's join."""
     return msgspec.structs.replace(
         endpoint,
         interface=info.interface,
@@ -311,7 +310,7 @@ def _completed(endpoint: EndpointRecord, info: JoinInfo) -> EndpointRecord:
 
 
 def _options(running: RunningSandbox, container: ContainerRecord, spec: EndpointSpec) -> EndpointOptions:
-    """What a network plugin learns about a new endpoint. Raises Failed."""
+    """Return the options that a network plugin receives for a new endpoint. Raises Failed."""
     outward = running.gateway()
     return EndpointOptions(
         driver_options=spec.driver_options,

@@ -35,7 +35,7 @@ def choose_name(
         if name == LOOPBACK or name in running.interfaces:
             raise Failed("file exists")
     except Failed as error:
-        device = f"veth{rng.getrandbits(28):07x}"  # what the engine makes first, and then renames
+        device = f"veth{rng.getrandbits(28):07x}"  # the engine creates a veth, then renames it
         raise Failed(
             f"failed to add interface {device} to sandbox: "
             f'error renaming interface "{device}" to "{name}": {error}'
@@ -44,7 +44,7 @@ def choose_name(
 
 
 def add_link_local(running: RunningSandbox, interface: str, spec: EndpointSpec) -> None:
-    """Add the link-local addresses that the user asks for; ``interface`` is "" if there is none."""
+    """Add the spec's link-local addresses to an interface. Does nothing if ``interface`` is ""."""
     for address in dict.fromkeys(spec.link_local) if interface else ():
         running.sandbox.stack.interfaces[interface].add_address(f"{address}/{LINK_LOCAL_PREFIX}")
 

@@ -1,8 +1,8 @@
-"""Asks the IPAM driver of a network for its subnets and for the addresses of its endpoints.
+"""Requests a network's subnets, and its endpoints' addresses, from its IPAM driver.
 
-default   nothing to ask: subnets and addresses are chosen inside the transaction (node/state/ipam.py)
-null      0.0.0.0/0 and no address: the network driver may give one (moby: libnetwork/ipams/null)
-others    a plugin of that name, asked before the transaction (node/plugins/ipam_plugin.py)
+default   no request: subnets and addresses are chosen inside the transaction (node/state/ipam.py)
+null      0.0.0.0/0 and no address: the network driver may assign one (moby: libnetwork/ipams/null)
+others    a plugin of that name, called before the transaction (node/plugins/ipam_plugin.py)
 """
 
 from __future__ import annotations
@@ -34,11 +34,11 @@ from ..state.transactions import NewNetwork
 WITHOUT_ADDRESSES = ("host", "null")
 """Network drivers that have no subnets."""
 WITH_ADDRESSES = ("bridge", "macvlan", "overlay")
-"""Network drivers that refuse IPv4 without addresses."""
+"""Network drivers that need IPv4 addresses, and so reject the null IPAM driver."""
 
 
 class IpamDrivers:
-    """Asks IPAM plugins for subnets and addresses, and activates the plugins when they are first needed."""
+    """Requests subnets and addresses from IPAM plugins, activating each plugin on first use."""
 
     def __init__(
         self,
@@ -56,7 +56,7 @@ class IpamDrivers:
         self._known: dict[str, IpamPlugin] = {}
 
     async def request_pools(self, spec: NetworkSpec, new: NewNetwork) -> NetworkSpec:
-        """Fill in the subnets that the IPAM driver gives; the default one gives none. Raises NodeError."""
+        """Return the spec with subnets from its IPAM driver (none from the default). Raises NodeError."""
         if spec.driver in WITHOUT_ADDRESSES or spec.config_only:
             return spec
         if not spec.enable_ipv4:
@@ -84,7 +84,7 @@ class IpamDrivers:
     async def request_address(
         self, network: NetworkRecord, draft: EndpointRecord, pinned: str
     ) -> EndpointRecord:
-        """Fill in an endpoint's address, if a plugin gives them in this network. Raises NodeError."""
+        """Return the draft with an address from the network's IPAM plugin, if any. Raises NodeError."""
         if network.ipam_driver in (DEFAULT_IPAM, NULL_IPAM) or not network.gives_addresses:
             return draft
         plugin = await self._ready(network.ipam_driver)
@@ -98,7 +98,7 @@ class IpamDrivers:
         return msgspec.structs.replace(draft, address=given)
 
     async def activate(self, name: str) -> None:
-        """Activate the plugin of this name, unless it is one of the engine's drivers. Raises NodeError."""
+        """Activate the named IPAM plugin. Does nothing for built-in drivers. Raises NodeError."""
         if name not in (DEFAULT_IPAM, NULL_IPAM):
             await self._ready(name)
 
@@ -130,7 +130,7 @@ class IpamDrivers:
 
 
 def _subnet_for(network: NetworkRecord, pinned: str) -> Subnet:
-    """The subnet of a pinned address, or the first. Raises InvalidParameter."""
+    """Return the subnet that contains ``pinned``, or the first if that is "". Raises InvalidParameter."""
     for subnet in network.subnets:
         if not pinned or IPv4Address(pinned) in IPv4Network(subnet.subnet):
             return subnet

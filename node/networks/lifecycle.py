@@ -1,12 +1,12 @@
-"""Creates and removes networks. Whoever must agree is asked before the commit, never inside a plan.
+"""Creates and removes networks. Drivers and plugins are called before the commit, never inside a plan.
 
     create:   address pools -> plan -> driver.create -> commit, if the plan is still the same -> it exists
-    remove:   commit -> driver.delete, pools given back -> it is gone
+    remove:   commit -> driver.delete, pools released -> it is gone
 
-A plan is made again whenever others were quicker (node/state/store_cache.py), so it must not wait for
-anybody. What plugins did for a network is undone if its record is not committed, for whatever reason, or when
-the record goes (node/plugins/compensations.py). A commit whose outcome is unknown needs no case of its own:
-the compensations look whether the network exists.
+A plan is recomputed whenever its transaction conflicts (node/state/store_cache.py), so it must not block.
+Plugin calls for a network are undone if its record is not committed, for whatever reason, or when the record
+is deleted (node/plugins/compensations.py). A commit with an unknown outcome needs no special case: the
+compensations check whether the network exists.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ from .ipam_drivers import IpamDrivers
 
 
 class ConcurrentChange(Exception):
-    """Others changed what a network was planned upon while its driver was asked."""
+    """A concurrent change to the store invalidated a network's plan while its driver was being called."""
 
 
 class NetworkLifecycle:
     """Creates and removes the networks of a node and of its swarm.
 
-    ``caches`` has "local", and "swarm" if the node belongs to one. ``pools``: where networks without a
-    subnet of their own get it from.
+    ``caches`` has "local", and "swarm" if the node belongs to one. ``pools`` supplies the subnets of networks
+    that specify none.
     """
 
     def __init__(
@@ -58,7 +58,7 @@ class NetworkLifecycle:
     async def create(self, spec: NetworkSpec, new: NewNetwork) -> None:
         """Commit a network; it exists on this node when this returns. Raises NodeError.
 
-        If others were quicker meanwhile, so that it would be another network now, all begins again.
+        If a concurrent change would alter the planned record, start over, up to ATTEMPTS_MAX times.
         """
         self._compensations.mark_in_use(new.id)
         try:
@@ -72,7 +72,7 @@ class NetworkLifecycle:
         )
 
     async def _try(self, spec: NetworkSpec, new: NewNetwork) -> bool:
-        """Whether it worked; if others were quicker, nothing is left of it."""
+        """Make one attempt to create the network. On a concurrent change, roll back and return False."""
         driver, cache = self.drivers[transactions.driver_of(spec)], self.caches[new.scope]
         agreed: NetworkRecord | None = None
         try:
@@ -93,7 +93,7 @@ class NetworkLifecycle:
         try:
             await cache.change(plan)
         except Unavailable:
-            raise  # it may have happened or not: the compensations look
+            raise  # outcome unknown: the compensations check later whether the network exists
         except (ConcurrentChange, NodeError) as error:
             await self._undo(driver, new.id, agreed)
             if isinstance(error, ConcurrentChange):
@@ -107,7 +107,7 @@ class NetworkLifecycle:
         await self._compensations.compensate(identity)
 
     def _plan(self, view: View, spec: NetworkSpec, new: NewNetwork) -> tuple[NetworkRecord, Transaction]:
-        """The network as it would be now. Raises NodeError."""
+        """Compute the network's record and transaction against ``view``. Raises NodeError."""
         record, transaction = transactions.create_network(view, spec, new, self._pools.within(view.swarm))
         siblings = list(view.index.of_driver.get(record.driver, {}).values())
         self.drivers[record.driver].check_conflicts(record, siblings)

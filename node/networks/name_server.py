@@ -2,10 +2,10 @@
 
     query --> Resolver --> an answer
                   |
-                  +------> Forward: asks other servers in turn, 4 s each, over UDP or TCP as the query came
+                  +------> Forward: tries upstream servers in turn, 4 s each, over the query's transport
 
-The failpoint may delay or drop each query. Servers that a user names with --dns are asked from the sandbox's
-own network, those of the host from the host's (moby: libnetwork/resolver.go).
+The failpoint may delay or drop each query. Servers given with --dns are queried from the sandbox's own
+network stack, the host's servers from the host's (moby: libnetwork/resolver.go).
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from ..stack.sockets import TextAddress
 from ..tasks import TaskScope, report_bug
 
 FORWARD_S = 4.0
-"""How long each server may take."""
+"""Timeout for each upstream server."""
 FORWARDS_MAX = 1024
-"""More queries at a time are answered with SERVFAIL."""
+"""Limit on pending queries. Further UDP queries that cannot be answered at once get SERVFAIL."""
 STREAMS_MAX = 64
 STREAM_IDLE_S = 8.0
 
 
 class NameServer:
-    """Answers queries from its creation until its sandbox is closed."""
+    """The embedded DNS server of one sandbox. It serves from construction until the sandbox is closed."""
 
     def __init__(self, sandbox: Sandbox, resolver: Resolver, failpoint: Failpoint, host: Sandbox) -> None:
         self._host = host
@@ -42,7 +42,7 @@ class NameServer:
         self._tasks.start(self._accept(), "name server")
 
     def close(self) -> None:
-        """Cancel all queries under way; the sandbox closes the sockets."""
+        """Cancel all pending queries. The sandbox closes the sockets."""
         self._tasks.cancel()
 
     def _sockets_for(self, forward: Forward) -> NameSockets:
@@ -81,7 +81,7 @@ class NameServer:
                 async with asyncio.timeout(FORWARD_S):
                     reply = await self._sockets_for(forward).ask(server, forward.query)
             except OSError:
-                continue  # it cannot be reached, or did not answer in time: TimeoutError is one too
+                continue  # unreachable or timed out (TimeoutError is an OSError)
             if is_final(forward.query, reply):
                 response = reply
                 break
@@ -94,14 +94,14 @@ class NameServer:
             try:
                 stream = await self._sockets.accept()
             except OSError:
-                return  # the sandbox has gone
+                return  # the sandbox was closed
             if self._streams >= STREAMS_MAX:
                 stream.abort()
             else:
                 self._tasks.start(self._serve(stream), "DNS connection")
 
     async def _serve(self, stream: ByteStream) -> None:
-        """Answer the queries of one client, each with its length before it (RFC 1035 section 4.2.2)."""
+        """Answer the length-prefixed queries of one TCP client (RFC 1035 section 4.2.2)."""
         self._streams += 1
         try:
             while True:
@@ -149,7 +149,7 @@ class NameServer:
 
 
 async def _read_message(stream: ByteStream) -> bytes:
-    """Read a message with its length before it. Raises OSError, also at the end of the stream."""
+    """Read one length-prefixed DNS message. Raises OSError, also at EOF."""
     length = int.from_bytes(await _read_exactly(stream, 2), "big")
     return await _read_exactly(stream, length)
 

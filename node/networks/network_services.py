@@ -11,7 +11,7 @@ from ..state.view import View
 
 
 class ServiceInNetwork(NamedTuple):
-    """Holds a service, and where its running tasks are."""
+    """A service in one network: its virtual address there, and the endpoints of its running tasks."""
 
     service: ServiceRecord
     address: str

@@ -1,10 +1,10 @@
-"""Activates the plugins of existing networks, and tells network plugins which nodes join and leave.
+"""Activates the plugins of existing networks, and notifies network plugins when nodes join and leave.
 
     this node starts   every driver and IPAM driver that a network names is activated: `docker info` shows it
-    a node joins       DiscoverNew to each active plugin that connects nodes; a new plugin hears of all nodes
+    a node joins       DiscoverNew to each active multi-host plugin; a new plugin gets one for every node
     a node leaves      DiscoverDelete
 
-An error of a plugin is written to the log and changes nothing (moby: libnetwork/agent.go).
+Errors from plugins are logged and otherwise ignored (moby: libnetwork/agent.go).
 """
 
 from __future__ import annotations
@@ -43,10 +43,10 @@ class PluginDiscovery:
         self._telemetry = telemetry
         self._tasks = tasks
         self._announced: dict[str, dict[str, Member]] = {}
-        """The nodes that each driver was told of, by driver and name."""
+        """The members announced to each driver so far, by driver name and node name."""
         self._changes = asyncio.Event()
         self._pending: dict[str, asyncio.Event] = {}
-        """By driver: set when there are changes to tell."""
+        """By driver name: set when there are changes to announce."""
         for cache in caches.values():
             cache.listeners.append(self._changed)
 
@@ -55,7 +55,7 @@ class PluginDiscovery:
             self._changes.set()
 
     async def run(self) -> None:
-        """Activate the plugins of existing networks, then tell plugins about nodes, for ever."""
+        """Activate the plugins of existing networks, then announce membership changes until cancelled."""
         networks = [n for cache in self._caches.values() for n in cache.view.networks.values()]
         for network in {(n.driver, n.ipam_driver): n for n in networks}.values():
             self._tasks.start(self._find(network), f"plugins of network {network.name}")
@@ -76,7 +76,7 @@ class PluginDiscovery:
             self._telemetry.emit("plugin.not_found", network=network.name, reason=str(error))
 
     def _notify(self, driver: RemoteDriver) -> None:
-        """Each plugin has a task of its own, so that one that hangs does not delay the others."""
+        """Wake or start the plugin's notifier task. With one task each, a hung plugin delays no other."""
         if (pending := self._pending.get(driver.name)) is not None:
             pending.set()
             return

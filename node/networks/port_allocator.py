@@ -1,8 +1,8 @@
-"""Chooses free ports of the host, and remembers which are taken (moby: libnetwork/portallocator).
+"""Allocates host ports for published container ports (moby: libnetwork/portallocator).
 
-A range gives its next free port after the last one taken. Addresses are compared as text: a port on 0.0.0.0
-does not exclude the same port on 127.0.0.1 here; the host's IP stack refuses that later. A port on all IPv4
-addresses is taken on all IPv6 addresses too, but not the other way round.
+A range yields the next free port after the last one allocated. Addresses are compared as strings: a port on
+0.0.0.0 does not exclude the same port on 127.0.0.1 here; the host's IP stack rejects that later. A port on
+all IPv4 addresses is taken on all IPv6 addresses too, but not the other way round.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ DYNAMIC = (32_768, 60_999)
 
 
 class PortAllocator:
-    """Takes and releases host ports for all networks of a node."""
+    """Allocates and releases host ports for all networks of a node."""
 
     def __init__(self) -> None:
         self._taken: dict[tuple[str, str, int], None] = {}
@@ -29,7 +29,7 @@ class PortAllocator:
         return tuple(self._taken)
 
     def take(self, request: PortRequest) -> int:
-        """Take a free port that the request allows. Raises Failed if there is none."""
+        """Allocate a free port in the request's range. Raises Failed if there is none."""
         address, protocol = request.host_address, request.protocol
         first, last = (request.first, request.last) if request.first else DYNAMIC
         if first == last:
@@ -49,7 +49,7 @@ class PortAllocator:
         raise Failed("all ports are allocated")
 
     def _holder(self, address: str, protocol: str, port: int) -> str:
-        """The address on which a port is taken already; "" if it is free."""
+        """Return the address on which a port is already allocated, or "" if it is free."""
         if (address, protocol, port) in self._taken:
             return address
         if address in _EVERYWHERE and any((other, protocol, port) in self._taken for other in _EVERYWHERE):

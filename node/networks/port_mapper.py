@@ -1,13 +1,13 @@
-"""Publishes the ports of containers on their host, from their start to their end.
+"""Publishes the ports of containers on their host while the containers run.
 
     requests     what `-p` and `-P` ask for                                 port_requests.py
     allocator    a free host port, or "port is already allocated"           port_allocator.py
     proxy        serves programs of the host, or "address already in use"   docker_proxy.py
-    outside      serves real programs, outside the simulation               seams.py
+    outside      serves real programs, outside the simulation               node/interfaces.py
     firewall     translates packets from the LAN                            drivers/firewall.py
 
-If one port fails, all ports of the container are closed again
-(moby: libnetwork/drivers/bridge/port_mapping_linux.go).
+If one port fails, all ports of the container are closed again (moby:
+libnetwork/drivers/bridge/port_mapping_linux.go).
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from .port_requests import exposed_ports, is_exact, requested_ports
 from .running_sandbox import Attachment, RunningSandbox
 
 TRIES_MAX = 100
-"""How many free ports are tried if any will do. The engine tries ten, but has its machine for itself."""
+"""Attempts to bind a dynamic port. The engine makes ten, but does not share its machine with other hosts."""
 LOCALHOST = "127.0.0.1"
 
 
@@ -55,7 +55,7 @@ class PortMapping:
 
 @dataclass(frozen=True, slots=True)
 class PublishedPorts:
-    """The port mappings of one container, and the network that they lead through."""
+    """The port mappings of one container, and the network attachment that they are forwarded through."""
 
     attachment: Attachment
     mappings: list[PortMapping] = field(default_factory=list)
@@ -87,7 +87,7 @@ class PortMapper:
         return self._allocator.taken
 
     def ports(self, container: ContainerRecord) -> tuple[PublishedPort, ...]:
-        """The ports that a container publishes now, on IPv4 and IPv6."""
+        """Return the ports that a container currently publishes, on IPv4 and IPv6."""
         published = self._published.get(container.id)
         ports = []
         for mapping in published.mappings if published is not None else ():
@@ -165,7 +165,7 @@ class PortMapper:
         raise AssertionError("the last try returns or raises")
 
     def _mapping(self, port: HostPort, container_port: int, close: Callable[[], None]) -> PortMapping:
-        """Describe an open port. When it is closed, others can have it."""
+        """Wrap an open host port in a PortMapping whose ``close`` also releases the allocation."""
         taken = port.address, port.protocol, port.number
 
         def close_and_release() -> None:
@@ -176,9 +176,10 @@ class PortMapper:
         return PortMapping(published, port.number, close_and_release)
 
     def _route(self, request: PortRequest, target: TextAddress) -> PortMapping:
-        """Let packets from outside reach the container's own address; no port of the host is used for IPv4.
+        """Publish a port in routed mode: allow traffic to the container's own address, without NAT.
 
-        The engine decides for IPv4 and IPv6 apart: if all addresses are asked for, IPv6 takes a host port.
+        IPv4 uses no host port. The engine treats IPv6 separately: a request for all addresses takes one
+        there.
         """
         firewall, address = self._machine.firewall, (parse_ipv4(target[0]), target[1])
         with_ipv6 = request.host_address == ANY_IPV4
@@ -197,10 +198,10 @@ class PortMapper:
         )
 
     def open(self, port: HostPort, target: TextAddress, *, may_be_shared: bool) -> Callable[[], None]:
-        """Open a host port: for programs of the host, for the LAN, and outside the simulation.
+        """Open a host port to the host's programs, to the LAN and to the real machine.
 
-        ``may_be_shared``: accept a port that another simulated host has outside. Return the function that
-        closes it again. Raises OSError.
+        With ``may_be_shared``, accept a port that another simulated host already has on the real machine.
+        Return a function that closes the port. Raises OSError.
         """
         host, firewall, tasks = self._machine.host, self._machine.firewall, self._tasks
         listen = port.address, port.number
@@ -233,7 +234,7 @@ class PortMapper:
     # -- outside the simulation -------------------------------------------------------------------
 
     def exposer(self, container: str) -> Expose:
-        """A function that opens the ports of a container in network mode "host" to real programs."""
+        """Return a function that exposes the ports of a container in network mode "host" to real programs."""
         host = self._machine.host
 
         def expose(protocol: str, local: TextAddress, connect: Connect | None) -> Closable:
@@ -248,7 +249,7 @@ class PortMapper:
         return expose
 
     def warnings(self, spec: ContainerSpec, network: NetworkRecord) -> list[str]:
-        """Why real programs could not reach the ports that a container asks for by number, in sentences."""
+        """Return a warning for each fixed host port in the spec that real programs could not reach."""
         if network.driver == "host":
             requests = [
                 PortRequest(number, protocol, ANY_IPV4, number, number)
@@ -263,12 +264,12 @@ class PortMapper:
 
 
 def _default_address(network: NetworkRecord) -> str:
-    """The host address of ports for which the user names none."""
+    """Return the host address for published ports that specify none."""
     return network.options.get(BINDING_OPTION, "") or ANY_IPV4
 
 
 def _leads_through_host(attachment: Attachment, driver: Driver) -> bool:
-    """Whether ports of the host can lead to the container: on a macvlan the LAN reaches it directly."""
+    """Return whether host ports can be forwarded to this attachment. A macvlan, say, bypasses the host."""
     network, gateway = attachment.network, attachment.endpoint.gateway
     if isinstance(driver, RemoteDriver):
         return network.scope == "local" and gateway in (subnet.gateway for subnet in network.subnets)

@@ -1,4 +1,4 @@
-"""Reads from a container's options which ports it exposes, and which the host is to publish."""
+"""Extracts from a container's spec the ports that it exposes and the ports that the host should publish."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ from ..model.container import ContainerSpec
 from ..model.network import PortRequest
 
 PORTS_MAX = 4096
-"""At most so many ports of one container are published."""
+"""Maximum number of published ports per container."""
 
 
 def exposed_ports(spec: ContainerSpec) -> tuple[tuple[int, str], ...]:
-    """Number and protocol of each port that the container or its image exposes, in order."""
+    """Return the sorted (number, protocol) of each port that the container or its image exposes."""
     ports = {*spec.exposed_ports, *spec.port_bindings}
     return tuple(sorted(_parsed(port) for port in ports))
 
 
 def requested_ports(spec: ContainerSpec, default_address: str = "") -> tuple[PortRequest, ...]:
-    """The ports that a container asks to publish. Raises Failed if there are too many.
+    """Return the ports that a container wants published. Raises Failed if there are too many.
 
-    Exact ports come first, so that no range takes them. ``default_address`` is the host address of those
-    for which the user names none.
+    Fixed host ports come first, so that no range takes them. ``default_address`` is the host address for
+    bindings that specify none.
     """
     requests: list[PortRequest] = []
     bound = {_parsed(port): bindings for port, bindings in spec.port_bindings.items()}
@@ -44,7 +44,7 @@ def requested_ports(spec: ContainerSpec, default_address: str = "") -> tuple[Por
 
 
 def is_exact(request: PortRequest) -> bool:
-    """Whether only one host port will do."""
+    """Return whether the request is for one fixed host port, as opposed to a range or any port."""
     return request.first == request.last != 0
 
 

@@ -1,13 +1,13 @@
-"""Makes a node's drivers and name servers agree with the records in its views.
+"""Keeps a node's drivers and DNS zones in sync with the records in its views of the stores.
 
     swarm's store   first own endpoint in a network   -> the node follows that network from now on
-                    endpoint of a living node         -> a name in the zone, a peer of the overlay
+                    endpoint of a live node           -> a name in the zone, a peer of the overlay
                     task or service                   -> the names and back ends of the service
-                    member gone                       -> its names and peers go at once
+                    member gone                       -> its names and peers are removed at once
     own store       network                           -> the driver opens or closes it
     every second    left-over endpoint records of this node and of removed nodes -> released
 
-It runs while the view is folded. So whoever waits for a revision finds its effects in place.
+It runs synchronously as the view applies watch events, so waiting for a revision also awaits its effects.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ class Reconciler:
                     self._update_tasks(self._swarm.view.services.of_service(service.id))
 
     def _follow(self, network_id: str) -> None:
-        """Keep names and peers of a network from now on; no container here needs those of other networks."""
+        """Start tracking a network's names and peers. Only networks with a local endpoint need them."""
         view = self._swarm.view
         if network_id in self._followed or (network := view.networks.get(network_id)) is None:
             return
@@ -120,14 +120,14 @@ class Reconciler:
             self._add(endpoint)
 
     def _add_member(self, member: Member) -> None:
-        """A node is alive: connect it to the LAN and to the overlays."""
+        """Connect a node that came up to the LAN, and add its endpoints to the overlays."""
         if member.name != self._node:
             self._machine.add_to_lan(member.underlay_address)
         for endpoint in self._endpoints_of(member.name):
             self._add(endpoint)
 
     def _remove_member(self, member: Member) -> None:
-        """A node is gone: send it nothing more, and remove its names."""
+        """Remove a dead node from the LAN, along with its endpoints' names and peer entries."""
         if member.name == self._node:
             return
         self._machine.remove_from_lan(member.underlay_address)
@@ -138,7 +138,7 @@ class Reconciler:
         return list(self._swarm.view.endpoints_on(node).values())
 
     def _add(self, endpoint: EndpointRecord) -> None:
-        """Add the names of an endpoint, and its peer if it is on another living node."""
+        """Add an endpoint's DNS names and, if it is on another live node, its overlay peer entry."""
         if endpoint.node == self._node:
             self._follow(endpoint.network)
             self._add_names(endpoint)
@@ -156,7 +156,7 @@ class Reconciler:
                 self._drivers[network.driver].add_peer(network, peer)
 
     def _update_tasks(self, tasks: Iterable[str]) -> None:
-        """More is known of some tasks: their names and those of their service follow from it."""
+        """Refresh the DNS names and service back ends of tasks whose records have changed."""
         assert self._swarm is not None
         view = self._swarm.view
         for task in tasks:
@@ -185,7 +185,7 @@ class Reconciler:
     # -- left-overs -------------------------------------------------------------------------------
 
     async def sweep(self, clock: Clock, telemetry: Telemetry) -> None:
-        """Release left-over endpoint records, again and again, for ever."""
+        """Release left-over endpoint records every SWEEP_INTERVAL_S, until cancelled."""
         while True:
             await self.release_left_overs(telemetry)
             await clock.sleep(SWEEP_INTERVAL_S)
@@ -204,11 +204,11 @@ class Reconciler:
                 telemetry.emit("endpoint.released", endpoint=endpoint.id, name=endpoint.name)
 
     def _left_over(self, cache: StoreCache) -> list[EndpointRecord]:
-        """Records of this node that are not in use, and those of nodes that were removed from the swarm."""
+        """Return this node's endpoint records that are not in use, and those of removed nodes."""
         in_use, view = self._endpoints.in_use, cache.view
         records = [e for e in view.endpoints_on(self._node).values() if e.id not in in_use]
         if cache is not self._own:
-            # The node uses its own endpoint in the ingress network again (balancers.py).
+            # Keep the node's endpoint in the ingress network: it is reused (balancers.py).
             records = [
                 e
                 for e in records

@@ -1,9 +1,9 @@
-"""Opens the published ports of services on this host, as long as a task of them runs on any host.
+"""The routing mesh: opens a service's published ports on this host while it has a task on any host.
 
     client --> port of any host --> ingress-sbox --> a task, wherever it runs
 
-`docker run -p` cannot have such a port ("address already in use"). If a container has it already, this host
-does without it until the container has ended.
+`docker run -p` cannot take such a port ("address already in use"). If a container already has it, the port is
+not part of the mesh on this host until that container exits.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from .port_mapper import PortMapper
 from .service_directory import OpenPort, ServiceDirectory
 
 RETRY_S = 5.0
-"""Until the next attempt to open a port that a container has."""
+"""Delay between attempts to open a port that a container holds."""
 
 
 class RoutingMesh:
-    """Keeps the ports open that the balancer in the ingress network serves."""
+    """Keeps the services' published ports open on this host, forwarded to the ingress load balancer."""
 
     def __init__(self, services: ServiceDirectory, balancers: Balancers, ports: PortMapper) -> None:
         self._services = services
@@ -60,7 +60,7 @@ class RoutingMesh:
             self._open.clear()
 
     def _update(self) -> dict[OpenPort, str]:
-        """Open and close what has changed. Return the ports that cannot be opened, with the reasons."""
+        """Open and close ports to match the services. Return the error of each port that failed to open."""
         address = self._balancers.address_for_hosts
         wanted = {(address, port) for port in self._services.open_ports} if address else set()
         for key in [key for key in self._open if key not in wanted]:

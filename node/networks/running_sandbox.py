@@ -15,22 +15,22 @@ from .name_server import NameServer
 
 @dataclass(frozen=True, slots=True)
 class Attachment:
-    """A container's place in one network."""
+    """A sandbox's connection to one network: its endpoint, the user's settings for it, and the DNS zone."""
 
     network: NetworkRecord
     endpoint: EndpointRecord
     spec: EndpointSpec
     zone: Zone | None
-    """The names of the network; None on the default bridge, which has none."""
+    """The network's DNS zone; None on the default bridge, which has none."""
     gateway_service: bool = True
-    """The container gets the gateway bridge if no network leads outside."""
+    """Whether to attach the container to docker_gwbridge if none of its networks gives it a gateway."""
 
 
 class RunningSandbox:
-    """Keeps the default route and the name server of a sandbox in line with the networks it is attached to.
+    """Keeps a sandbox's default route and DNS server in sync with the networks it is attached to.
 
-    ``shared``: the sandbox belongs to the host or another container, so that this container changes neither.
-    ``name_gate`` may delay or drop queries to the name server.
+    ``shared`` means that the sandbox belongs to the host or another container, so both are left alone.
+    ``name_failpoint`` may delay or drop DNS queries.
     """
 
     def __init__(
@@ -48,13 +48,13 @@ class RunningSandbox:
         self.container = container
         self.shared = shared
         self.attachments: dict[str, Attachment] = {}
-        """By the network's name, in the order in which they came."""
+        """By network name, in order of attachment."""
         self.resolver = Resolver(rng)
         self.hostname = ""
         self.files: dict[str, str] = {}
         """The files that the engine writes, such as /etc/hosts: text by path. Programs see each change."""
         self.environment: tuple[str, ...] = ()
-        """Variables from the container's links, for its program."""
+        """Environment variables from the container's legacy links (--link)."""
         self.link_hosts: tuple[tuple[str, str], ...] = ()
         """Names and address of each linked container, for /etc/hosts."""
         self._name_gate = name_failpoint
@@ -67,11 +67,11 @@ class RunningSandbox:
 
     @property
     def chosen_attachments(self) -> list[Attachment]:
-        """All but that to the gateway bridge, which no user chooses."""
+        """All attachments except the one to docker_gwbridge, which users do not choose."""
         return [one for one in self.attachments.values() if not one.network.is_gateway_bridge]
 
     def free_interface(self, prefix: str = "eth") -> str:
-        """The first free interface name: eth0, then eth1, and so on."""
+        """Return the first unused interface name: eth0, then eth1, and so on."""
         used, number = self.interfaces, 0
         while f"{prefix}{number}" in used:
             number += 1
@@ -89,7 +89,7 @@ class RunningSandbox:
         return attachment
 
     def gateway(self) -> Attachment | None:
-        """The attachment that gets the default route, if any leads outside.
+        """Return the attachment that provides the default route, or None if none has a gateway.
 
         The highest gateway priority wins, then any network before the gateway bridge, then the first name
         (moby: libnetwork/sandbox.go, Endpoint.Less).
@@ -103,7 +103,7 @@ class RunningSandbox:
 
     @property
     def needs_gateway_bridge(self) -> bool:
-        """A network of the container should lead outside, but none has a gateway.
+        """Whether one of the container's networks should give external access, but none has a gateway.
 
         (moby: libnetwork/default_gateway.go, needDefaultGW.)
         """
@@ -140,7 +140,7 @@ class RunningSandbox:
 
 
 def _naming_order(attachment: Attachment) -> tuple[int, int, bool, bool, str]:
-    """Sorts the networks in which a name is looked up: overlays of users, the ingress network, local ones.
+    """Return the sort key for DNS lookups: user overlays first, then ingress, then local networks.
 
     Within each group the order is that of gateways (moby: libnetwork/sandbox.go, ResolveName, Endpoint.Less).
     """

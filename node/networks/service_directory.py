@@ -1,11 +1,11 @@
-"""Knows the services in the networks that this node follows: their names, and the tasks behind them.
+"""Tracks the services in the networks that this node follows: their DNS names and back ends.
 
     task, its status, its endpoint --+--> names of the network           dns/zones.py
                                      '--> back ends of its balancer      stack/balancing_sandbox.py
 
-A task has its names from "running" on. With a health check, that is after its first success. When it is to
-stop, it loses them at once, and gets no new conversations. Those that it has go on until it has ended
-(moby: libnetwork/service_common.go). The service's own name means its address as long as it has any task.
+A task gets its names when it is "running"; with a health check, that is after the first success. When it is
+due to stop, it loses them at once and gets no new connections. Existing connections last until it has exited
+(moby: libnetwork/service_common.go). The service's name resolves to its VIP as long as it has any task.
 """
 
 from __future__ import annotations
@@ -27,31 +27,31 @@ from ..state.view import View
 
 
 class OpenPort(NamedTuple):
-    """A port of all hosts that leads to a port of a service's tasks."""
+    """A service port that is published on every host and forwarded to a port of the service's tasks."""
 
     service: str
     """The service's name."""
     protocol: str
     number: int
     serving: int
-    """The port of the tasks."""
+    """The target port on the tasks."""
 
 
 @dataclass(slots=True, eq=False)
 class ServiceBinding:
-    """A service in one network."""
+    """A service's state in one network: its virtual IP, published ports and back ends."""
 
     back_ends: BackEnds
     address: str = ""
-    """Its virtual address without prefix length; "" if its name means all tasks."""
+    """The virtual IP, without prefix length; "" if the service's name resolves to its tasks (dnsrr)."""
     ports: tuple[OpenPort, ...] = ()
     """In the ingress network only."""
     addresses: dict[str, bytes] = field(default_factory=dict)
-    """Those of its tasks, by endpoint."""
+    """The tasks' addresses, by endpoint id."""
 
 
 class ServiceDirectory:
-    """Follows the endpoints of a swarm: it fills the zones, also with the names of plain containers."""
+    """Keeps DNS zones and load balancers in sync with the endpoints of tasks and plain containers."""
 
     def __init__(self, swarm: StoreCache, zones: Zones) -> None:
         self._swarm = swarm
@@ -59,16 +59,16 @@ class ServiceDirectory:
         self._bindings: dict[str, dict[str, ServiceBinding]] = {}
         """By network and service."""
         self._services: dict[str, str] = {}
-        """By endpoint."""
+        """Service id by endpoint id."""
         self.balancing: dict[str, BalancingSandbox] = {}
         """The balancers of this node, by network."""
         self.failpoint: Failpoint = no_fault
-        """Decides whether balancers learn that a task stops."""
+        """Can keep balancers from learning that a task is stopping."""
         self.listeners: list[Callable[[], None]] = []
         """Called when open_ports may have changed."""
 
     def update(self, endpoint: EndpointRecord) -> None:
-        """An endpoint is new, or more is known of its task or service."""
+        """Refresh an endpoint's DNS names and back end after it, its task or its service has changed."""
         if not endpoint.task:
             self._zones.add(endpoint)
             return
@@ -98,7 +98,7 @@ class ServiceDirectory:
             self._zones.add_service(endpoint, names, address)
 
     def remove(self, endpoint: EndpointRecord) -> None:
-        """An endpoint is gone, or its node, or its task has ended; without effect if it is not known."""
+        """Remove an endpoint's names and back end: it, its node or its task is gone. Ignores unknown ones."""
         self._zones.remove(endpoint)
         service = self._services.pop(endpoint.id, None)
         if service is None:
@@ -115,7 +115,7 @@ class ServiceDirectory:
                 self._withdraw(balancing, binding)
 
     def _binding(self, view: View, network: NetworkRecord, task: TaskRecord) -> ServiceBinding:
-        """A task's service in a network, with its address and ports of now; a removed one has neither."""
+        """Return a service's binding in a network with its current VIP and ports, empty once removed."""
         bindings = self._bindings.setdefault(network.id, {})
         binding = bindings.get(task.service)
         if binding is None:
@@ -139,7 +139,7 @@ class ServiceDirectory:
     # -- the balancers of this node ---------------------------------------------------------------
 
     def balance(self, network: str, balancing: BalancingSandbox) -> None:
-        """Let a sandbox serve the services of a network from now on."""
+        """Make a sandbox the load balancer for all services in a network."""
         self.balancing[network] = balancing
         for binding in self._bindings.get(network, {}).values():
             self._serve(balancing, binding)
@@ -171,7 +171,7 @@ class ServiceDirectory:
         published = balancing.balancer.published
         for port in binding.ports:
             served = published.get(_key(port))
-            if served is not None and served[0] is binding.back_ends:  # else another service has it by now
+            if served is not None and served[0] is binding.back_ends:  # else another service took it over
                 del published[_key(port)]
         self._update_balancer(binding)
 

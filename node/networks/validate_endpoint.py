@@ -1,4 +1,4 @@
-"""Checks what a user asks for a container's endpoint, with the engine's error messages.
+"""Validates the settings of a container's endpoint, with the engine's error messages.
 
 Source: moby daemon/container_operations.go (validateEndpointSettings).
 """
@@ -18,11 +18,11 @@ SYSCTLS_OPTION = "com.docker.network.endpoint.sysctls"
 """Driver options of an endpoint (moby: libnetwork/netlabel/labels.go)."""
 _SYSCTL = re.compile(r"[^.]*\.(ipv4|ipv6|mpls)\.[^.]*\.(IFNAME|ifname)\..*", re.DOTALL)
 LINK_LOCAL_MAX = 16
-"""Link-local addresses of one endpoint."""
+"""Maximum number of link-local addresses per endpoint."""
 
 
 def validate_endpoint(network: NetworkRecord | None, name: str, spec: EndpointSpec) -> list[str]:
-    """Everything that is wrong with an endpoint's settings, one sentence each; empty if nothing is.
+    """Return one error message for each problem in an endpoint's settings; empty if they are valid.
 
     ``name`` is the network as the user wrote it. ``network`` is None if it does not exist (yet).
     """
@@ -50,13 +50,13 @@ def validate_endpoint(network: NetworkRecord | None, name: str, spec: EndpointSp
 
 
 def check_endpoint(network: NetworkRecord | None, name: str, spec: EndpointSpec) -> None:
-    """Refuse wrong settings with the message of `network connect`. Raises InvalidParameter."""
+    """Validate endpoint settings for `docker network connect`. Raises InvalidParameter."""
     if problems := validate_endpoint(network, name, spec):
         raise InvalidParameter(f"invalid endpoint settings:\n{combined(problems)}")
 
 
 def check_endpoints(endpoints: Iterable[tuple[NetworkRecord | None, str, EndpointSpec]]) -> None:
-    """Refuse wrong settings with the message of `create`, for all networks. Raises InvalidParameter."""
+    """Validate the endpoint settings of all networks for `docker create`. Raises InvalidParameter."""
     refused = [
         f"invalid config for network {name}: invalid endpoint settings:\n{combined(problems)}"
         for network, name, spec in endpoints
@@ -79,7 +79,7 @@ def _range_problems(text: str, address: IPv4Address | None, subnets: tuple[Subne
 
 
 def _sysctl_problems(text: str) -> list[str]:
-    """Every text that is no sysctl of an interface; if there is none, that sysctls are not simulated."""
+    """Return an error for each malformed interface sysctl or, if all are valid, "not simulated"."""
     wrong = [sysctl for sysctl in text.split(",") if not _SYSCTL.fullmatch(sysctl)]
     if not wrong:
         return [f"interfaces have no sysctls here: leave the option {SYSCTLS_OPTION} out"]

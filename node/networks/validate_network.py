@@ -26,7 +26,7 @@ _SWARM_NAME = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9_-]*[A-Za-z0-9])?")
 
 
 def validate_network(spec: NetworkSpec) -> None:
-    """Refuse a request that cannot be right. Raises InvalidParameter, Forbidden, Failed, NotImplemented."""
+    """Validate a network spec on its own. Raises InvalidParameter, Forbidden, Failed, NotImplemented."""
     if spec.enable_ipv6:
         raise errors.NotImplemented("IPv6 is not simulated: create the network without --ipv6")
     if spec.driver == "overlay" and ENCRYPTED_OPTION in spec.options:
@@ -47,7 +47,7 @@ def validate_network(spec: NetworkSpec) -> None:
 
 
 def validate_swarm_name(name: str) -> None:
-    """Refuse a name that cannot be part of a DNS name, as the swarm does. Raises InvalidParameter.
+    """Raise InvalidParameter if a swarm network's name is not a valid DNS label.
 
     Source: swarmkit manager/controlapi/common.go (validateAnnotations), in its order.
     """
@@ -61,7 +61,7 @@ def validate_swarm_name(name: str) -> None:
 
 
 def _check_configuration_networks(spec: NetworkSpec) -> None:
-    """Refuse options that --config-only and --config-from do not allow. Raises Forbidden."""
+    """Reject options that conflict with --config-only or --config-from. Raises Forbidden."""
     if spec.config_only and (spec.ingress or spec.internal or spec.attachable or spec.scope):
         raise Forbidden(OPERATOR_FIELDS)
     if not spec.config_from:
@@ -113,7 +113,7 @@ def _range_problems(text: str, subnet: IPv4Network, shown: str) -> Iterator[str]
 
 
 def _address_problem(text: str, subnet: IPv4Network, shown: str) -> str:
-    """What is wrong with an address of the subnet; "" if nothing is, or if there is no address."""
+    """Return why ``text`` is not a valid address in the subnet; "" if it is valid or empty."""
     if not text:
         return ""
     try:
@@ -126,7 +126,7 @@ def _address_problem(text: str, subnet: IPv4Network, shown: str) -> str:
 
 
 def _parse_block(text: str) -> tuple[IPv4Network, bool] | None:
-    """A CIDR block as a network, and whether it had host bits, as in "10.0.0.1/24"; None if invalid."""
+    """Parse CIDR notation into (network, whether host bits were set as in "10.0.0.1/24"); None if invalid."""
     address, _, length = text.partition("/")
     if not (length.isascii() and length.isdecimal()) or len(length) > 2 or int(length) > 32:
         return None

@@ -1,21 +1,21 @@
-"""Undoes what plugins did for networks and endpoints that are gone, also after a crash.
+"""Undoes what plugins did for networks and endpoints that are gone, even after a crash.
 
-    register (own store) -> ask the plugin -> ... -> the owner goes -> compensate: undoing calls, latest first
+    register (own store) -> call the plugin -> ... -> owner is gone -> compensate: undo calls, newest first
 
-A plugin is a program of somebody else, so no transaction covers it. Each step therefore has a compensation,
-as in a saga (Garcia-Molina and Salem, 1987): a call that undoes it. Where this node chooses the name
-(CreateNetwork, CreateEndpoint, Join), the call is written down before the plugin is asked. Where the plugin
-chooses it (a pool, an address), the call is written down as soon as the answer is here. The plugin may then
-refuse or answer nonsense, a transaction may fail, or this node may be killed: in any case a call is left
-whose owner does not exist, and ``run`` makes it:
+A plugin is an external program, so no transaction covers it. Each step therefore has a compensation, as in a
+saga (Garcia-Molina and Salem, 1987): a call that undoes it. Where this node chooses the id (CreateNetwork,
+CreateEndpoint, Join), the compensation is persisted before the request. Where the plugin chooses it (a pool,
+an address), it is persisted as soon as the response arrives. The plugin may then return an error or nonsense,
+a transaction may fail, or this node may be killed. In each case a compensation remains whose owner does not
+exist, and ``run`` executes it:
 
     the owner is in use: being created, or an endpoint that exists   not now
-    the owner is an endpoint whose record still exists               not now, nor while a store is away
-    the owner is a network in the store of its scope                 not now, nor while that store is away
+    the owner is an endpoint whose record still exists               not now, nor while a store is down
+    the owner is a network in the store of its scope                 not now, nor while that store is down
     anything else                                                    now
 
-A plugin that is away is called when it is back. One moment is not covered: if a plugin has given a pool or an
-address and this node crashes before that is written down, the plugin keeps it.
+Calls to an unreachable plugin are retried. One window is not covered: if this node crashes after a plugin has
+allocated a pool or an address but before the compensation is persisted, the allocation leaks.
 """
 
 from __future__ import annotations
@@ -35,17 +35,17 @@ from ..state.view import View
 from .plugin import PluginMethodMissing, PluginRefused, PluginTable
 
 COMPENSATIONS_MAX = 4096
-"""With more than that, something is badly wrong with a plugin, and no plugin is asked for more."""
+"""Limit on pending compensations. So many mean a broken plugin; registering more fails."""
 SILENCE_S = 2.0
-"""A plugin that did not answer is not called again for so long, so that nobody waits for each call."""
+"""After a plugin fails to respond, calls to it fail fast for this long instead of each timing out."""
 PAUSE_MIN_S, PAUSE_MAX_S = 1.0, 30.0
-"""Between two rounds of ``run``: longer and longer while a plugin does not answer."""
+"""Delay between rounds of ``run``. It doubles while a plugin does not respond."""
 
 
 class Compensations:
-    """Keeps the calls that undo what plugins did, and makes them when their owners are gone.
+    """Persists the calls that undo plugin requests, and executes them when their owners are gone.
 
-    An owner is a network or an endpoint, by its id.
+    An owner is a network or an endpoint, identified by its id.
     """
 
     def __init__(
@@ -64,10 +64,10 @@ class Compensations:
         self._telemetry = telemetry
         self._in_use: dict[str, None] = {}
         self._silent: dict[str, float] = {}
-        """When each plugin that does not answer was last called."""
+        """Time of the last unanswered call, by plugin name."""
         self._in_flight: set[int] = set()
         self._last_number = 0
-        """No number is used twice: a call that was made meanwhile must not be taken for another one."""
+        """Numbers are never reused, so a new compensation cannot be mistaken for a completed one."""
 
     # -- owners -----------------------------------------------------------------------------------
 
@@ -77,17 +77,17 @@ class Compensations:
         return self._in_use.keys()
 
     def mark_in_use(self, owner: str) -> None:
-        """From now on nothing of the owner is undone or released by itself."""
+        """Protect an owner from background cleanup until ``mark_unused`` is called."""
         self._in_use[owner] = None
 
     def mark_unused(self, owner: str) -> None:
-        """The owner exists only if a store has its record. Without effect if it was not in use."""
+        """Allow cleanup of an owner once no store has its record. Does nothing if it was not in use."""
         self._in_use.pop(owner, None)
 
     # -- calls ------------------------------------------------------------------------------------
 
     async def register(self, owner: str, call: Call, network_scope: str = "") -> None:
-        """Write down a call that is to be made when the owner is gone. Raises Unavailable, Failed."""
+        """Persist a call to be made when ``owner`` is gone. Raises Unavailable, Failed."""
 
         def plan(view: View) -> Transaction:
             if len(view.compensations) >= COMPENSATIONS_MAX:
@@ -100,13 +100,13 @@ class Compensations:
         await self._own.change(plan)
 
     async def discard(self, owner: str, method: str) -> None:
-        """Forget a call: the plugin has refused, so there is nothing to undo."""
+        """Drop a compensation because the plugin rejected the request, so there is nothing to undo."""
         await self._delete([record for record in self._of(owner) if record.call.method == method])
 
     async def compensate(self, owner: str, methods: str = "") -> bool:
-        """Make the calls of an owner, latest first; False if a plugin could not be reached.
+        """Execute an owner's compensations, newest first. Return False if any must be retried later.
 
-        ``methods``: only those that begin like this, "NetworkDriver" for instance.
+        ``methods`` restricts them to method names with this prefix, such as "NetworkDriver".
         """
         records = [record for record in self._of(owner) if record.call.method.startswith(methods)]
         return all([await self._make(record) for record in records])
@@ -138,7 +138,7 @@ class Compensations:
         try:
             await self._delete([record])
         except Unavailable:
-            return False  # the call is made twice, which plugins must tolerate
+            return False  # the call will be repeated, which plugins must tolerate
         return True
 
     async def _delete(self, records: list[CompensationRecord]) -> None:
@@ -151,7 +151,7 @@ class Compensations:
     # -- owners that are gone ---------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Make the calls whose owners are gone, again and again, for ever."""
+        """Periodically execute the compensations whose owners are gone, until cancelled."""
         pause = PAUSE_MIN_S
         while True:
             await self._clock.sleep(pause)
@@ -166,13 +166,13 @@ class Compensations:
         cache = self._caches.get(record.network_scope)
         if cache is None or record.owner in cache.view.networks:
             return False
-        try:  # the view may be behind, and the network may have been committed all the same
+        try:  # the view may be stale and lack a committed network, so read the store
             return await cache.store.get(keys.NETWORKS + record.owner) is None
         except StoreError:
             return False
 
     def _may_be_recorded(self, endpoint: str) -> bool:
-        """Others count its address as taken until its record is gone, and so must the plugin that gave it."""
+        """Return whether an endpoint's record may still exist. If so, its address must stay allocated."""
         return any(
             (cache.is_present and not cache.connected)
             or endpoint in cache.view.endpoints_on(self._node)

@@ -20,23 +20,23 @@ EXPOSED_PORTS = LABEL + "endpoint.exposedports"
 MAC_ADDRESS = LABEL + "endpoint.macaddress"
 DNS_SERVERS = LABEL + "endpoint.dnsservers"
 PROTOCOLS = {"tcp": 6, "udp": 17, "sctp": 132}
-"""The engine sends numbers (IANA: protocol numbers)."""
+"""The engine sends IANA protocol numbers, not names."""
 
 
 def of_endpoint(network: NetworkRecord, options: EndpointOptions) -> dict[str, Any]:
-    """For CreateEndpoint. Ports are left out if they cannot be published, or are published already."""
+    """Return CreateEndpoint's options. Ports are omitted if they cannot be published, or already are."""
     labels: dict[str, Any] = dict(options.driver_options)
     if not network.internal and not options.published_elsewhere:
         labels |= of_container(options)
     if not network.internal and options.dns_servers:
         labels[DNS_SERVERS] = list(options.dns_servers)
     if options.mac:
-        labels[MAC_ADDRESS] = base64.b64encode(parse_mac(options.mac)).decode()  # as Go writes bytes
+        labels[MAC_ADDRESS] = base64.b64encode(parse_mac(options.mac)).decode()  # as Go's JSON encodes []byte
     return labels
 
 
 def of_container(options: EndpointOptions) -> dict[str, Any]:
-    """For Join: the ports that the user asked for."""
+    """Return Join's options: the container's requested port bindings and its exposed ports."""
     return {
         PORT_MAP: [
             _binding(port.protocol, port.container_port, port.host_address, port.first, port.last)
@@ -47,7 +47,7 @@ def of_container(options: EndpointOptions) -> dict[str, Any]:
 
 
 def of_published(ports: Iterable[PublishedPort]) -> dict[str, Any]:
-    """For ProgramExternalConnectivity: the ports that are published now."""
+    """Return ProgramExternalConnectivity's options: the ports that were actually published."""
     ports = list(ports)
     return {
         PORT_MAP: [

@@ -1,11 +1,11 @@
-"""Asks an IPAM plugin for subnets and addresses, as the engine does, and checks its answers.
+"""The client of an IPAM plugin: requests subnets and addresses as the engine does, and validates them.
 
     GetCapabilities -> GetDefaultAddressSpaces -> RequestPool -> RequestAddress ...
                                                   ReleasePool <- ReleaseAddress ...
 
-The plugin chooses pools and addresses, so the call that releases one is written down right after the answer
-(node/plugins/compensations.py). Only then the answer is checked, and what cannot be accepted is released.
-There is one exception: a pool or an address that is in use here already must not be released. (moby:
+The plugin chooses pools and addresses, so the call that releases one is persisted right after the response
+(node/plugins/compensations.py). Only then is the response validated, so that a rejected allocation is
+released. One exception: a pool or an address that is already in use here must not be released. (moby:
 libnetwork/ipams/remote/remote.go, network.go ipamAllocateVersion, docs/ipam.md.)
 """
 
@@ -30,21 +30,21 @@ ADDRESS_TYPE = "RequestAddressType"
 
 
 class Capabilities(msgspec.Struct, frozen=True):
-    """To IpamDriver.GetCapabilities."""
+    """The response to IpamDriver.GetCapabilities."""
 
     RequiresMACAddress: bool | None = None
     RequiresRequestReplay: bool | None = None
 
 
 class AddressSpaces(msgspec.Struct, frozen=True):
-    """To IpamDriver.GetDefaultAddressSpaces."""
+    """The response to IpamDriver.GetDefaultAddressSpaces."""
 
     LocalDefaultAddressSpace: str | None = None
     GlobalDefaultAddressSpace: str | None = None
 
 
 class Pool(msgspec.Struct, frozen=True):
-    """To IpamDriver.RequestPool."""
+    """The response to IpamDriver.RequestPool."""
 
     PoolID: str
     Pool: str
@@ -52,19 +52,19 @@ class Pool(msgspec.Struct, frozen=True):
 
 
 class Address(msgspec.Struct, frozen=True):
-    """To IpamDriver.RequestAddress."""
+    """The response to IpamDriver.RequestAddress."""
 
     Address: str | None = None
     Data: dict[str, str] | None = None
 
 
 class IpamPlugin:
-    """Asks one IPAM plugin. Every method that asks raises NodeError."""
+    """The client of one IPAM plugin. Every method that calls the plugin may raise NodeError."""
 
     def __init__(self, plugin: Plugin, compensations: Compensations) -> None:
         self.name = plugin.name
         self.can: Capabilities | None = None
-        """What it can do, once it has been asked."""
+        """The plugin's capabilities; None until ``ready`` has fetched them."""
         self._plugin = plugin
         self._compensations = compensations
 
@@ -80,13 +80,13 @@ class IpamPlugin:
         return bool(self.can.RequiresRequestReplay)
 
     async def space(self, scope: Scope) -> str:
-        """The address space for networks of a scope."""
+        """Return the plugin's default address space for networks of this scope."""
         spaces = await self._ask("GetDefaultAddressSpaces", None, AddressSpaces)
         local, everywhere = spaces.LocalDefaultAddressSpace, spaces.GlobalDefaultAddressSpace
         return (everywhere if scope == "swarm" else local) or ""
 
     async def request_pool(self, request: Subnet, spec: NetworkSpec, owner: Owner, taken: set[str]) -> Subnet:
-        """Get a subnet with its gateway and auxiliary addresses. ``taken``: pools of other networks."""
+        """Request a subnet, its gateway and auxiliary addresses. ``taken``: pool ids of other networks."""
         pool = await self._ask("RequestPool", _pool_request(request, spec.ipam_options), Pool)
         if pool.PoolID in taken:
             raise Failed(f"IPAM plugin {self.name} gave pool {pool.PoolID[:200]} twice")
@@ -124,7 +124,7 @@ class IpamPlugin:
     async def request_address(
         self, subnet: Subnet, owner: Owner, wanted: str, options: Mapping[str, str], taken: set[str]
     ) -> str:
-        """Get an address with prefix length; ``wanted`` is empty for any. ``taken``: addresses in use."""
+        """Request an address, any if ``wanted`` is "", and return it as CIDR. ``taken``: addresses in use."""
         body = {"PoolID": subnet.pool, "Address": wanted, "Options": options}
         given = (await self._ask("RequestAddress", body, Address)).Address or ""
         if not given:
@@ -146,7 +146,7 @@ class IpamPlugin:
         return f"{address}/{IPv4Network(subnet.subnet).prefixlen}"
 
     async def replay(self, network: NetworkRecord) -> None:
-        """Repeat the requests for a network's subnets. It has no endpoints when a node starts."""
+        """Replay a network's pool and fixed address requests. It has no endpoints when a node starts."""
         for subnet in network.subnets:
             await self._ask("RequestPool", _pool_request(subnet, network.ipam_options), Pool)
             if subnet.gateway:
@@ -185,7 +185,7 @@ def _pool_request(request: Subnet, options: Mapping[str, str] | None) -> dict[st
 
 
 def _gateway(text: str) -> str:
-    """The gateway that a plugin gave with a pool, or "". Raises InvalidParameter."""
+    """Parse the gateway that a plugin returned with a pool; "" if none. Raises InvalidParameter."""
     if not text:
         return ""
     try:

@@ -1,4 +1,4 @@
-"""The answers of network plugins (moby: libnetwork/drivers/remote/api/api.go).
+"""The responses of network plugins (moby: libnetwork/drivers/remote/api/api.go).
 
 Go programs write null for empty values, so nearly everything may be None.
 """
@@ -14,14 +14,14 @@ from ..model.address import is_group, parse_mac
 
 ROUTE_NEXT_HOP, ROUTE_CONNECTED = 0, 1
 ROUTES_MAX = 256
-"""Static routes of one endpoint."""
+"""Maximum number of static routes per endpoint."""
 _PREFIX = re.compile(r"[a-zA-Z][a-zA-Z0-9_-]{0,10}")
-"""Of an interface's name, which has 15 characters at most."""
+"""A valid prefix for an interface name, which has at most 15 characters in all."""
 _LENGTH = re.compile(r"[0-9]{1,2}")
 
 
 class Capabilities(msgspec.Struct, frozen=True):
-    """To NetworkDriver.GetCapabilities."""
+    """The response to NetworkDriver.GetCapabilities."""
 
     Scope: str | None = None
     ConnectivityScope: str | None = None
@@ -29,19 +29,19 @@ class Capabilities(msgspec.Struct, frozen=True):
 
 
 class GatewayCheck(msgspec.Struct, frozen=True):
-    """To NetworkDriver.GwAllocCheck."""
+    """The response to NetworkDriver.GwAllocCheck."""
 
     SkipIPv4: bool | None = None
 
 
 class Allocated(msgspec.Struct, frozen=True):
-    """To NetworkDriver.AllocateNetwork."""
+    """The response to NetworkDriver.AllocateNetwork."""
 
     Options: dict[str, str] | None = None
 
 
 class Interface(msgspec.Struct, frozen=True):
-    """An endpoint's addresses: in a request what is given, in an answer what is filled in."""
+    """An endpoint's addresses: in a request those already assigned, in a response those the plugin adds."""
 
     Address: str | None = None
     AddressIPv6: str | None = None
@@ -66,7 +66,7 @@ class Interface(msgspec.Struct, frozen=True):
 
 
 class EndpointCreated(msgspec.Struct, frozen=True):
-    """To NetworkDriver.CreateEndpoint."""
+    """The response to NetworkDriver.CreateEndpoint."""
 
     Interface: Interface | None = None
 
@@ -79,7 +79,7 @@ class InterfaceName(msgspec.Struct, frozen=True):
 
 
 class StaticRoute(msgspec.Struct, frozen=True):
-    """A route of the container."""
+    """A static route that the plugin wants added to the container, in its response to Join."""
 
     Destination: str | None = None
     RouteType: int | None = None
@@ -87,7 +87,7 @@ class StaticRoute(msgspec.Struct, frozen=True):
 
 
 class EndpointJoined(msgspec.Struct, frozen=True):
-    """To NetworkDriver.Join."""
+    """The response to NetworkDriver.Join."""
 
     InterfaceName: InterfaceName | None = None
     Gateway: str | None = None
@@ -101,7 +101,7 @@ class EndpointJoined(msgspec.Struct, frozen=True):
         return (name.DstPrefix or "eth") if name is not None and name.SrcName else ""
 
     def check(self) -> None:
-        """Check the answer. Raises ValueError, with the engine's text if it has one."""
+        """Validate the response. Raises ValueError, with the engine's message where it has one."""
         if self.prefix and not _PREFIX.fullmatch(self.prefix):
             raise ValueError(f'failed to set interface name: "{self.prefix[:40]}" is not a valid prefix')
         if self.Gateway:
@@ -127,17 +127,17 @@ def _check_route(route: StaticRoute) -> None:
 
 
 def check_cidr(text: str) -> None:
-    """Raises ValueError with the text of Go's net.ParseCIDR."""
+    """Raise ValueError, with the message of Go's net.ParseCIDR, unless ``text`` is in CIDR notation."""
     try:
         IPv4Interface(text)
     except ValueError:
         raise ValueError(f"invalid CIDR address: {text[:80]}") from None
-    if not _LENGTH.fullmatch(text.partition("/")[2]):  # Python also takes netmasks, and none at all
+    if not _LENGTH.fullmatch(text.partition("/")[2]):  # Python also accepts a netmask, or no length
         raise ValueError(f"invalid CIDR address: {text[:80]}")
 
 
 def check_mac(text: str) -> None:
-    """Raises ValueError with the text of Go's net.ParseMAC, also for group addresses and zero."""
+    """Raise ValueError if a MAC is malformed (message as in Go's net.ParseMAC), multicast or all zeros."""
     try:
         mac = parse_mac(text)
     except ValueError:

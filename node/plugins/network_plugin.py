@@ -1,8 +1,8 @@
-"""Asks a network plugin, as the engine does, and checks its answers.
+"""The client of a network plugin: makes the engine's requests, and validates the responses.
 
-Before each request, the call that undoes it is written down (node/plugins/compensations.py). If the plugin
-refuses ("Err"), there is nothing to undo, and the call is discarded. After any other failure it is not known
-what the plugin did, so the call stays (moby: libnetwork/drivers/remote/driver.go, docs/remote.md).
+Before each request, the call that undoes it is persisted (node/plugins/compensations.py). If the plugin
+returns an error ("Err"), there is nothing to undo, and that call is discarded. After any other failure the
+outcome is unknown, so it stays (moby: libnetwork/drivers/remote/driver.go, docs/remote.md).
 """
 
 from __future__ import annotations
@@ -42,18 +42,18 @@ Answer = TypeVar("Answer", bound=msgspec.Struct)
 
 
 class InvalidAnswer(Failed):
-    """The plugin did what it was asked, but its answer is not valid."""
+    """The plugin carried out the request, but its response is invalid."""
 
 
 class NetworkPlugin:
-    """Asks one network plugin. Every method raises Failed."""
+    """The client of one network plugin. Every method may raise Failed."""
 
     def __init__(self, plugin: Plugin, compensations: Compensations) -> None:
         self.plugin = plugin
         self._compensations = compensations
 
     async def capabilities(self) -> Capabilities:
-        """The capabilities of the plugin; both scopes are "local" or "global"."""
+        """Fetch the plugin's capabilities, and check that both scopes are "local" or "global"."""
         unusable = Failed(f"could not resolve driver {self.plugin.name} in registry")
         try:
             can = await self._ask("GetCapabilities", None, Capabilities)
@@ -65,12 +65,12 @@ class NetworkPlugin:
         return can
 
     async def skips_gateway(self, spec: NetworkSpec | NetworkRecord) -> bool:
-        """Whether a network needs no gateway unless the user names one."""
+        """Ask the plugin whether a network needs no gateway unless the user gives one (GwAllocCheck)."""
         answer = await self._ask("GwAllocCheck", {"Options": _options(spec)}, GatewayCheck)
         return bool(answer.SkipIPv4)
 
     async def allocate(self, network: NetworkRecord) -> dict[str, str]:
-        """Allocate what a network needs in the swarm; returns its options for all nodes."""
+        """Allocate a network's swarm-wide resources; return the options that all nodes must pass on."""
         await self._register(network.id, "FreeNetwork", {"NetworkID": network.id}, network.scope)
         body = {**_addresses(network), "Options": network.options}
         try:
@@ -80,7 +80,7 @@ class NetworkPlugin:
             raise
 
     async def create_network(self, network: NetworkRecord, owner: str) -> None:
-        """Create the network on this node, until ``owner`` is gone."""
+        """Create the network in this node's plugin. It is deleted again when ``owner`` is gone."""
         scope = network.scope if owner == network.id else ""
         await self._register(owner, "DeleteNetwork", {"NetworkID": network.id}, scope)
         body = {**_addresses(network), "Options": _options(network)}
@@ -133,7 +133,7 @@ class NetworkPlugin:
     async def program_external_connectivity(
         self, endpoint: EndpointRecord, ports: Sequence[PublishedPort]
     ) -> None:
-        """Tell the plugin that the container is reached through this endpoint, with these published ports."""
+        """Notify the plugin that this endpoint now carries the container's external traffic and ports."""
         names = _names(endpoint)
         await self._register(endpoint.id, "RevokeExternalConnectivity", names)
         body = {**names, "Options": endpoint_options.of_published(ports)}
@@ -143,7 +143,7 @@ class NetworkPlugin:
             await self._compensations.discard(endpoint.id, f"{NETWORK_DRIVER}.RevokeExternalConnectivity")
 
     async def discovered(self, method: str, address: str, *, is_self: bool) -> None:
-        """Tell the plugin that a node has joined ("DiscoverNew") or left ("DiscoverDelete")."""
+        """Notify the plugin that a node has joined ("DiscoverNew") or left ("DiscoverDelete")."""
         data = {"Address": address, "BindAddress": address, "Self": is_self}
         await self._ask(method, {"DiscoveryType": 1, "DiscoveryData": data}, Response)
 

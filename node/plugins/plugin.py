@@ -1,13 +1,13 @@
 """Finds plugins by name, activates them, and calls them with JSON over HTTP.
 
-    name --find--> address --Plugin.Activate--> what it implements --call--> answer, checked
+    name --find--> address --Plugin.Activate--> what it implements --call--> validated response
 
-Every answer is checked. Errors have the words of the engine (moby: pkg/plugins/client.go, plugins.go;
+Every response is validated. Error messages are the engine's (moby: pkg/plugins/client.go, plugins.go;
 daemon/pkg/plugin/store.go):
 
     no such plugin            plugin "x" not found
     cannot be activated       legacy plugin: ...
-    away for 30 s             Post "http://plugin.moby.localhost/METHOD": dial unix ...
+    unreachable for 30 s      Post "http://plugin.moby.localhost/METHOD": dial unix ...
     status other than 200     METHOD: <its Err, or its body>
     Err (Error for IPAM)      remote: <text>
 """
@@ -29,28 +29,28 @@ from ..model.compensation import Call
 NETWORK_DRIVER = "NetworkDriver"
 IPAM_DRIVER = "IpamDriver"
 TIMEOUT_S = 30.0
-"""How long a plugin that does not answer is called again: after 1, 2, 4, 8 seconds."""
+"""Total time for a call to an unreachable plugin, which is retried after 1, 2, 4 and 8 seconds."""
 UNDO_TIMEOUT_S = 3.0
-"""For a call that undoes something. It is tried once, and later again if it fails."""
+"""Timeout of a compensating call. It gets one attempt, and another in a later round if that fails."""
 ERROR_CHARACTERS_MAX = 1000
-"""The length of a plugin's own text in an error."""
+"""A plugin's own error text is truncated to this length."""
 UNIX_HOST = "plugin.moby.localhost"
 """How the engine shows the address of a unix socket in its errors."""
 _NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}")
-"""A name cannot lead out of the directories in which plugins are searched."""
+"""A valid plugin name. It excludes path traversal out of the plugin directories."""
 
 UNREADABLE = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
-"""What decoding JSON of others may raise."""
+"""The exceptions that decoding untrusted JSON may raise."""
 
 Answer = TypeVar("Answer", bound=msgspec.Struct)
 
 
 class Response(msgspec.Struct, frozen=True):
-    """An answer of which only the error is read."""
+    """A plugin response with no fields of interest apart from the error."""
 
 
 class Manifest(msgspec.Struct, frozen=True):
-    """The answer to Plugin.Activate."""
+    """The response to Plugin.Activate."""
 
     Implements: tuple[str, ...] | None = None
 
@@ -61,7 +61,7 @@ class _Problem(msgspec.Struct, frozen=True):
 
 
 class PluginRefused(Failed):
-    """The plugin has answered with an error."""
+    """The plugin responded with an error."""
 
 
 class PluginMethodMissing(Failed):
@@ -69,11 +69,11 @@ class PluginMethodMissing(Failed):
 
 
 class PluginOutcomeUnknown(Failed):
-    """No answer, or an invalid one: what the plugin did is not known."""
+    """The plugin sent no response, or an invalid one, so it may or may not have carried out the request."""
 
 
 class Plugin:
-    """Calls one plugin. Every call raises Failed; ``activate`` also raises NotFound."""
+    """The HTTP client of one plugin. Every call may raise Failed; ``activate`` also NotFound."""
 
     def __init__(self, name: str, plugins: Plugins, clock: Clock, timeout_s: float) -> None:
         self.name = name
@@ -102,13 +102,13 @@ class Plugin:
 
     @property
     def exists(self) -> bool:
-        """Whether its address is known."""
+        """Look up the plugin's address; True if it is found now or was found before."""
         if _NAME.fullmatch(self.name):
             self._address = self._plugins.find(self.name) or self._address
         return bool(self._address)
 
     async def ask(self, method: str, body: Mapping[str, Any] | None, answer: type[Answer]) -> Answer:
-        """Make a call, repeated while nobody answers.
+        """Call a method and decode its response, retrying with backoff while the plugin is unreachable.
 
         Raises PluginRefused, PluginMethodMissing, PluginOutcomeUnknown.
         """
@@ -131,7 +131,7 @@ class Plugin:
         return location if scheme == "tcp" else UNIX_HOST
 
     async def emit(self, call: Call) -> None:
-        """Make a call once. Raises PluginUnavailable, and what ``ask`` raises."""
+        """Make a call without retries. Raises PluginUnavailable, and whatever ``ask`` raises."""
         _read(call.method, await self._post(call.method, call.body, UNDO_TIMEOUT_S), Response)
 
     async def _post(self, method: str, body: Mapping[str, Any] | None, attempt_s: float) -> PluginResponse:
@@ -142,9 +142,9 @@ class Plugin:
 
 
 class PluginTable:
-    """Plugins by name. One plugin may be a network driver and an IPAM driver.
+    """Plugins by name. One plugin may be both a network driver and an IPAM driver.
 
-    A plugin is forgotten when no driver uses it any more, so that wrong names take no memory.
+    The table holds weak references, so that names which no driver uses any more take no memory.
     """
 
     def __init__(self, plugins: Plugins, clock: Clock, timeout_s: float = TIMEOUT_S) -> None:
@@ -164,7 +164,7 @@ class PluginTable:
 
 
 def _read(method: str, response: PluginResponse, answer: type[Answer]) -> Answer:
-    """Decode and check an answer."""
+    """Decode a plugin's response as ``answer``, or raise the error that it stands for."""
     if len(response.body) > ANSWER_BYTES_MAX:
         raise PluginOutcomeUnknown(f"{method}: the plugin's answer is longer than {ANSWER_BYTES_MAX} bytes")
     problem = _Problem()
@@ -180,7 +180,7 @@ def _read(method: str, response: PluginResponse, answer: type[Answer]) -> Answer
     if error_text := problem.Error if method.startswith(IPAM_DRIVER) else problem.Err:
         raise PluginRefused(f"remote: {error_text[:ERROR_CHARACTERS_MAX]}")
     if not response.body.strip():
-        raise PluginOutcomeUnknown("EOF")  # Go's JSON decoder at the end of nothing
+        raise PluginOutcomeUnknown("EOF")  # what Go's JSON decoder reports for an empty body
     try:
         if broken is None:
             return msgspec.json.decode(response.body, type=answer)

@@ -1,14 +1,14 @@
-"""Services of the swarm: what users want, what the leader decides, and what each node does for it.
+"""Swarm services: the desired state, the leader's orchestration, and running tasks on each node.
 
-swarm_services.py   builds these parts for one node, and starts them
-services.py         `docker service`: finds services, and writes what users want into the store
+swarm_services.py   wires up these components for one node, and starts them
+services.py         `docker service`: finds services, and writes their specs to the store
 service_changes.py  the transactions for that
 task_list.py        tasks as `docker service ps` shows them
-manager_events.py   what happens in the swarm, for `docker events` on managers
-orchestrator/       pure decisions of the leader: which tasks there are, and where they run
-leader.py           chooses the leader among the managers, and lets it decide
-task_logs.py        reads the logs of tasks, also of those on other nodes
-sealing.py          locks secrets, so that only those who need them can read them
-secret_access.py    who needs them: managers, and nodes with such a task
-task_runner.py      on each node: makes the containers of its tasks, and says how far they are
+manager_events.py   swarm events, for `docker events` on managers
+orchestrator/       the leader's decisions, as pure functions: which tasks exist, and where they run
+leader.py           elects a leader among the managers, and runs the orchestrator on it
+task_logs.py        reads the logs of tasks, including those on other nodes
+sealing.py          encrypts secrets, so that only the nodes that need them can read them
+secret_access.py    which nodes those are: managers, and nodes with a task that uses the secret
+task_runner.py      on each node: runs the containers of its tasks, and reports their status
 """

@@ -1,8 +1,8 @@
-"""Reads placement constraints, and tells whether a node meets them.
+"""Parses placement constraints, and evaluates them against nodes.
 
     node.role==worker    node.labels.zone != b    node.ip==192.168.65.0/24
 
-Names compare without regard to case, except those of labels. Source: swarmkit, manager/constraint.
+Comparison is case-insensitive, except for label names. Source: swarmkit, manager/constraint.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ _VALUE = re.compile(r"[a-z0-9:\-_\s.*()?+\[\]\\^$|/]+", re.IGNORECASE | re.ASCII
 
 @dataclass(frozen=True, slots=True)
 class Constraint:
-    """Requires a property of a node to have a value, or not to have it."""
+    """A placement constraint: a node property must equal a value (==) or differ from it (!=)."""
 
     key: str
     is_equal: bool
     value: str
 
     def is_met(self, node: NodeRecord) -> bool:
-        """Return whether a node may run the task."""
+        """Return whether a node satisfies this constraint."""
         if self.key.lower() == "node.ip":
             return self._has_address(node.lan_address)
         actual = _property(node, self.key)
@@ -48,7 +48,7 @@ class Constraint:
 
 
 def parse(text: str) -> Constraint:
-    """Read a constraint. Raises ValueError with the engine's words."""
+    """Parse a constraint. Raises ValueError with the engine's message."""
     operator = next((operator for operator in OPERATORS if operator in text), None)
     if operator is None:
         raise ValueError(f"constraint expected one operator from {', '.join(OPERATORS)}")
@@ -61,7 +61,7 @@ def parse(text: str) -> Constraint:
 
 
 def meets(node: NodeRecord, constraints: Iterable[str]) -> bool:
-    """Return whether a node meets all constraints. One that can't be read is never met."""
+    """Return whether a node meets all constraints. One that cannot be parsed is never met."""
     return all(constraint is not None and constraint.is_met(node) for constraint in map(_read, constraints))
 
 

@@ -20,7 +20,7 @@ UPDATE = UpdateConfig(parallelism=1, failure_action="pause", monitor=5 * NANOSEC
 
 
 def with_defaults(spec: ServiceSpec) -> ServiceSpec:
-    """Return a spec in which nothing is left to defaults."""
+    """Return the spec with every default made explicit."""
     template = spec.task_template
     container, restart = template.container_spec, template.restart_policy or RESTART
     if container is not None:

@@ -1,11 +1,11 @@
-"""Chooses a leader among the managers, and lets it decide about services.
+"""Elects a leader among the managers, and runs the orchestrator on it.
 
     no leader in the store --> each manager tries to create the key: one succeeds
-    that one               --> decides, commits, waits for news, decides ...
-    its lease ends         --> the key is gone: the others try again
+    that one               --> decides, commits, waits for watch events, decides ...
+    its lease expires      --> the key is gone: the others try again
 
-The key is under the lease of the node's membership. Every transaction of the leader compares the key's
-revision. So a manager that was frozen or cut off can't write any more when somebody else leads.
+The key is attached to the node's membership lease. Every transaction of the leader compares the key's
+revision, as a fencing token: a manager that was frozen or partitioned cannot write once another one leads.
 """
 
 from __future__ import annotations
@@ -35,19 +35,19 @@ from .orchestrator.observations import ORPHANED_AFTER_S, Observations
 from .orchestrator.task_facts import runs_or_has_ended
 
 QUIET_S = 0.05
-"""Changes that come together are decided together. The engine waits as long."""
+"""Debounce delay, so that a burst of changes is handled in one decision. The engine waits as long."""
 RETRY_S = 1.0
-"""After the store could not be reached."""
+"""Delay before a retry when the store was unreachable."""
 ELECTION_DELAY_S = 1.0
-"""The first living manager stands at once, the others after this time, so that users know whom to expect."""
+"""The first live manager campaigns at once, the others after this delay, so the winner is predictable."""
 
 
 class Superseded(Exception):
-    """Another manager leads by now."""
+    """This node is not the leader: another manager is, or this node may not lead."""
 
 
 class Leader:
-    """Leads the swarm if no other manager does. ``down_after_s``: see node_down_after_s in node/config.py."""
+    """Campaigns for leadership, and orchestrates while it leads. ``down_after_s``: see node/config.py."""
 
     def __init__(
         self,
@@ -68,9 +68,9 @@ class Leader:
         """The revision of the leader's key that this node has written; 0 while it does not lead."""
         self._observations = Observations()
         self._gone: tuple[Set[str], Set[str]] = frozenset(), frozenset()
-        """Names of the nodes that count as down, and of those that are given up."""
+        """Names of the nodes that count as down, and of those whose tasks count as orphaned."""
         self._due: dict[str, float] = {}
-        """When to look at a service again, on the node's clock."""
+        """When each service is next due for a decision, on the node's clock."""
         self._check_all = True
         self._wakeup = asyncio.Event()
         cache.listeners.append(self._on_changes)
@@ -96,7 +96,7 @@ class Leader:
     async def run(self, report: Callable[[str, BaseException], None]) -> None:
         """Lead whenever no other manager does, until the node leaves the swarm.
 
-        ``report`` hears of services for which a bug prevents a decision: (what was done, error).
+        ``report`` is called with (description, exception) when a bug prevents a decision about a service.
         """
         self._term, self._check_all = 0, True
         while True:
@@ -107,7 +107,7 @@ class Leader:
                 self._telemetry.emit("leader.superseded", node=self._membership.me.name)
                 self._term = 0
             except (Unavailable, LeaseExpired):
-                # Nobody knows whether the last transaction was applied. A new term makes that certain.
+                # The last transaction may still be applied. Starting a new term fences it off.
                 self._term = 0
                 await self._clock.sleep(RETRY_S)
                 continue
@@ -120,7 +120,7 @@ class Leader:
         return is_latest and self._membership.is_manager
 
     async def _campaign(self) -> bool:
-        """Become the leader if there is none, or resign if this node is no manager. Raises Unavailable."""
+        """Try to become leader, or resign if demoted. Return whether we lead. Raises Unavailable."""
         self._term = 0
         me, view = self._membership.me, self._cache.view
         if view.services.leader is None and not _goes_first(me.name, view):
@@ -136,7 +136,7 @@ class Leader:
         return True
 
     def _candidacy(self, view: View) -> Transaction:
-        """Write the leader's key, or delete it. Raises Superseded."""
+        """Plan the write of the leader key, or its deletion if this node must resign. Raises Superseded."""
         me, lease, leader = self._membership.me, self._membership.lease, view.services.leader
         own = view.nodes.get(me.name)
         can_lead = lease != 0 and own is not None and own.role == "manager"
@@ -186,9 +186,9 @@ class Leader:
         return sorted(service for service, due in self._due.items() if due <= now)
 
     async def _wait(self) -> None:
-        """Wait for news, and a little for what comes with them, or until something is due.
+        """Wait for a relevant watch event plus the debounce delay, or until something is due.
 
-        A manager looks again soon while nobody leads: it may have got its lease without any news.
+        While there is no leader, a manager also polls: it may have got its lease without any event.
         """
         due, timer = math.inf, None
         if self._term:
@@ -207,6 +207,6 @@ class Leader:
 
 
 def _goes_first(name: str, view: View) -> bool:
-    """Return whether no living manager comes before this one: node-2 comes before node-10."""
+    """Return whether this node sorts first among the live managers (node-2 before node-10)."""
     managers = [node for node in view.nodes.values() if node.role == "manager" and node.name in view.members]
     return all((len(name), name) <= (len(other.name), other.name) for other in managers)

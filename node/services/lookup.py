@@ -1,4 +1,4 @@
-"""Finds records of the swarm by what users type: an id, a name, or the beginning of an id."""
+"""Finds swarm records by id, name or id prefix."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ Item = TypeVar("Item", bound=_Identified)
 
 
 def in_order(records: Mapping[str, Item]) -> Sequence[Item]:
-    """Return records by their ids."""
+    """Return the records sorted by id."""
     return [records[identity] for identity in sorted(records)]
 
 
 def find(kind: str, found: Iterable[Item], term: str, name: Callable[[Item], str]) -> Item:
-    """Find a record as the engine does: by id, by name, by beginning of an id. ``kind`` is its word for it.
+    """Find a record as the engine does: by id, else by name, else by id prefix.
 
-    Raises NotFound, InvalidParameter.
+    ``kind`` names the type of record in error messages. Raises NotFound, InvalidParameter.
     """
     items = list(found)
     matches = [item for item in items if item.id == term]

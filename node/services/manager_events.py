@@ -1,8 +1,8 @@
-"""Tells `docker events` on managers what happens in the swarm (moby: daemon/events.go, daemon/cluster).
+"""Emits swarm-scoped events for `docker events` on managers (moby: daemon/events.go, daemon/cluster).
 
     the swarm's store --> changed services, nodes, networks, secrets, configs --> events of scope "swarm"
 
-All managers tell the same. Tasks have no events: their containers have some, on their own node.
+All managers emit the same events. Tasks have none; their containers do, on their own node.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ Attributes = dict[str, str]
 
 
 class ManagerEvents:
-    """Emits an event for each change, from the moment when the node knows the swarm."""
+    """Turns changes in the swarm's store into engine events while this node is a manager."""
 
     def __init__(self, cache: StoreCache, membership: Membership, events: Events) -> None:
         self._cache = cache
@@ -33,7 +33,7 @@ class ManagerEvents:
         cache.listeners.append(self._on_changes)
 
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
-        """The first changes are only what the node did not know yet."""
+        """Emit events for changes, but not for the initial snapshot, which is existing state."""
         knew, self._knows_swarm = self._knows_swarm, self._cache.view.revision > 0
         if not knew or not self._membership.is_manager:
             return
@@ -44,7 +44,7 @@ class ManagerEvents:
 
 
 class ObjectEvent(NamedTuple):
-    """What an event says of one object."""
+    """An engine event about one swarm object, without its time and scope."""
 
     kind: str
     action: str
@@ -53,7 +53,7 @@ class ObjectEvent(NamedTuple):
 
 
 def events_of(change: Change, nodes: Mapping[str, NodeRecord]) -> Iterator[ObjectEvent]:
-    """Yield the events of a change. ``nodes``: those of the swarm, by id."""
+    """Yield the events for one change. ``nodes`` holds the swarm's nodes by id."""
     before, after = change.before, change.after
     match after or before:
         case ServiceRecord() as service:
@@ -87,7 +87,7 @@ def _changed(name: str, before: str, after: str) -> Attributes:
 
 
 def _service(before: Record | None, after: Record | None) -> Attributes:
-    """Say what is new: the image, the number of replicas, how far an update is."""
+    """Return event attributes for what changed in a service: image, replica count, update state."""
     if not isinstance(before, ServiceRecord) or not isinstance(after, ServiceRecord):
         return {}
     attributes = _changed("image", _image(before), _image(after)) | _changed(

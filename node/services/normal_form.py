@@ -1,7 +1,7 @@
-"""Gives a service's spec the one form in which it is stored and shown.
+"""Normalizes a service spec to the canonical form in which it is stored and shown.
 
-Tasks restart when their template changes by value. So whoever sends the same wish again must get the same
-spec, whatever he leaves out. Only what the engine itself fills in is filled in here; defaults such as the
+Tasks restart when their template changes by value. So sending the same request again must yield the same
+spec, whichever fields it omits. Only what the engine itself fills in is filled in here; defaults such as the
 restart policy stay absent until a client asks for them (moby: daemon/cluster/convert/service.go).
 """
 
@@ -27,7 +27,7 @@ ISOLATIONS = ("hyperv", "process")
 
 
 def normal_form(spec: ServiceSpec) -> ServiceSpec:
-    """Return the spec as the engine shows it. Raises InvalidParameter for a word that it does not know."""
+    """Return the spec as the engine shows it. Raises InvalidParameter, as for an unknown enum value."""
     return replace(
         spec,
         task_template=_template(spec.task_template),
@@ -86,7 +86,7 @@ def _endpoint(endpoint: ServiceEndpointSpec | None) -> ServiceEndpointSpec | Non
 
 
 def _port(port: ServicePort) -> ServicePort:
-    """Fill in the protocol and the mode; an unknown word counts as the default, as in the engine."""
+    """Normalize a port's protocol and publish mode. As in the engine, unknown values mean the default."""
     protocol, mode = port.protocol.lower(), port.publish_mode.lower()
     return replace(
         port,

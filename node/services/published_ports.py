@@ -1,7 +1,7 @@
-"""Chooses the published ports of services, and refuses those that another service has.
+"""Allocates the published ports of services, and rejects those that another service has.
 
-A port in ingress mode is open on every host, so it excludes all others. Ports in host mode only exclude each
-other on the same host, which is for the leader to see to when it places tasks.
+A port in ingress mode is open on every host, so it conflicts with any other use. Ports in host mode conflict
+with each other only on the same host, which the scheduler handles when it places tasks.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from ..model.service_spec import ServicePort, ServiceSpec
 from ..state.swarm_errors import invalid
 
 FIRST, LAST = 30_000, 32_767
-"""The ports that the swarm gives by itself (swarmkit: manager/allocator/portallocator.go)."""
+"""The range of dynamically allocated ports (swarmkit: manager/allocator/portallocator.go)."""
 
 
 def check_ports(spec: ServiceSpec, others: Iterable[ServiceRecord]) -> None:
-    """Refuse ports that other services have. Raises InvalidParameter."""
+    """Raise InvalidParameter if a published port of the spec conflicts with another service's."""
     wanted = _published(spec.endpoint_spec.ports if spec.endpoint_spec is not None else ())
     modes: dict[tuple[str, int], set[str]] = {}
     for port in wanted:
@@ -40,10 +40,10 @@ def check_ports(spec: ServiceSpec, others: Iterable[ServiceRecord]) -> None:
 def choose_ports(
     spec: ServiceSpec, before: Iterable[ServicePort], others: Iterable[ServiceRecord], last: int
 ) -> tuple[tuple[ServicePort, ...], int]:
-    """Return a service's ports with their numbers, and the number that was chosen last.
+    """Return a service's ports with their published numbers, and the last number allocated.
 
-    A port without a number in ingress mode keeps the one that it had (``before``), or gets the next free one.
-    In host mode, each host chooses. Raises Failed if none is free.
+    An ingress port without a number keeps the one that it had (``before``), or gets the next free one. In
+    host mode, each host chooses. Raises Failed if none is free.
     """
     if spec.endpoint_spec is None:
         return (), last
@@ -69,7 +69,7 @@ def choose_ports(
 
 
 def _next(protocol: str, taken: Container[tuple[str, int]], last: int) -> int:
-    """Return the next free port, so that a port is used again as late as possible."""
+    """Return the next free port after ``last``, wrapping around, so that reuse is as late as possible."""
     start = last + 1 if FIRST <= last < LAST else FIRST
     for number in chain(range(start, LAST + 1), range(FIRST, start)):
         if (protocol, number) not in taken:

@@ -1,4 +1,4 @@
-"""Checks what a service names: its networks, secrets and configs; and tells which services name something."""
+"""Validates a service's references to networks, secrets and configs, and finds who references them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..state.view import View
 
 
 def check_networks(view: View, spec: ServiceSpec) -> None:
-    """Refuse the ingress network: services get it with their ports. Raises InvalidParameter."""
+    """Reject an explicit attachment to ingress, which published ports imply. Raises InvalidParameter."""
     for attachment in spec.task_template.networks:
         network = view.networks.get(attachment.target)
         if network is not None and network.ingress:
@@ -46,7 +46,7 @@ def _check(kind: str, references: Iterable[tuple[str, str]], names: dict[str, st
 
 
 def users_of(services: ServiceIndex, identity: str) -> list[ServiceRecord]:
-    """Return the services that have a secret or config, given by its id."""
+    """Return the services that reference the secret or config with this id."""
     return [services.by_id[key] for key in sorted(services.by_id) if identity in _files(services.by_id[key])]
 
 

@@ -1,11 +1,10 @@
-"""Locks secrets, so that only the nodes that need them can read them.
+"""Envelope encryption of secrets, so that only the nodes that need them can read them.
 
-    data --(a key of its own)--> sealed data, which everybody may see
+    data --(a key of its own)--> sealed data, which anyone may see
               '--(public key of a node)--> sealed key, one for each reader
 
-Each node has an X25519 key pair. To seal a key for a node, it is encrypted with a key that follows from the
-node's public key and from another pair, which is used once and forgotten, as in RFC 9180.
-Nobody can guess what ``rng`` gives.
+Each node has an X25519 key pair. A data key is sealed for a node by encrypting it with a key derived from the
+node's public key and an ephemeral key pair, as in RFC 9180. The ``rng`` arguments must be unpredictable.
 """
 
 from __future__ import annotations
@@ -20,11 +19,11 @@ from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 KEY_BYTES = 32
 NONCE = bytes(12)
-"""The nonce: every key encrypts one message only."""
+"""A constant nonce is safe, because every key encrypts only one message."""
 
 
 class UnsealError(Exception):
-    """The data was not sealed with this key, or has been changed."""
+    """Decryption failed: the key is wrong, or the data was tampered with."""
 
 
 def public_key_of(private_key: bytes) -> bytes:
@@ -39,7 +38,7 @@ def seal(data: bytes, rng: random.Random) -> tuple[bytes, bytes]:
 
 
 def unseal(sealed: bytes, key: bytes) -> bytes:
-    """Return what was sealed. Raises UnsealError."""
+    """Decrypt sealed data with its key. Raises UnsealError."""
     try:
         return AESGCM(key).decrypt(NONCE, sealed, None)
     except (InvalidTag, ValueError):
@@ -55,7 +54,7 @@ def seal_key(key: bytes, public_key: bytes, rng: random.Random) -> bytes:
 
 
 def unseal_key(sealed: bytes, private_key: bytes) -> bytes:
-    """Return a key that was encrypted for the node with this private key. Raises UnsealError."""
+    """Decrypt a data key with the private key of the node that it was sealed for. Raises UnsealError."""
     other, rest = sealed[:KEY_BYTES], sealed[KEY_BYTES:]
     try:
         own = X25519PrivateKey.from_private_bytes(private_key)

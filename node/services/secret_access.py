@@ -34,16 +34,16 @@ from .sealing import (
 )
 
 QUIET_S = 0.05
-"""Changes that come together are answered together."""
+"""Debounce delay, so that a burst of changes is handled at once."""
 RETRY_S = 1.0
 KEYS_MAX = 60
-"""So many in one transaction."""
+"""Maximum number of key writes and deletions per transaction."""
 
 
 class SecretAccess:
-    """Seals and reads secrets for one node, and on managers gives others access.
+    """Seals and reads secrets for one node; on a manager, also distributes their keys to other nodes.
 
-    ``rng``: see sealing.py.
+    ``rng`` generates keys, so it must be unpredictable.
     """
 
     def __init__(self, swarm: StoreCache, membership: Membership, clock: Clock, rng: random.Random) -> None:
@@ -56,23 +56,23 @@ class SecretAccess:
         swarm.listeners.append(self._changed)
 
     def use(self, private_key: bytes) -> None:
-        """Take the node's private key, before it enters a swarm."""
+        """Set the node's private key. Call this before the node enters a swarm."""
         self._private_key = private_key
         self._membership.public_key = public_key_of(private_key)
 
     # -- seal and read ----------------------------------------------------------------------------
 
     def seal(self, record: SecretRecord, data: bytes) -> tuple[SecretRecord, tuple[Put, ...]]:
-        """Return a new secret's record with its data sealed, and keys for all managers.
+        """Return a new secret's record with its data sealed, and the writes of its key for all managers.
 
-        Both belong into one transaction.
+        Both must be committed in one transaction.
         """
         sealed, key = seal(data, self._rng)
         managers = [node for node in _readers(self._swarm.view) if node.role == "manager"]
         return replace(record, sealed=sealed), tuple(self._put(record.id, node, key) for node in managers)
 
     def read(self, secret: SecretRecord) -> bytes | None:
-        """Return what a secret holds; None if this node has no access, or none yet. Raises Failed."""
+        """Return a secret's plaintext; None if this node has no key for it (yet). Raises Failed."""
         held = self._swarm.view.services.secret_keys.get(secret.id, {}).get(self._membership.me.id)
         if held is None or held.public_key != self._membership.public_key:
             return None
@@ -91,7 +91,7 @@ class SecretAccess:
             self._wakeup.set()
 
     async def run(self) -> None:
-        """Keep the keys as they should be, for ever."""
+        """Keep the sealed keys in the store in sync with the nodes that need them, until cancelled."""
         while True:
             await self._wakeup.wait()
             await self._clock.sleep(QUIET_S)
@@ -103,7 +103,7 @@ class SecretAccess:
                 self._wakeup.set()
 
     def _plan(self, view: View) -> Transaction:
-        """Add and delete keys, if this is the manager that does it."""
+        """Plan the additions and deletions of keys for the secrets whose distributor is this manager."""
         held = view.services.secret_keys
         if not view.services.secrets and not held:
             return Transaction()
@@ -127,9 +127,9 @@ class SecretAccess:
         return Transaction(tuple(Compare(one.key, view.modified(one.key)) for one in some), some)
 
     def _key_distributor(self, view: View, secret: str) -> str:
-        """Return the id of the manager that gives others access: the first living one that has access itself.
+        """Return the id of the manager that distributes a secret's key: the first live one that has it.
 
-        Of a deleted secret, it is the first living manager.
+        For a deleted secret, it is the first live manager.
         """
         held = view.services.secret_keys.get(secret, {})
         for name in sorted(view.members):
@@ -152,12 +152,12 @@ def _key(secret: str, node: str) -> str:
 
 
 def _readers(view: View) -> Iterable[NodeRecord]:
-    """Return the nodes for which something can be sealed."""
+    """Return the nodes that have published a public key."""
     return [node for node in view.nodes.values() if node.public_key]
 
 
 def _wanted(view: View) -> Mapping[str, Mapping[str, NodeRecord]]:
-    """Return who is to have access to each secret, by id."""
+    """Return the nodes that should have access to each secret, by secret id and node id."""
     nodes = {node.id: node for node in _readers(view)}
     managers = {node.id: node for node in nodes.values() if node.role == "manager"}
     wanted = {secret: dict(managers) for secret in view.services.secrets}
@@ -171,6 +171,6 @@ def _wanted(view: View) -> Mapping[str, Mapping[str, NodeRecord]]:
 
 
 def secrets_of(task: TaskRecord) -> tuple[str, ...]:
-    """Return the ids of the secrets that a task has."""
+    """Return the ids of the secrets that a task uses."""
     container = task.spec.container_spec
     return tuple(one.secret_id for one in container.secrets) if container is not None else ()

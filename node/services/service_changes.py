@@ -1,8 +1,8 @@
 """Builds the transactions that create, change and remove services (swarmkit: manager/controlapi/service.go).
 
-create    the guard (names and ports of all services), the networks, the secrets and configs that it names
-update    the same, and the service's own record, in the version that the user has seen
-remove    the service's record
+create    depends on the guard (names and ports of all services), and on its networks, secrets and configs
+update    depends on the same, and on the service's own record, in the version that the client has seen
+remove    depends on the service's record
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def create_service(view: View, service: ServiceRecord) -> Transaction:
 
 
 def update_service(view: View, identity: str, version: int, spec: ServiceSpec, now: str) -> Transaction:
-    """Give a service a new spec. Every new spec removes the state of the update before. Raises NodeError."""
+    """Give a service a new spec, and clear the status of its previous update. Raises NodeError."""
     before = _current(view, identity)
     check_networks(view, spec)
     if spec.endpoint_spec != before.spec.endpoint_spec:
@@ -51,7 +51,7 @@ def update_service(view: View, identity: str, version: int, spec: ServiceSpec, n
 
 
 def roll_back_service(view: View, identity: str, version: int, now: str) -> Transaction:
-    """Give a service its previous spec, so that a second rollback leads forward again. Raises NodeError."""
+    """Swap a service's current and previous specs; a second rollback undoes the first. Raises NodeError."""
     before = _current(view, identity)
     if before.previous is None:
         raise failed_precondition(f"service {identity} does not have a previous spec")
@@ -61,9 +61,9 @@ def roll_back_service(view: View, identity: str, version: int, now: str) -> Tran
 
 
 def roll_back_update(view: View, service: ServiceRecord, reason: str, now: str) -> Transaction:
-    """Give a service its previous spec because its update has failed. Then it has none any more.
+    """Restore a service's previous spec after a failed update. It then has no previous spec.
 
-    Raises NodeError, for example if another service has one of the ports by now.
+    Raises NodeError, for example if another service has taken one of the ports meanwhile.
     """
     assert service.previous is not None
     check_ports(service.previous, [other for other in view.services.by_id.values() if other.id != service.id])
@@ -81,14 +81,14 @@ def remove_service(view: View, identity: str) -> Transaction:
 
 
 def _current(view: View, identity: str) -> ServiceRecord:
-    """Raises NotFound."""
+    """Return the service with this id. Raises NotFound."""
     if (service := view.services.by_id.get(identity)) is None:
         raise gone(f"service {identity} not found")
     return service
 
 
 def _check_version(view: View, identity: str, version: int) -> None:
-    """Refuse to change a service that the user has not seen as it is now. Raises Failed."""
+    """Raise Failed if the service has changed since the client read ``version``."""
     if view.modified(keys.SERVICES + identity) != version:
         raise failed(OUT_OF_SEQUENCE)
 
@@ -111,7 +111,7 @@ def _renewed(before: ServiceRecord, spec: ServiceSpec, now: str) -> ServiceRecor
 
 
 def _write(view: View, service: ServiceRecord, before: ServiceRecord | None) -> Transaction:
-    """Write a service with its ports and addresses, unless something that was checked changes meanwhile."""
+    """Plan the write of a service with its ports and VIPs, conditional on the state that was checked."""
     view.require(keys.SERVICES, keys.SERVICES_GUARD)
     others = [other for other in view.services.by_id.values() if other.id != service.id]
     last = view.last_number(keys.SERVICES_GUARD)

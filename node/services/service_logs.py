@@ -1,4 +1,4 @@
-"""Brings the logs of a service's tasks together, for `docker service logs`.
+"""Merges the logs of a service's tasks, for `docker service logs`.
 
 the log of each task --.
 that of each new one --+--> a queue --> lines as they come, in order within a task only
@@ -20,7 +20,7 @@ from ..state.view import View
 from ..tasks import TaskScope
 
 LINES_WAITING_MAX = 256
-"""A slow reader makes the nodes wait."""
+"""Limit of the queue. A slow client thus applies backpressure to the nodes."""
 
 ReadLog = Callable[[TaskRecord, LogSpec], AsyncGenerator[Output, None]]
 """Yields the lines of a task's log. Raises Unavailable if its node does not answer."""
@@ -30,23 +30,23 @@ Chosen = Callable[[View], Iterable[TaskRecord]]
 
 
 class TaskLine(NamedTuple):
-    """Holds a line, and the task that said it."""
+    """A log line, and the task that wrote it."""
 
     task: TaskRecord
     output: Output
 
 
 class ServiceLogs:
-    """Reads the logs of many tasks at once. ``cache``: see Services. ``read``: that of one task."""
+    """Merges the logs of many tasks into one stream. ``read`` reads one task's; ``cache``: see Services."""
 
     def __init__(self, cache: Callable[[], StoreCache], read: ReadLog) -> None:
         self._cache = cache
         self._read = read
 
     def of_service(self, identity: str, spec: LogSpec) -> AsyncGenerator[TaskLine, None]:
-        """Yield the log of a service; with ``spec.follow``, also of later tasks, as long as it exists.
+        """Yield a service's log lines. With ``spec.follow``, include new tasks while the service exists.
 
-        Raises Unavailable at once, and Failed behind the last line if the logs of some nodes are missing.
+        Raises Unavailable at once, or Failed after the last line if the logs of some nodes are missing.
         """
         reading = _Reading(self._cache(), self._read, spec)
         return reading.lines(
@@ -60,7 +60,7 @@ class ServiceLogs:
 
 
 class _Reading:
-    """Reads some logs for one client."""
+    """One client's merged log stream: a reader per task, all feeding one bounded queue."""
 
     def __init__(self, cache: StoreCache, read: ReadLog, spec: LogSpec) -> None:
         self._cache = cache
@@ -89,7 +89,7 @@ class _Reading:
             )
 
     def _start(self, work: Coroutine[Any, Any, None], name: str) -> None:
-        """Do some work beside the rest. The end of the last work is the end of all lines."""
+        """Run ``work`` concurrently. The stream ends when the last such coroutine has finished."""
         self._working += 1
         self._scope.start(work, name).add_done_callback(self._ended)
 
@@ -102,7 +102,7 @@ class _Reading:
         self._problems[str(error) if isinstance(error, NodeError) else f"{name}: {error!r}"] = None
 
     async def _follow(self, chosen: Chosen, may_grow: Callable[[View], bool]) -> None:
-        """Read the logs of all tasks, and later those of new ones."""
+        """Start a reader for each chosen task and, when following, for each new one."""
 
         def new(view: View) -> list[TaskRecord]:
             return [task for task in chosen(view) if task.node and task.id not in self._begun]

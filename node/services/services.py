@@ -1,6 +1,6 @@
-"""Answers `docker service`: finds services and tasks, and writes what users want into the swarm's store.
+"""Implements `docker service`: finds services, and writes their desired state to the swarm's store.
 
-The leader of the managers reads it there, and makes tasks of it.
+The leader reads it from there, and creates the tasks.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ from .virtual_addresses import NODE_NETWORKS
 
 
 class Services:
-    """The services of the swarm.
+    """The backend of `docker service`: lists, finds, creates, updates and removes services.
 
-    ``cache`` returns the swarm's, or raises Unavailable if this node is no manager. ``find_network`` finds a
-    network by name or id, or raises NotFound.
+    ``cache`` returns the swarm's store cache, or raises Unavailable if this node is not a manager.
+    ``find_network`` finds a network by name or id, or raises NotFound.
     """
 
     def __init__(
@@ -48,19 +48,19 @@ class Services:
         self._rng = rng
 
     def list(self) -> Sequence[ServiceRecord]:
-        """All services, by id. Raises Unavailable."""
+        """Return all services, sorted by id. Raises Unavailable."""
         return in_order(self._cache().view.services.by_id)
 
     def find(self, term: str) -> ServiceRecord:
-        """By id, name or beginning of an id. Raises NotFound, InvalidParameter, Unavailable."""
+        """Find a service by id, name or id prefix. Raises NotFound, InvalidParameter, Unavailable."""
         return find("service", self.list(), term, lambda service: service.spec.name)
 
     def version(self, service: ServiceRecord) -> int:
-        """The revision of a service's last change. An update must name it."""
+        """Return the store revision of a service's last change, which an update must pass back."""
         return self._cache().view.modified(keys.SERVICES + service.id)
 
     def count(self, service: ServiceRecord) -> TaskCounts:
-        """How many tasks a service has and should have."""
+        """Return a service's numbers of running, desired and completed tasks."""
         return count_tasks(self._cache().view.services, service)
 
     async def create(self, spec: ServiceSpec) -> str:
@@ -90,7 +90,7 @@ class Services:
         await self._cache().change(partial(service_changes.remove_service, identity=identity))
 
     def _checked(self, spec: ServiceSpec) -> ServiceSpec:
-        """Return the spec in the form in which it is stored. Raises NodeError."""
+        """Resolve a spec's networks, then normalize and validate it. Raises NodeError."""
         networks = tuple(self._with_id(each) for each in spec.task_template.networks)
         spec = replace(spec, task_template=replace(spec.task_template, networks=networks))
         spec = normal_form(replace(spec, name=spec.name or container_name(self._rng)))

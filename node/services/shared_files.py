@@ -1,6 +1,6 @@
-"""Answers `docker secret` and `docker config`: files that the swarm keeps for the tasks of its services.
+"""Implements `docker secret` and `docker config`: files that the swarm keeps for its services' tasks.
 
-Both are created once, and only their labels can change. Source: swarmkit, manager/controlapi/secret.go.
+Both are immutable, except for their labels. Source: swarmkit, manager/controlapi/secret.go.
 """
 
 from __future__ import annotations
@@ -31,18 +31,18 @@ from .secret_access import SecretAccess
 SharedFile = SecretRecord | ConfigRecord
 
 SECRET_BYTES_MAX = 500 * 1024
-"""A secret must be shorter."""
+"""Exclusive limit on the size of a secret."""
 CONFIG_BYTES_MAX = 750 * 1024
-"""A config must be shorter. The engine takes 1000 KiB, which is more than one record of the store holds."""
+"""Exclusive limit on the size of a config. The engine's 1000 KiB would not fit in one store record."""
 NAME_MAX = 64
 
 _NAME = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9_.-]*[a-zA-Z0-9])?")
 
 
 class SharedFiles:
-    """The secrets of the swarm, or its configs. ``cache``: see Services. ``kind``: "secret" or "config".
+    """The backend of `docker secret` or `docker config`, depending on ``kind``: "secret" or "config".
 
-    ``access`` seals secrets; None for configs.
+    ``access`` seals secrets, and is None for configs. ``cache``: see Services.
     """
 
     def __init__(
@@ -60,21 +60,21 @@ class SharedFiles:
         self._rng = rng
 
     def list(self) -> Sequence[SharedFile]:
-        """All of them, by id. Raises Unavailable."""
+        """Return all secrets or configs, sorted by id. Raises Unavailable."""
         return in_order(_records(self._cache().view, self._kind))
 
     def find(self, term: str) -> SharedFile:
-        """By id, name or beginning of an id. Raises NotFound, InvalidParameter, Unavailable."""
+        """Find a record by id, name or id prefix. Raises NotFound, InvalidParameter, Unavailable."""
         return find(self._kind, self.list(), term, lambda record: record.name)
 
     def version(self, record: SharedFile) -> int:
-        """The revision of its last change. An update must name it."""
+        """Return the store revision of a record's last change, which an update must pass back."""
         return self._cache().view.modified(key_of(record))
 
     async def create(self, spec: SharedFile) -> str:
-        """Create one, and return its id. ``spec`` has no id and no times yet, and is not sealed.
+        """Create a secret or config, and return its id. Raises NodeError.
 
-        Raises NodeError.
+        ``spec`` has no id and no timestamps yet, and its data is plaintext.
         """
         cache, now = self._cache(), rfc3339(self._clock.wall())
         _check(self._kind, spec)
@@ -86,7 +86,7 @@ class SharedFiles:
         return record.id
 
     async def update(self, term: str, version: int, spec: SharedFile) -> None:
-        """Change the labels, if it still has this version. Raises NodeError."""
+        """Change the labels of a secret or config, if it still has this version. Raises NodeError."""
         cache, now = self._cache(), rfc3339(self._clock.wall())
         record = self.find(term)
         if spec.name != record.name or (content(spec) and content(spec) != self._read(record)):
@@ -95,7 +95,7 @@ class SharedFiles:
         await cache.change(partial(_update, record=after, version=version, kind=self._kind))
 
     def _read(self, record: SharedFile) -> bytes:
-        """What the file holds. Raises Unavailable if this manager has no access to it yet."""
+        """Return a record's plaintext. Raises Unavailable if this manager has no key for it yet."""
         if not isinstance(record, SecretRecord) or self._access is None:
             return content(record)
         if (data := self._access.read(record)) is None:
@@ -103,18 +103,18 @@ class SharedFiles:
         return data
 
     async def remove(self, term: str) -> None:
-        """Remove one that no service has. Raises NodeError."""
+        """Remove a secret or config, unless a service uses it. Raises NodeError."""
         record = self.find(term)
         await self._cache().change(partial(_remove, record=record, kind=self._kind))
 
 
 def content(record: SharedFile) -> bytes:
-    """What the file holds; of a secret in the store, that is sealed."""
+    """Return a record's data. For a secret from the store, that is ciphertext."""
     return record.sealed if isinstance(record, SecretRecord) else record.data
 
 
 def key_of(record: SharedFile) -> str:
-    """Where the record lies in the store."""
+    """Return the store key of a secret or config."""
     return (keys.SECRETS if isinstance(record, SecretRecord) else keys.CONFIGS) + record.id
 
 
@@ -123,7 +123,7 @@ def _records(view: View, kind: str) -> Mapping[str, SharedFile]:
 
 
 def _check(kind: str, spec: SharedFile) -> None:
-    """Raises InvalidParameter, Failed."""
+    """Validate the name, driver and size of a new secret or config. Raises InvalidParameter, Failed."""
     if not spec.name:
         raise invalid("name must be provided")
     if len(spec.name) > NAME_MAX or not _NAME.fullmatch(spec.name):
@@ -154,7 +154,7 @@ def _update(view: View, record: SharedFile, version: int, kind: str) -> Transact
 
 
 def _write(view: View, record: SharedFile, compare: Compare) -> Transaction:
-    """Write the record, and the guard: names are unique, as those of services are."""
+    """Plan the write of a record and of the services guard, which keeps names unique under races."""
     value = encode(record)
     if len(value) >= VALUE_BYTES_MAX - len(keys.SERVICES_GUARD):
         raise invalid(f"{record.name} has too many labels: send less than {VALUE_BYTES_MAX} bytes in all")
@@ -163,7 +163,7 @@ def _write(view: View, record: SharedFile, compare: Compare) -> Transaction:
 
 
 def _remove(view: View, record: SharedFile, kind: str) -> Transaction:
-    """Remove a secret or config, unless a service has it or gets it at the same time."""
+    """Plan the removal of a secret or config, unless a service uses it or concurrently starts to."""
     if record.id not in _records(view, kind):
         raise gone(f"could not find {kind} {record.id}")
     if users := [service.spec.name for service in users_of(view.services, record.id)]:

@@ -1,4 +1,4 @@
-"""Builds the parts of a node that serve the services of the swarm, and starts them."""
+"""Wires up and starts the components of a node that implement swarm services."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from .task_runner import TaskRunner
 
 @dataclass(slots=True)
 class SwarmServices:
-    """All of it for one node. Its parts meet here, so that the agent needs to know only this object."""
+    """Bundles a node's components for services (leader, task runner, secrets, logs) for the agent."""
 
     config: NodeConfig
     cache: StoreCache
@@ -41,9 +41,9 @@ class SwarmServices:
     telemetry: Telemetry
     calls: Control
     key_rng: random.Random
-    """Nobody can guess what it gives."""
+    """An unpredictable rng, for the keys of secrets."""
     controllers: TaskScope
-    """Runs the controllers of tasks, which may outlive the node's time in a swarm by seconds."""
+    """Runs the task controllers, which may outlive the node's swarm membership by seconds."""
     secrets: SecretAccess = field(init=False)
     logs: TaskLogs = field(init=False)
     leader: Leader = field(init=False)
@@ -70,12 +70,12 @@ class SwarmServices:
         self.task_runner = TaskRunner(context, me, self.controllers)
 
     def shared_files(self, kind: str, managing: Callable[[], StoreCache]) -> SharedFiles:
-        """Return what answers `docker secret` or `docker config`: see SharedFiles."""
+        """Return the backend of `docker secret` or `docker config`; ``kind`` is "secret" or "config"."""
         access = self.secrets if kind == "secret" else None
         return SharedFiles(managing, kind, self.clock, self.rng, access)
 
     def start(self, tasks: TaskScope) -> None:
-        """Start what runs in the background."""
+        """Start the background loops in ``tasks``."""
         clock = self.clock
         tasks.keep_running(partial(self.leader.run, tasks.report), "leader", clock)
         tasks.keep_running(self.secrets.run, "access to secrets", clock)
@@ -83,5 +83,5 @@ class SwarmServices:
         tasks.keep_running(partial(self.mesh.run, clock, self.telemetry), "ports of services", clock)
 
     async def close(self) -> None:
-        """Let tasks alone, because the node ends: what its containers do from now on is not told."""
+        """Stop the task controllers at shutdown, so that the containers' exits are not reported."""
         await self.controllers.close()

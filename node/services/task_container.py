@@ -1,4 +1,4 @@
-"""Describes the container of a task as `docker run` would: its name, labels, networks, ports and options.
+"""Translates a task into a container spec: its name, labels, networks, ports and options.
 
 Source: moby daemon/cluster/executor/container/container.go.
 """
@@ -24,7 +24,7 @@ LABEL = "com.docker.swarm."
 
 
 def template_values(task: TaskRecord, view: View, host: str) -> Values:
-    """Return what templates such as "{{.Task.Slot}}" mean for a task. ``host`` is the name of its node."""
+    """Return a task's values for templates such as "{{.Task.Slot}}". ``host`` is the name of its node."""
     service = view.services.by_id.get(task.service)
     labels = service.spec.labels if service is not None else {}
     return {
@@ -76,7 +76,7 @@ def container_spec(task: TaskRecord, view: View, host: str) -> ContainerSpec:
 
 
 def is_balanced(task: TaskRecord) -> bool:
-    """Return whether others find the task by a name or port of its service."""
+    """Return whether the task is reachable through its service's DNS name or an ingress port."""
     return bool(_swarm_networks(task.spec)) or _has_ingress_port(task)
 
 
@@ -100,9 +100,9 @@ def _swarm_networks(spec: TaskSpec) -> list[str]:
 
 
 def _endpoints(task: TaskRecord, networks: Mapping[str, NetworkRecord]) -> dict[str, EndpointSpec]:
-    """Name the networks of the swarm that the container is connected to, in this order: ingress is the first.
+    """Return an endpoint spec for each swarm network of the task, by network name, ingress first.
 
-    Their aliases belong to the service, not to its containers.
+    They have no aliases: those belong to the service, not to its containers.
     """
     targets = _swarm_networks(task.spec)
     if _has_ingress_port(task):
@@ -134,7 +134,7 @@ def _extra_hosts(lines: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _security_options(privileges: Mapping[str, Any]) -> list[str]:
-    """Write a Privileges object as `--security-opt` takes it."""
+    """Convert a Privileges object to `--security-opt` values."""
     options = ["no-new-privileges=true"] if privileges.get("NoNewPrivileges") else []
     seccomp = privileges.get("Seccomp") or {}
     if seccomp.get("Mode") == "unconfined":
@@ -145,7 +145,7 @@ def _security_options(privileges: Mapping[str, Any]) -> list[str]:
 
 
 def _host_config(task: TaskRecord, wanted: TaskContainerSpec) -> dict[str, Any]:
-    """Return those options that containers have in HostConfig; unset ones are left out."""
+    """Return the HostConfig of a task's container, without the options that are unset."""
     spec, dns = task.spec, wanted.dns_config or DnsConfig()
     limits = spec.resources.limits if spec.resources is not None else None
     log = spec.log_driver

@@ -1,12 +1,12 @@
-"""Takes one task of this node from its assignment to its end, in the engine's steps and words.
+"""Drives one task of this node from assignment to its end, with the engine's states and messages.
 
     accepted --> preparing --> ready --> starting --> running --> complete | failed
                      |           |  it waits there     '- with a health check: after its first success
-                     v           |  while only that is desired
+                     v           |  while "ready" is the desired state
                  rejected        '--> shutdown          (also from starting and running, when that is desired)
 
-The container stays until the task's record is gone.
-Source: moby daemon/cluster/executor/container/controller.go, swarmkit agent/exec/controller.go.
+The container stays until the task's record is gone. Source: moby
+daemon/cluster/executor/container/controller.go, swarmkit agent/exec/controller.go.
 """
 
 from __future__ import annotations
@@ -35,20 +35,20 @@ from .task_files import files_of
 from .task_reports import TaskReports
 
 LEAVING_S = 2.0
-"""So long before its stop signal, a task has left the names and addresses of its service."""
+"""Drain time between a task's removal from its service's DNS and load balancer, and its stop signal."""
 RETRY_S = 1.0
 ACCESS_S = 5.0
-"""How long a node waits for access to a secret until it says why the task does not run."""
+"""How long a task waits for access to a secret before its status reports NO_ACCESS."""
 NO_ACCESS = "no manager has given this node access to the secrets: is one alive?"
 SEE_IMAGES = "(see: docker image ls)"
 """Short, because `docker service create` shows the error in one line."""
 STARTS_MAX = 4
-"""So many containers start at once. More would only compete for addresses, and for the processor."""
+"""Maximum number of concurrent container starts. More would only compete for addresses and CPU."""
 
 
 @dataclass(frozen=True, slots=True)
 class TaskContext:
-    """What every task of a node needs."""
+    """The dependencies that all task controllers of a node share."""
 
     containers: Containers
     transfers: Transfers
@@ -60,14 +60,14 @@ class TaskContext:
     reports: TaskReports
     clock: Clock
     report: Callable[[str, BaseException], None]
-    """Hears of bugs: (what was done, error)."""
+    """Called with (description, exception) when a controller hits a bug."""
     starting: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(STARTS_MAX))
 
 
 class TaskController:
-    """Makes, starts, watches, stops and removes the container of one task.
+    """Creates, starts, monitors, stops and removes the container of one task.
 
-    ``status`` says how far the task was before this node started.
+    ``status`` is the task's last known status, which may date from before this node restarted.
     """
 
     def __init__(self, task: TaskRecord, status: TaskStatus, context: TaskContext) -> None:
@@ -78,13 +78,13 @@ class TaskController:
         self._wakeup = asyncio.Event()
 
     def update(self, task: TaskRecord | None) -> None:
-        """Take the task's new record; None if it is gone."""
+        """Pass the controller the task's new record, or None if that was deleted."""
         self._gone = task is None
         self._task = task or self._task
         self._wakeup.set()
 
     def recheck(self) -> None:
-        """The node can read more secrets than before."""
+        """Wake the controller, because the node has gained access to a secret."""
         self._wakeup.set()
 
     @property
@@ -96,7 +96,7 @@ class TaskController:
         if RANK[self._status.state] < RANK["complete"]:
             try:
                 await self._live()
-            except Exception as error:  # noqa: BLE001 - the leader must hear that the task needs a successor
+            except Exception as error:  # noqa: BLE001 - the leader must see a failure to replace the task
                 self._context.report(f"task {self._task.name}", error)
                 self._report("failed", error=f"a bug of Shoal: {error!r}")
                 await self._remove()
@@ -104,14 +104,14 @@ class TaskController:
             self._wakeup.clear()
             await self._wakeup.wait()
             known = self._context.swarm.view.services.status(self._task)
-            if RANK[known.state] < RANK[self._status.state]:  # the store has lost how the task ended
+            if RANK[known.state] < RANK[self._status.state]:  # the store has lost the final status
                 self._context.reports.report(self._task.id, self._status)
         await self._remove()
 
     async def _live(self) -> None:
         container = self._container()
         if container is not None and container.state.status != "created":
-            return self._report_exit(Ended(container.state.exit_code))  # the node has started anew
+            return self._report_exit(Ended(container.state.exit_code))  # the node has restarted
         if RANK[self._status.state] >= RANK["starting"]:
             return self._report("failed", error="No such container: " + self._task.name)
         if container is None and not self._should_stop:
@@ -126,7 +126,7 @@ class TaskController:
         return await self._run(container)
 
     async def _prepare(self) -> ContainerRecord | None:
-        """Make the container; None if that is not possible."""
+        """Pull the image if needed, and create the container. Return None if rejected or shut down."""
         context, task = self._context, self._task
         self._report("preparing", "preparing")
         try:
@@ -142,7 +142,7 @@ class TaskController:
         return context.containers.find(identity)
 
     async def _pull(self, image: str) -> bool:
-        """Fetch an image; False if the task is not wanted any more before it has come. Raises NodeError."""
+        """Pull an image; return False if the task is told to stop first. Raises NodeError."""
         pulling = start_task(
             self._context.transfers.pull_quietly(image), f"pull {image}", raises=(NodeError,)
         )
@@ -180,7 +180,7 @@ class TaskController:
             instance.private_files = ()
 
     def _files(self) -> Sequence[PrivateFile] | None:
-        """The secrets and configs of the task; None if the node cannot read them yet. Raises Failed."""
+        """Return the task's secrets and configs; None if the node cannot read them yet. Raises Failed."""
         view = self._context.swarm.view
         values = template_values(self._task, view, self._context.host)
         return files_of(self._task, view.services, self._context.access, values)
@@ -213,7 +213,7 @@ class TaskController:
         return self._report_exit(ended.result())
 
     async def _start(self, container: ContainerRecord) -> None:
-        """Start the container in its turn, again and again while the store is away. Raises NodeError."""
+        """Start the container under the semaphore, retrying while the store is down. Raises NodeError."""
         while not self._should_stop:
             async with self._context.starting:
                 try:
@@ -224,7 +224,7 @@ class TaskController:
         return None
 
     async def _stop(self, container: ContainerRecord) -> None:
-        """Leave the names and addresses of the service; then stop the container."""
+        """Stop the container, after the drain time if the task is behind a service name or port."""
         if is_balanced(self._task):
             await self._context.clock.sleep(LEAVING_S)
         while True:
@@ -240,7 +240,7 @@ class TaskController:
             await remove_container(self._context, container.id)
 
     def _container(self) -> ContainerRecord | None:
-        """The task's container, if it exists. Users may have renamed it."""
+        """Return the task's container, if it exists. Prefer its id, since users may have renamed it."""
         try:
             return self._context.containers.find(self._status.container or self._task.name)
         except NodeError:
@@ -253,7 +253,7 @@ class TaskController:
             self._report("failed", error=f"task: non-zero exit ({ended.exit_code}){cause}")
 
     def _report(self, state: TaskState, message: str = "", error: str = "", *, leaving: bool = False) -> None:
-        """Tell the swarm how far the task is; without a new message the last one stays."""
+        """Report the task's status to the swarm. An empty ``message`` keeps the previous one."""
         container = self._container()
         known = container.state if container is not None else None
         is_new = state != self._status.state
@@ -272,7 +272,7 @@ class TaskController:
 
 
 async def remove_container(context: TaskContext, identity: str) -> None:
-    """Remove a task's container, again and again until it is gone."""
+    """Force-remove a task's container with its anonymous volumes, retrying until it is gone."""
     while True:
         try:
             return await context.containers.remove(identity, force=True, volumes=True)
@@ -283,7 +283,7 @@ async def remove_container(context: TaskContext, identity: str) -> None:
 
 
 def _published(ports: tuple[PublishedPort, ...]) -> tuple[ServicePort, ...]:
-    """Return the ports of the host that lead to a task: each twice, for IPv4 and IPv6, as in the engine."""
+    """Convert a container's published ports for the task status: IPv4 and IPv6 each, as in the engine."""
     return tuple(
         ServicePort(
             protocol=port.protocol,

@@ -1,4 +1,4 @@
-"""Collects the files that a task has from the swarm: its secrets and configs.
+"""Collects the secrets and configs that are mounted into a task's container.
 
     secret "pw"      /run/secrets/pw, or the path that the service names
     config "site"    /site, or likewise
@@ -64,7 +64,7 @@ def _file(folder: str, target: FileTarget, data: bytes) -> PrivateFile:
 
 
 def _number(text: str) -> int:
-    """Read the id of a user or group. Names mean nothing here, as in the engine. Raises Failed."""
+    """Parse a numeric uid or gid. As in the engine, names are not resolved. Raises Failed."""
     if text and not _ID.fullmatch(text):
         raise Failed(f'strconv.Atoi: parsing "{text}": invalid syntax')
     return int(text or 0)

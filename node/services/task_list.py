@@ -17,7 +17,7 @@ from .orchestrator.up_to_date import is_up_to_date
 
 
 class Attached(NamedTuple):
-    """Holds a network to which a task is connected, with the revision of its last change."""
+    """A task's attachment to a network: the network, the revision of its last change, and the endpoint."""
 
     network: NetworkRecord
     version: int
@@ -26,7 +26,7 @@ class Attached(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class TaskDetails:
-    """Holds a task with all that the records of others say of it."""
+    """A task's record joined with its status, service and network attachments, for the API."""
 
     record: TaskRecord
     status: TaskStatus
@@ -35,7 +35,7 @@ class TaskDetails:
     service: ServiceRecord | None
     """None if the service is gone."""
     up_to_date: bool
-    """False if the service wants another task instead."""
+    """False if the task no longer matches its service's spec."""
     attached: Sequence[Attached] = ()
 
     @property
@@ -45,18 +45,18 @@ class TaskDetails:
 
     @property
     def name(self) -> str:
-        """Return "web.1.TASK"; of a global service, "web.NODE.TASK"."""
+        """The task's name: "web.1.TASK", or "web.NODE.TASK" for a global service."""
         return self.record.name
 
 
 class Tasks:
-    """The tasks of all services. ``cache``: see Services."""
+    """Lists and finds the tasks of all services. ``cache``: see Services."""
 
     def __init__(self, cache: Callable[[], StoreCache]) -> None:
         self._cache = cache
 
     def list(self, services: Collection[str] = ()) -> Sequence[TaskDetails]:
-        """The tasks of some services, given by their ids, or of all, by id. Raises Unavailable."""
+        """Return the tasks of the given service ids (default: all), sorted by id. Raises Unavailable."""
         view = self._cache().view
         if not services:
             return tasks_seen(view, in_order(view.services.tasks))
@@ -64,21 +64,21 @@ class Tasks:
         return tasks_seen(view, in_order(chosen))
 
     def find(self, term: str) -> TaskDetails:
-        """Find a task by id, name or beginning of an id. Raises NotFound, InvalidParameter, Unavailable."""
+        """Find a task by id, name or id prefix. Raises NotFound, InvalidParameter, Unavailable."""
         return find("task", self.list(), term, lambda seen: seen.name)
 
     def service_id(self, term: str) -> str:
-        """The id of a service that a user names. Raises NotFound, InvalidParameter, Unavailable."""
+        """Resolve a service's name or id prefix to its id. Raises NotFound, InvalidParameter, Unavailable."""
         services = self._cache().view.services.by_id
         return find("service", in_order(services), term, lambda service: service.spec.name).id
 
     def node_id(self, term: str) -> str:
-        """The id of a node that a user names. Raises NotFound, InvalidParameter, Unavailable."""
+        """Resolve a node's name or id prefix to its id. Raises NotFound, InvalidParameter, Unavailable."""
         return find("node", self._cache().view.nodes.values(), term, lambda node: node.name).id
 
 
 def tasks_seen(view: View, chosen: Iterable[TaskRecord]) -> Sequence[TaskDetails]:
-    """Return tasks with their state and networks."""
+    """Join each task with its status, service and network attachments."""
     services, nodes = view.services, {node.id: node for node in view.nodes.values()}
     return [
         TaskDetails(
@@ -99,7 +99,7 @@ def tasks_seen(view: View, chosen: Iterable[TaskRecord]) -> Sequence[TaskDetails
 
 @dataclass(frozen=True, slots=True)
 class TaskCounts:
-    """Counts the tasks of a service."""
+    """The numbers of running, desired and completed tasks of a service."""
 
     running: int
     desired: int
@@ -109,8 +109,8 @@ class TaskCounts:
 def count_tasks(services: ServiceIndex, service: ServiceRecord) -> TaskCounts:
     """Count a service's tasks (swarmkit: controlapi/service.go, ListServiceStatuses).
 
-    Running are those whose state is "running", whatever is desired of them. Of a job, only the last iteration
-    counts.
+    A task counts as running by its actual state, whatever its desired state. For a job, only the latest
+    iteration counts.
     """
     is_job = service.mode.endswith("job")
     tasks = [

@@ -26,15 +26,15 @@ from ..state.view import View
 from ..swarm.membership import Membership
 
 ANSWER_S = 5.0
-"""How long another node may take until it answers."""
+"""Timeout for another node's response to a log request."""
 BATCH_BYTES = 256 * 1024
-"""About so much of a log is sent at once."""
+"""Approximate size of one batch of log lines."""
 
 _lines = msgspec.json.Decoder(tuple[Output, ...])
 
 
 class LogRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """Names a task by its id, and the lines that are wanted."""
+    """A manager's request to another node for a task's log: the task's id, and which lines to send."""
 
     task: str
     lines: LogSpec
@@ -52,11 +52,11 @@ class TaskLogs:
         self._calls = calls
 
     async def read(self, task: TaskRecord, spec: LogSpec) -> AsyncGenerator[Output, None]:
-        """Yield the lines of a task's log in order; none if it has no container any more.
+        """Yield the lines of a task's log in order; none if its container is gone.
 
-        With ``spec.follow`` it also waits for the container, and ends with its program. Use it with
-        contextlib.aclosing. Raises Unavailable, "node ID is not available", if its node does not answer or is
-        lost meanwhile: what it had said is yielded before.
+        With ``spec.follow``, wait for the container, and end when it exits. Use with contextlib.aclosing.
+        Raises Unavailable ("node ID is not available") if the task's node does not respond or is lost midway,
+        after yielding the lines received so far.
         """
         if task.node == self._membership.me.id:
             async with aclosing(self._own(task.id, spec)) as own:
@@ -81,7 +81,7 @@ class TaskLogs:
             raise Unavailable(f"node {task.node} is not available") from None
 
     def answer(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """Yield what another node wants of a log here. Raises Unreachable if it may not ask."""
+        """Serve another node's log request. Raises Unreachable if it is malformed or not from a manager."""
         node = self._swarm.view.nodes.get(sender)
         if node is None or node.role != "manager":
             raise Unreachable(f"{sender} is not a manager, and only managers may read logs of services")
@@ -97,7 +97,7 @@ class TaskLogs:
                 yield encode(lines)
 
     async def _own(self, task: str, spec: LogSpec) -> AsyncGenerator[Sequence[Output], None]:
-        """Yield the log of a task of this node, many lines at a time."""
+        """Yield the log of a task on this node, in batches of lines."""
 
         def has_container(view: View) -> bool:
             record = view.services.tasks.get(task)
@@ -125,19 +125,16 @@ class TaskLogs:
 
 @dataclass(frozen=True, slots=True)
 class NodeAnswers:
-    """Answers the calls of other nodes: see ControlHandler (node/interfaces.py)."""
+    """The node's ControlHandler (node/interfaces.py): routes peers' RPCs to the membership and task logs."""
 
     membership: Membership
     logs: TaskLogs
 
     def probed(self, sender: str) -> None:
-        """See ControlHandler."""
         self.membership.probed(sender)
 
     def announced(self, sender: str, revision: int) -> int:
-        """See ControlHandler."""
         return self.membership.announced(sender, revision)
 
     def log_asked(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
-        """See ControlHandler."""
         return self.logs.answer(sender, wanted)

@@ -1,6 +1,6 @@
-"""Writes into the swarm's store how far the tasks of this node are.
+"""Writes the status of this node's tasks to the swarm's store.
 
-What is said while the store is busy or away is written afterwards: of each task the latest.
+While the store is busy or unreachable, the latest status of each task is buffered and written later.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from ..state.store_cache import StoreCache
 from ..state.view import View
 
 TASKS_MAX = 40
-"""So many in one transaction."""
+"""Maximum number of statuses per transaction."""
 BATCH_S = 0.1
-"""What is said within this time is written together, as in the engine: most steps take milliseconds only."""
+"""Statuses within this window are written together, as in the engine: most steps take milliseconds."""
 RETRY_S = 1.0
 
 
 class TaskReports:
-    """Collects the statuses of tasks, and writes them."""
+    """Buffers task statuses, and writes them to the swarm's store in batches."""
 
     def __init__(self, swarm: StoreCache, clock: Clock, telemetry: Telemetry) -> None:
         self._swarm = swarm
@@ -37,7 +37,7 @@ class TaskReports:
         self._wakeup = asyncio.Event()
 
     def report(self, task: str, status: TaskStatus) -> None:
-        """Say how far a task is, given by its id."""
+        """Queue a status for the task with this id, replacing any that is not written yet."""
         known, before = self._swarm.view.services.tasks.get(task), self._unwritten.get(task)
         if known is not None and (before is None or before.state != status.state):
             fields = {"error": status.error} if status.error else {}
@@ -48,7 +48,7 @@ class TaskReports:
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Write what is said, for ever."""
+        """Write queued statuses to the store, until cancelled."""
         while True:
             await self._wakeup.wait()
             await self._clock.sleep(BATCH_S)
@@ -66,7 +66,7 @@ class TaskReports:
 
 
 def _written(view: View, reported: dict[str, TaskStatus]) -> Transaction:
-    """Write statuses; not those of tasks that are gone, or whose keys cannot be read."""
+    """Plan the writes of statuses, skipping tasks that are gone or whose records are undecodable."""
     readable = [
         task
         for task in reported

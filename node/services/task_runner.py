@@ -1,7 +1,7 @@
-"""Follows the tasks that the leader has given to this node: each has a controller (task_controller.py).
+"""Runs a controller (task_controller.py) for each task that the leader has assigned to this node.
 
-The swarm's view says which tasks there are and what is desired of them. While the store is away, everything
-goes on as it was.
+The swarm's view holds the tasks and their desired states. While the store is unreachable, tasks keep running
+as they are.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from .task_controller import TaskContext, TaskController, remove_container
 
 
 class TaskRunner:
-    """Makes a controller for each task of this node, and tells it what changes."""
+    """Starts a controller for each task of this node, and forwards changes of the task's record to it."""
 
     def __init__(self, context: TaskContext, membership: Membership, tasks: TaskScope) -> None:
         self._context = context
@@ -28,7 +28,7 @@ class TaskRunner:
         context.swarm.listeners.append(self._changed)
 
     async def run(self) -> None:
-        """Take up the tasks that the node has already, and tell the swarm how far all are, for ever."""
+        """Resume this node's tasks, remove orphaned containers, then write statuses until cancelled."""
         await self._restored.wait()
         await self._swarm.until(lambda view: view.revision > 0)
         tasks = self._swarm.view.services.on_node(self._membership.me.id)
@@ -55,7 +55,7 @@ class TaskRunner:
         if (controller := self._controllers.get(task.id)) is not None:
             return controller.update(task)
         if is_waiting(task):
-            return None  # a global service has made it for this node, which may not have room for it
+            return None  # preassigned by a global service, but not yet confirmed by the scheduler
         status = self._swarm.view.services.status(task)
         self._controllers[task.id] = controller = TaskController(task, status, self._context)
         self._tasks.start(self._control(task.id, controller), f"task {task.service_name}.{task.id}")

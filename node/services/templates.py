@@ -1,6 +1,6 @@
-"""Fills in the templates in a service's host name, variables and mounts: "{{.Node.Hostname}}".
+"""Expands templates such as "{{.Node.Hostname}}" in a service's hostname, environment and mounts.
 
-A part of Go's templates: fields, with or without spaces, and `index .Service.Labels "zone"`.
+Supports a subset of Go's text/template: fields, with or without spaces, and `index .Service.Labels "zone"`.
 Source: swarmkit, template/context.go.
 """
 
@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from ..model.service_spec import TaskContainerSpec
 
 Values = Mapping[str, Any]
-"""What the names in a template mean: "Service", "Node" and "Task", each with its fields."""
+"""The template context: "Service", "Node" and "Task", each with its fields."""
 
 EXAMPLE: Values = {
     "Service": {"ID": "serviceid", "Name": "servicename", "Labels": {}},
@@ -26,7 +26,7 @@ EXAMPLE: Values = {
     },
     "Task": {"ID": "taskid", "Name": "taskname", "Slot": "1"},
 }
-"""Values of an imagined task, with which a template can be checked."""
+"""The context of a dummy task, for validating templates."""
 TYPES = {
     "": "*template.Context",
     ".Service": "struct { ID string; Name string; Labels map[string]string }",
@@ -34,9 +34,9 @@ TYPES = {
     ".Node.Platform": "template.Platform",
     ".Task": "struct { ID string; Name string; Slot string }",
 }
-"""How the engine's messages call the places where a field may be missing."""
+"""The Go type at each path, as named in the engine's error for a missing field."""
 NO_VALUE = "<no value>"
-"""How Go writes a label that is not there."""
+"""What Go prints for a missing label."""
 
 _ACTION = re.compile(r"\{\{(.*?)\}\}", re.DOTALL)
 _FIELDS = re.compile(r"(?:\.\w+)+")
@@ -44,7 +44,7 @@ _LABEL = re.compile(r'index\s+\.Service\.Labels\s+"([^"]*)"')
 
 
 def expand(text: str, values: Values) -> str:
-    """Return a text with its templates filled in. Raises ValueError with the engine's words."""
+    """Expand the templates in ``text``. Raises ValueError with the engine's message."""
     if "{{" not in text:
         return text
     result = _ACTION.sub(lambda match: _value(match, values), text)
@@ -79,7 +79,7 @@ def _value(match: re.Match[str], values: Values) -> str:
 
 
 def expand_container(container: TaskContainerSpec, values: Values) -> TaskContainerSpec:
-    """Return what a task's container is made of. Raises ValueError."""
+    """Expand the templates in a container spec's environment, mounts and hostname. Raises ValueError."""
     return replace(
         container,
         env=tuple(_variable(each, values) for each in container.env),
@@ -101,7 +101,7 @@ def _variable(text: str, values: Values) -> str:
 
 
 def _mount(mount: dict[str, Any], values: Values) -> dict[str, Any]:
-    """Fill in where a mount comes from and where it appears."""
+    """Expand the templates in a mount's source and target."""
     filled: dict[str, Any] = {
         key: _expand(
             f'expanding mounts failed: expanding mount {key.lower()} "{mount[key]}"', mount[key], values

@@ -1,4 +1,4 @@
-"""Checks the spec of a service by itself, in the engine's order and words. Only the first mistake is told.
+"""Validates a service spec on its own, with the engine's order and messages. Stops at the first error.
 
 (swarmkit: manager/controlapi/service.go, validateServiceSpec.)
 """
@@ -26,9 +26,9 @@ from .constraints import parse as parse_constraint
 from .templates import EXAMPLE, expand_container
 
 NAME_MAX = 63
-"""Letters of a name: it is a label in DNS."""
+"""Maximum length of a service name, which is a DNS label."""
 TASKS_MAX = 10_000
-"""Of one service. The engine has no limit, and its managers run out of memory."""
+"""Maximum number of tasks per service. The engine has no limit, and its managers run out of memory."""
 NANO_CPUS_MIN = 1_000_000
 MEMORY_BYTES_MIN = 4 * 1024 * 1024
 INTERVAL_NS_MIN = 1_000_000
@@ -44,7 +44,7 @@ _REPOSITORY = re.compile(
 
 
 def validate_service(spec: ServiceSpec) -> None:
-    """Check a spec. Raises InvalidParameter, Failed."""
+    """Validate a normalized service spec. Raises InvalidParameter, Failed."""
     _check_name(spec.name)
     _check_template(spec.task_template)
     _check_mode(spec.mode)
@@ -101,7 +101,7 @@ def _check_restart(policy: TaskRestartPolicy | None) -> None:
 
 
 def _check_references(kind: str, references: Sequence[tuple[str, str, FileTarget | None]]) -> None:
-    """Check what secrets or configs a task gets: each needs a file of its own."""
+    """Validate a task's secret or config references: each needs its own target file."""
     names: dict[str, str] = {}
     for identity, name, file in references:
         if not identity or not name:
@@ -117,7 +117,7 @@ def _check_references(kind: str, references: Sequence[tuple[str, str, FileTarget
 
 
 def _check_container(container: TaskContainerSpec) -> None:
-    """Check the container as an imagined task would have it, with its templates filled in."""
+    """Validate a container spec, after expanding its templates for a dummy task."""
     try:
         container = expand_container(container, EXAMPLE)
     except ValueError as error:
@@ -134,7 +134,7 @@ def _check_container(container: TaskContainerSpec) -> None:
 
 
 def is_reference(image: str) -> bool:
-    """Return True if an image's name is well-formed, with registry, tag and digest or without."""
+    """Return whether ``image`` is a well-formed image reference; registry, tag and digest are optional."""
     first, slash, rest = image.partition("/")
     if slash and (first == "localhost" or first != first.lower() or "." in first or ":" in first):
         return bool(_REGISTRY.fullmatch(first) and _REPOSITORY.fullmatch(rest))

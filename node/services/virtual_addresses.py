@@ -21,9 +21,9 @@ from ..state.transactions import taken_in
 from ..state.view import View
 
 NODE_NETWORKS = ("bridge", "host")
-"""Networks that every node has for itself. A service names them by their names."""
+"""Node-local networks that a service may use. It refers to them by name, since their ids differ by node."""
 NETWORKS_MAX = 40
-"""An update may replace all of them in one transaction."""
+"""Maximum number of networks per service, so that an update can replace all in one transaction."""
 
 
 @dataclass(slots=True)
@@ -37,10 +37,10 @@ class Reservation:
 
 
 def reserve(view: View, service: ServiceRecord, before: ServiceRecord | None) -> Reservation:
-    """Reserve what a service needs, and release what it needs no longer. Raises NodeError.
+    """Reserve the virtual IPs that a service needs, and release those it no longer does. Raises NodeError.
 
-    A network that the service joins is touched even if it gives no address: whoever removes the network at
-    the same time then sees the service.
+    A newly joined network's cursor key is written even if no address is allocated, so that a concurrent
+    removal of the network conflicts and then sees the service.
     """
     joined = _networks_of(view, service.spec)
     if len(joined) > NETWORKS_MAX:
@@ -74,7 +74,7 @@ def reserve(view: View, service: ServiceRecord, before: ServiceRecord | None) ->
 
 
 def release(view: View, service: str, networks: Iterable[str], held: dict[str, str]) -> list[Delete]:
-    """Release a service's addresses in some networks."""
+    """Return the deletions that release a service's virtual IPs in the given networks."""
     deletions = []
     for network in sorted(networks):
         address = held[network].partition("/")[0]
@@ -84,7 +84,7 @@ def release(view: View, service: str, networks: Iterable[str], held: dict[str, s
 
 
 def _is_balanced(spec: ServiceSpec) -> bool:
-    """Return True if names of the service mean its virtual address, and not all its tasks."""
+    """Return whether the service's name resolves to a virtual IP, not to its tasks (dnsrr)."""
     return spec.endpoint_spec is None or spec.endpoint_spec.mode != "dnsrr"
 
 

@@ -1,6 +1,6 @@
-"""The state of a node: what its own store and the swarm's say, and how it is changed.
+"""A node's state: the records in its own store and in the swarm's, and the transactions that change them.
 
-Begin with ledger.py: a Ledger follows a store, and keeps a View (view.py) of its records. transactions.py
-builds every change of networks and endpoints; ipam.py and vni.py choose their addresses and identifiers.
-keys.py and records.py say where each record is and what it means.
+Start with store_cache.py: a StoreCache watches a store, and keeps a View (view.py) of its records.
+transactions.py builds every change of networks and endpoints; ipam.py and vni.py choose their addresses and
+VNIs. keys.py and records.py define each record's key and type.
 """

@@ -12,15 +12,15 @@ from shoal.stored_formats import RECORD, UnknownFormat
 Record = TypeVar("Record")
 
 REMEMBERED_MAX = 65_536
-"""Decoded values that are kept: a watch often repeats what a listing brought, and in a simulated world every
-node gets the same bytes."""
+"""Size of the cache of decoded values. A watch often repeats what a listing returned, and in a simulation
+every node gets the same bytes."""
 
 _encoder = msgspec.json.Encoder()
 _decoders: dict[type, msgspec.json.Decoder[object]] = {}
 
 
 class Undecodable(ValueError):
-    """A stored value is not the record that its key promises."""
+    """A stored value is not a valid record of the type that its key implies."""
 
 
 def encode(record: object) -> bytes:
@@ -30,7 +30,7 @@ def encode(record: object) -> bytes:
 
 
 def decode(value: bytes, kind: type[Record]) -> Record:
-    """A stored value as a record of the given kind. Raises Undecodable."""
+    """Decode a stored value as a record of type ``kind``. Raises Undecodable."""
     record = _decoded(value, kind)  # type: ignore[arg-type] # mypy does not see that classes are hashable
     assert isinstance(record, kind)
     return record
@@ -38,7 +38,7 @@ def decode(value: bytes, kind: type[Record]) -> Record:
 
 @lru_cache(REMEMBERED_MAX)
 def _decoded(value: bytes, kind: type) -> object:
-    """Cached, because records are frozen and can be shared."""
+    """Decode a value. Results are cached, which is safe because records are frozen."""
     decoder = _decoders.get(kind)
     if decoder is None:
         decoder = _decoders[kind] = msgspec.json.Decoder(kind)

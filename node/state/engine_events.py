@@ -22,7 +22,7 @@ TELEMETRY_ATTRIBUTES = ("name", "image", "type", "exitCode", "signal", "oldName"
 
 
 class Listener:
-    """Yields events until it is closed or falls too far behind."""
+    """One subscriber's stream of engine events. It ends when closed, or when it falls too far behind."""
 
     def __init__(self, events: Events) -> None:
         self._events = events
@@ -30,14 +30,14 @@ class Listener:
         self._ended = False
 
     def emit(self, event: EngineEvent) -> None:
-        """Add an event; with too many unread ones the stream ends."""
+        """Queue an event, or end the stream if the backlog is full."""
         if self._queue.qsize() >= LISTENER_BACKLOG_MAX:
             self.close()
         else:
             self._queue.put_nowait(event)
 
     def close(self) -> None:
-        """End the stream; without effect the second time."""
+        """End the stream. Idempotent."""
         if not self._ended:
             self._ended = True
             self._events.forget(self)
@@ -57,12 +57,12 @@ class Events:
         self._remembered: deque[EngineEvent] = deque(maxlen=REMEMBERED_MAX)
         self._listeners: dict[Listener, None] = {}
         self.taps: list[Callable[[EngineEvent], None]] = []
-        """They get each event at once."""
+        """Callbacks that receive each event synchronously."""
 
     def emit(
         self, kind: str, action: str, actor: str, attributes: dict[str, str], scope: str = "local"
     ) -> None:
-        """Record something that happens now."""
+        """Timestamp an event, store it, and deliver it to taps, listeners and telemetry."""
         now_ns = round(self._clock.wall() * NANOSECONDS)
         event = EngineEvent(
             kind=kind, action=action, actor=actor, attributes=attributes, scope=scope, time_ns=now_ns
@@ -72,7 +72,7 @@ class Events:
             tap(event)
         for listener in list(self._listeners):
             listener.emit(event)
-        if not action.startswith("exec_"):  # each health probe would be three lines
+        if not action.startswith("exec_"):  # each health check would log three lines
             fields = {name: attributes[name] for name in TELEMETRY_ATTRIBUTES if name in attributes}
             if "container" in attributes:
                 fields["container"] = short(attributes["container"])
@@ -84,15 +84,15 @@ class Events:
         return len(self._listeners)
 
     def since(self, time_ns: int) -> list[EngineEvent]:
-        """Remembered events from this time on."""
+        """Return the retained events at or after ``time_ns`` (Unix time)."""
         return [event for event in self._remembered if event.time_ns >= time_ns]
 
     def listen(self) -> Listener:
-        """Events from now on."""
+        """Subscribe to future events."""
         listener = Listener(self)
         self._listeners[listener] = None
         return listener
 
     def forget(self, listener: Listener) -> None:
-        """Pass it no more events."""
+        """Unsubscribe a listener."""
         self._listeners.pop(listener, None)

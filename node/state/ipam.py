@@ -1,9 +1,9 @@
-"""Chooses the subnet of a new network and the address of a new endpoint, from what is taken already.
+"""The default IPAM: allocates the subnet of a new network and the address of a new endpoint.
 
-The rules are the engine's default IPAM (moby: libnetwork/ipams/defaultipam, ipamutils/utils.go) and
-the swarm allocator's (swarmkit: manager/allocator). On one node a network gets the lowest free subnet and an
-endpoint the lowest free address. The swarm gives the *next* address after the last one given, so that a
-released address is used again as late as possible.
+The rules are those of the engine's default IPAM (moby: libnetwork/ipams/defaultipam, ipamutils/utils.go) and
+of the swarm's allocator (swarmkit: manager/allocator). Locally, a network gets the lowest free subnet and an
+endpoint the lowest free address. The swarm allocates the *next* address after the last one, so that a
+released address is reused as late as possible.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ LOCAL_POOLS: Pools = (
 """Pools of local networks: a base, and the prefix length of the subnets that it is cut into."""
 
 SERIAL_OPTION = "com.docker.network.ipam.serial"
-"""Unless it is "true", the swarm gives the lowest address (moby: ipamapi/labels.go)."""
+"""If set to anything but "true", the swarm allocates the lowest address (moby: ipamapi/labels.go)."""
 
 SWARM_POOLS: Pools = (("10.0.0.0/8", 24),)
 """Pools of overlay networks."""
@@ -51,7 +51,7 @@ class DefaultPools:
 
     @classmethod
     def of(cls, config: NodeConfig) -> DefaultPools:
-        """The pools of a node's settings, in order of address (moby: newAddrSpace)."""
+        """Return the pools in a node's config, sorted by address (moby: newAddrSpace)."""
         given = tuple((pool.base, pool.size) for pool in config.default_address_pools)
         size = config.default_addr_pool_mask_length
         return cls(
@@ -61,14 +61,14 @@ class DefaultPools:
         )
 
     def within(self, swarm: SwarmRecord | None) -> DefaultPools:
-        """The same with the pools that were chosen when the swarm was formed."""
+        """Return a copy whose swarm pools are those chosen at `docker swarm init`, if there is a swarm."""
         if swarm is None:
             return self
         chosen = _in_order(tuple((base, swarm.subnet_size) for base in swarm.address_pools))
         return replace(self, swarm=chosen)
 
     def choose(self, scope: Scope, taken: TakenPools) -> IPv4Network:
-        """The lowest free subnet. Raises InvalidParameter if there is none."""
+        """Return the lowest free subnet for this scope. Raises InvalidParameter if there is none."""
         if scope == "swarm":
             return choose_pool(self.swarm, taken)
         return choose_pool(self.local, taken, self.reserved)
@@ -82,7 +82,7 @@ OVERLAP = "invalid pool request: Pool overlaps with other one on this address sp
 
 
 def choose_pool(pools: Pools, taken: TakenPools, reserved: Iterable[IPv4Network] = ()) -> IPv4Network:
-    """The lowest subnet that overlaps nothing taken or reserved. Raises InvalidParameter if there is none."""
+    """Return the lowest subnet that overlaps nothing taken or reserved. Raises InvalidParameter if none."""
     block = taken.lowest_free(pools, reserved)
     if block is None:
         raise InvalidParameter("all predefined address pools have been fully subnetted")
@@ -90,9 +90,9 @@ def choose_pool(pools: Pools, taken: TakenPools, reserved: Iterable[IPv4Network]
 
 
 def check_overlap(wanted: Subnet, index: NetworkIndex) -> None:
-    """Refuse a subnet that overlaps another network's. Raises Forbidden.
+    """Raise Forbidden if a subnet overlaps another network's.
 
-    With an address range, the engine refuses only the same subnet with the same range (moby#46756).
+    With an IP range, the engine rejects only the same subnet with the same range (moby#46756).
     """
     if wanted.range:
         clash = wanted.range in index.ranges(wanted.subnet)
@@ -126,12 +126,12 @@ def reserve(request: Subnet, taken: Container[str], *, needs_gateway: bool = Tru
 
 
 def with_prefix(address: str, subnet: str) -> str:
-    """An address with its subnet's prefix length, "10.0.1.3/24"."""
+    """Append a subnet's prefix length to an address, as in "10.0.1.3/24"."""
     return f"{address}/{IPv4Network(subnet).prefixlen}"
 
 
 def subnet_of(network: NetworkRecord, address: str) -> Subnet | None:
-    """The network's subnet that contains an address."""
+    """Return the network's subnet that contains an address, or None."""
     wanted = IPv4Address(address)
     for subnet in network.subnets:
         if wanted in IPv4Network(subnet.subnet):
@@ -140,16 +140,15 @@ def subnet_of(network: NetworkRecord, address: str) -> Subnet | None:
 
 
 def is_serial(network: NetworkRecord) -> bool:
-    """Whether a network gives the next address, not the lowest. Only the swarm's networks do."""
+    """Return whether a network allocates the next address rather than the lowest. Only swarm networks do."""
     return network.scope == "swarm" and (network.ipam_options or {}).get(SERIAL_OPTION, "true") == "true"
 
 
 def choose_address(network: NetworkRecord, taken: Container[str], cursors: str, *, serial: bool) -> str:
-    """A free address of the network: the lowest, or with ``serial`` the next after its subnet's cursor.
+    """Return a free address: the lowest or, with ``serial``, the next after its subnet's cursor.
 
-    ``cursors`` are the addresses given out last, at most one for each subnet, separated by spaces: each
-    subnet has its own (swarmkit: one serial allocator for each pool). Raises Failed if all addresses are
-    taken.
+    ``cursors`` holds the last address allocated in each subnet, separated by spaces (swarmkit: one serial
+    allocator for each pool). Raises Failed if all addresses are taken.
     """
     given_last = cursors.split() if serial else []
     for subnet in network.subnets:
@@ -164,13 +163,13 @@ def choose_address(network: NetworkRecord, taken: Container[str], cursors: str, 
 
 
 def advance_cursors(network: NetworkRecord, cursors: str, address: str) -> str:
-    """The cursors after an address was given out: the one of its subnet is that address now."""
+    """Return the cursors with that of the address's subnet moved to the address."""
     subnet = subnet_of(network, address)
     return " ".join([*(text for text in cursors.split() if subnet_of(network, text) != subnet), address])
 
 
 def check_pinned(network: NetworkRecord, address: str, taken: Container[str]) -> str:
-    """Check an address that the user named. Raises Forbidden, InvalidParameter."""
+    """Return a user's static address if it is usable and free. Raises Forbidden, InvalidParameter."""
     subnet = subnet_of(network, address)
     if subnet is None:
         raise outside_subnets(address)
@@ -187,12 +186,12 @@ def check_free(address: str, taken: Container[str]) -> str:
 
 
 def outside_subnets(address: str) -> InvalidParameter:
-    """The error for an address outside all subnets of a network."""
+    """Return the error for an address outside all subnets of a network."""
     return InvalidParameter(f"invalid address {address}: It does not belong to any of this network's subnets")
 
 
 def _bounds(network: IPv4Network) -> tuple[int, int]:
-    """The first and the last address that may be given out; all of a /31 or /32 (RFC 3021)."""
+    """Return the first and last assignable address, as integers. In a /31 or /32 all are (RFC 3021)."""
     first, last = int(network.network_address), int(network.broadcast_address)
     return (first, last) if network.prefixlen >= 31 else (first + 1, last - 1)
 
@@ -203,7 +202,7 @@ def _is_usable(network: IPv4Network, address: IPv4Address) -> bool:
 
 
 def _candidates(subnet: IPv4Network, block: IPv4Network, last: str) -> Iterator[str]:
-    """Usable addresses of ``block``: from its start, or from the one after ``last`` and round to it."""
+    """Yield the usable addresses of ``block``, from its start, or from after ``last`` and wrapping around."""
     low, high = _bounds(subnet)
     low, high = max(low, int(block.network_address)), min(high, int(block.broadcast_address))
     start = low
@@ -215,7 +214,7 @@ def _candidates(subnet: IPv4Network, block: IPv4Network, last: str) -> Iterator[
 
 @dataclass(frozen=True, slots=True)
 class TakenOrReserved:
-    """The addresses that no other endpoint may choose now."""
+    """The union of the committed addresses and those reserved by transactions in flight."""
 
     taken: Container[str]
     reserved: Container[str]
@@ -225,11 +224,11 @@ class TakenOrReserved:
 
 
 class AddressReservations:
-    """The addresses that endpoints of this node have chosen and whose transactions are under way.
+    """The addresses that this node's endpoints have chosen, while their transactions are in flight.
 
-    Otherwise all endpoints that are created at the same time would choose the next free address, a single
-    transaction would succeed, and all others would be built again and again. This only saves time: the
-    transactions make sure that no address is given out twice.
+    Without it, concurrently created endpoints would all choose the same address, one transaction would
+    succeed, and all others would retry. This is only an optimization: the transactions guarantee that no
+    address is allocated twice.
     """
 
     def __init__(self) -> None:
@@ -237,7 +236,7 @@ class AddressReservations:
         """By network: addresses by endpoint."""
 
     def choose(self, network: NetworkRecord, endpoint: str, taken: Container[str], last: str) -> str:
-        """Reserve an address for an endpoint; a new one if another node took the first. Raises Failed."""
+        """Reserve an address for an endpoint, replacing its reservation on a retry. Raises Failed."""
         reserved = self._reserved.setdefault(network.id, {})
         reserved.pop(endpoint, None)
         unavailable = TakenOrReserved(taken, frozenset(reserved.values()))
@@ -245,7 +244,7 @@ class AddressReservations:
         return reserved[endpoint]
 
     def release(self, network: str, endpoint: str) -> None:
-        """The transaction of the endpoint has ended."""
+        """Drop an endpoint's reservation once its transaction has finished."""
         reserved = self._reserved.get(network, {})
         reserved.pop(endpoint, None)
         if not reserved:

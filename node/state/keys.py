@@ -1,4 +1,4 @@
-"""Names the keys of all records in a store. Most are one of these texts and an id, such as NETWORKS + id.
+"""The key layout of a store. Most keys are one of these prefixes plus an id, such as NETWORKS + id.
 
     /shoal/v1/swarm                         the swarm itself: its settings, its authority
     /shoal/v1/nodes/NODE                    a node of the swarm, alive or not
@@ -12,12 +12,12 @@
     /shoal/v1/last_address/NETWORK          the last one given out in each subnet; written again by
                                             every allocation
     /shoal/v1/join_tokens                   the secrets with which new nodes join (with TLS only)
-    /shoal/v1/joining/NODE                  the name of a new node that is no member yet (under a lease)
+    /shoal/v1/joining/NODE                  the name of a new node that is not a member yet (under a lease)
     /shoal/v1/services/SERVICE              a service
     /shoal/v1/services_guard                the port chosen last; written again whenever the name or ports of
                                             a service change, so that two such changes conflict
     /shoal/v1/tasks/TASK                    a task; only the leader writes it
-    /shoal/v1/task_status/TASK              what the task's node says of it
+    /shoal/v1/task_status/TASK              the status that the task's node reports
     /shoal/v1/leader                        the manager that leads (under its lease)
     /shoal/v1/secrets/SECRET                a secret, sealed
     /shoal/v1/secret_keys/SECRET/NODE       the secret's key, sealed for a node that may read it
@@ -27,7 +27,7 @@
     /shoal/v1/images/IMAGE                  an image (own store only)
     /shoal/v1/debts/NUMBER                  a call that undoes what a plugin did (own store only)
     /shoal/v1/identity                      the ids of a node (own store only)
-    /shoal/v1/enrolment                     the swarm that the node's user has chosen (own store only)
+    /shoal/v1/enrolment                     the swarm that the node has joined (own store only)
     /shoal/disks/CONTAINER/...              the files that a container has written, and its log (own
                                             store only; under another root, because nobody watches it)
 
@@ -66,15 +66,15 @@ DISKS = "/shoal/disks/"
 
 
 def endpoint(network_id: str, identity: str) -> str:
-    """An endpoint's record."""
+    """Return the key of an endpoint's record."""
     return f"{ENDPOINTS}{network_id}/{identity}"
 
 
 def address(network_id: str, text: str) -> str:
-    """The owner of one address of a network, "10.0.1.3"."""
+    """Return the key that holds the owner of an address, such as "10.0.1.3", in a network."""
     return f"{ADDRESSES}{network_id}/{text}"
 
 
 def disk(identity: str) -> str:
-    """What all keys of a container's disk begin with."""
+    """Return the prefix of all keys of a container's disk."""
     return f"{DISKS}{identity}/"

@@ -1,4 +1,4 @@
-"""Indexes the networks of one scope by what no two may share: names, subnets and VNIs."""
+"""Indexes the networks of one scope by the values that must be unique: names, subnets and VNIs."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from .pools import TakenPools
 
 
 class NetworkIndex:
-    """The names, subnets and VNIs that are in use.
+    """The network names, subnets and VNIs that are in use in one scope.
 
     A configuration network uses only its name. Subnets of IPAM plugins do not count: each plugin has an
     address space of its own.
@@ -25,7 +25,7 @@ class NetworkIndex:
         """By subnet: the networks that have it, by id."""
 
     def fork(self) -> NetworkIndex:
-        """An independent copy."""
+        """Return an independent copy."""
         fork = NetworkIndex()
         fork.named, fork.vnis, fork.pools = self.named.copy(), self.vnis.copy(), self.pools.fork()
         fork.of_driver = {driver: networks.copy() for driver, networks in self.of_driver.items()}
@@ -33,7 +33,7 @@ class NetworkIndex:
         return fork
 
     def add(self, network: NetworkRecord) -> None:
-        """Add a network."""
+        """Index a network's name, subnets and VNIs."""
         self.named[network.name] = network
         self.of_driver.setdefault(network.driver, {})[network.id] = network
         if network.config_only:
@@ -44,7 +44,7 @@ class NetworkIndex:
             self._users.setdefault(subnet.subnet, {})[network.id] = subnet
 
     def remove(self, network: NetworkRecord) -> None:
-        """Remove a network."""
+        """Undo ``add``."""
         self.named.pop(network.name, None)
         self.of_driver[network.driver].pop(network.id, None)
         if network.config_only:
@@ -59,15 +59,15 @@ class NetworkIndex:
                 del self._users[subnet.subnet]
 
     def ranges(self, subnet: str) -> list[str]:
-        """The address ranges of the networks with exactly this subnet; "" for a network without a range."""
+        """Return the IP ranges of the networks with exactly this subnet; "" for a network without one."""
         return [user.range for user in self._users.get(subnet, {}).values()]
 
     def users(self, subnet: str) -> list[str]:
-        """Ids of the networks with exactly this subnet."""
+        """Return the ids of the networks with exactly this subnet."""
         return [*self._users.get(subnet, {})]
 
     def with_same_subnet(self, network: NetworkRecord) -> list[str]:
-        """Ids of other networks with the same subnet: they share its addresses."""
+        """Return the ids of other networks with one of this network's subnets: they share its addresses."""
         found = (user for subnet, _ in _counted(network) for user in self._users.get(subnet.subnet, {}))
         return [user for user in dict.fromkeys(found) if user != network.id]
 
@@ -79,5 +79,5 @@ def _counted(network: NetworkRecord) -> list[tuple[Subnet, IPv4Network]]:
 
 
 def blocks_of(network: NetworkRecord) -> list[IPv4Network]:
-    """The subnets of a network. Raises ValueError if the record is not valid."""
+    """Parse the subnets of a network. Raises ValueError if the record is invalid."""
     return [IPv4Network(subnet.subnet) for subnet in network.subnets]

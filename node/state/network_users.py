@@ -1,4 +1,4 @@
-"""Tells whether somebody needs a network: then it cannot be removed."""
+"""Checks whether a network is in use, and so cannot be removed."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from .view import View
 
 
 def check_unused(view: View, network: NetworkRecord) -> None:
-    """Refuse to remove a network that a service, task or container needs. Raises InvalidParameter, Forbidden.
+    """Raise InvalidParameter or Forbidden if a service, task or container uses the network.
 
-    Tasks that are to end need it no longer: `docker stack rm` removes services and their networks in one go.
-    Their nodes give the network up with its last container.
+    Stopping tasks do not count: `docker stack rm` removes services and their networks in one go. Their nodes
+    tear the network down with its last container.
     """
     for service in view.services.by_id.values():
         if network.ingress and service.spec.has_ingress_port:
@@ -38,6 +38,6 @@ def _in_use(network: NetworkRecord, user: str) -> InvalidParameter:
 
 
 def _is_ending(view: View, endpoint: EndpointRecord) -> bool:
-    """Return True if a task is to stop, or if its service is gone, so that the leader will stop it."""
+    """Return whether an endpoint's task is gone or stopping, or will be because its service is gone."""
     task = view.services.tasks.get(endpoint.task)
     return task is None or task.service not in view.services.by_id or not task.is_wanted

@@ -1,7 +1,7 @@
 """Finds the lowest free address block, quickly even with ten thousand networks.
 
-Two CIDR blocks either contain one another or do not overlap. So two questions find every overlap: does a
-taken block begin within this one, and does a larger taken block contain it? Neither looks at all blocks.
+Two CIDR blocks are either nested or disjoint. So two queries find every overlap: does a taken block begin
+within this one, and does a larger taken block contain it? Neither scans all blocks.
 """
 
 from __future__ import annotations
@@ -26,22 +26,22 @@ class TakenPools:
         """The first address of each taken block, in order."""
         self._users: dict[_Block, int] = {}
         self._floors: dict[tuple[str, int], int] = {}
-        """For each pool an address below which all of it is taken."""
+        """For each pool, an address below which the whole pool is taken. Searches start there."""
 
     def fork(self) -> TakenPools:
-        """An independent copy."""
+        """Return an independent copy."""
         fork = TakenPools()
         fork._firsts, fork._users, fork._floors = self._firsts.copy(), self._users.copy(), self._floors.copy()
         return fork
 
     def add(self, block: IPv4Network) -> None:
-        """A network has taken this block."""
+        """Mark a block as taken by one more network."""
         key = _key(block)
         self._users[key] = self._users.get(key, 0) + 1
         insort(self._firsts, key[0])
 
     def remove(self, block: IPv4Network) -> None:
-        """A network has released this block."""
+        """Undo one ``add`` of this block."""
         key = _key(block)
         self._users[key] -= 1
         if not self._users[key]:
@@ -56,7 +56,7 @@ class TakenPools:
         return self._holder(*_key(block)) is not None or self._begins_within(*_key(block))
 
     def _holder(self, first: int, length: int) -> _Block | None:
-        """A taken block that contains this one."""
+        """Return a taken block that contains the given one, or None."""
         for shorter in range(length + 1):
             bits = ADDRESS_BITS - shorter
             if (key := (first >> bits << bits, shorter)) in self._users:
@@ -68,7 +68,7 @@ class TakenPools:
         return index < len(self._firsts) and self._firsts[index] < first + (1 << (ADDRESS_BITS - length))
 
     def lowest_free(self, pools: Pools, reserved: Iterable[IPv4Network] = ()) -> IPv4Network | None:
-        """The first block of the first pool that overlaps nothing taken or reserved; None if none does."""
+        """Return the lowest block that overlaps nothing taken or reserved, trying pools in order; or None."""
         away = [(int(block.network_address), int(block.broadcast_address)) for block in reserved]
         for pool in pools:
             base, length = IPv4Network(pool[0]), pool[1]
@@ -83,7 +83,7 @@ class TakenPools:
         return None
 
     def _skip_taken(self, first: int, last: int, length: int) -> int:
-        """The next block from ``first`` on that nothing overlaps; beyond ``last`` if there is none."""
+        """Return the start of the next free block from ``first`` on; beyond ``last`` if there is none."""
         size = 1 << (ADDRESS_BITS - length)
         while first <= last:
             if (holder := self._holder(first, length)) is not None:

@@ -1,9 +1,9 @@
-"""Reads stored bytes as records. Each key says which kind of record to expect.
+"""Decodes and validates stored values. The key determines the type of record.
 
     /shoal/v1/networks/...      -> NetworkRecord, with valid subnets, and under its own key
     /shoal/v1/last_address/...  -> text: addresses separated by spaces
 
-A value may come from another version, or from a person with etcdctl. It is checked here and nowhere else.
+A value may come from another version, or from a person with etcdctl. It is validated here and nowhere else.
 """
 
 from __future__ import annotations
@@ -70,7 +70,7 @@ _KINDS: tuple[tuple[str, type[Record], tuple[str, ...]], ...] = (
     (keys.SECRET_KEYS, SecretKeyRecord, ("secret", "node")),
     (keys.CONFIGS, ConfigRecord, ("id",)),
 )
-"""What each key begins with, the kind of record there, and the fields that the rest of the key repeats."""
+"""(key prefix, record type, the record's fields that make up the rest of the key)."""
 
 PORT_MAX = 65_535
 PUBLIC_KEY_BYTES = 32
@@ -78,7 +78,7 @@ PUBLIC_KEY_BYTES = 32
 
 @lru_cache(REMEMBERED_MAX)
 def read(key: str, value: bytes) -> Record | str:
-    """The record, or the text of a key that has none. Raises Undecodable."""
+    """Decode a stored value: a record, or plain text for keys that hold none. Raises Undecodable."""
     for prefix, kind, fields in _KINDS:
         if key.startswith(prefix):
             record = decode(value, kind)
@@ -97,7 +97,7 @@ def read(key: str, value: bytes) -> Record | str:
 
 
 def _text(key: str, text: str) -> str:
-    """A value that is no record. Raises ValueError."""
+    """Validate and return a plain-text value. Raises ValueError."""
     if key == keys.NETWORKS_GUARD:
         if not (text.isascii() and text.isdecimal() and len(text) <= len(str(VNI_LAST))):
             raise ValueError("not a VXLAN network identifier")
@@ -115,7 +115,7 @@ def _text(key: str, text: str) -> str:
 
 
 def _check(record: Record) -> None:
-    """Check what types cannot say: that addresses and times are valid. Raises ValueError."""
+    """Validate what types cannot express, such as the syntax of addresses and times. Raises ValueError."""
     match record:
         case NetworkRecord():
             seconds(record.created)

@@ -31,14 +31,14 @@ Item = TypeVar("Item")
 
 
 class ServiceIndex:
-    """What managers and nodes know of the swarm's services. Only View.fold changes it."""
+    """The part of a View that indexes services, tasks, secrets and configs. Only View.fold changes it."""
 
     def __init__(self) -> None:
         self.by_id: dict[str, ServiceRecord] = {}
         self.tasks: dict[str, TaskRecord] = {}
         """All tasks, by id."""
         self.waiting: dict[str, TaskRecord] = {}
-        """Those for which the leader has not decided yet whether a node can run them."""
+        """The tasks that the scheduler has not assigned yet."""
         self.secrets: dict[str, SecretRecord] = {}
         self.secret_keys: dict[str, dict[str, SecretKeyRecord]] = {}
         """By secret and node, each given by its id."""
@@ -51,7 +51,7 @@ class ServiceIndex:
         self._endpoints: dict[str, dict[str, EndpointRecord]] = {}
 
     def fork(self) -> ServiceIndex:
-        """An independent copy."""
+        """Return an independent copy."""
         fork = ServiceIndex()
         fork.by_id, fork.tasks, fork.leader = self.by_id.copy(), self.tasks.copy(), self.leader
         fork.waiting = self.waiting.copy()
@@ -67,27 +67,27 @@ class ServiceIndex:
         return fork
 
     def of_service(self, service: str) -> Mapping[str, TaskRecord]:
-        """The tasks of a service, given by its id, also if the service is gone."""
+        """Return the tasks of the service with this id, even if the service is gone."""
         return self._of_service.get(service, {})
 
     def on_node(self, node: str) -> Mapping[str, TaskRecord]:
-        """The tasks of a node, given by its id."""
+        """Return the tasks of the node with this id."""
         return self._on_node.get(node, {})
 
     def services_with_tasks(self) -> Iterable[str]:
-        """The ids of all services that have tasks, also of those that are gone."""
+        """Return the ids of all services that have tasks, including removed services."""
         return self._of_service.keys()
 
     def endpoints(self, task: str) -> Mapping[str, EndpointRecord]:
-        """The endpoints of a task, given by its id, in the order of their creation."""
+        """Return the endpoints of the task with this id, in order of creation."""
         return self._endpoints.get(task, {})
 
     def status(self, task: TaskRecord) -> TaskStatus:
-        """How far a task is."""
+        """Return a task's current status: the newer of what the leader assigned and its node reported."""
         return newest(task.assigned, self._reported.get(task.id))
 
     def add(self, record: ServicePart | EndpointRecord) -> None:
-        """Add a record, or replace an older one. Of endpoints, only those of tasks matter."""
+        """Add a record, or replace its older version. Endpoints are indexed only if they belong to a task."""
         match record:
             case EndpointRecord():
                 if record.task:

@@ -1,11 +1,11 @@
-"""Follows a store: keeps a view that is folded from its watch, and commits changes to it.
+"""Caches a store: folds its watch events into a view, and commits changes to it.
 
     commit ---> Store ---> watch ---> View.fold ---> listeners (the reconciler)
        \\                                 |
         `--- waits until the view has the revision of its own change
 
-A node has two ledgers: the swarm's, which all nodes share over etcd, and its own for local networks and
-containers.
+A node has two of these: one for the swarm's store, which all nodes share over etcd, and one for its own
+store of local networks and containers.
 """
 
 from __future__ import annotations
@@ -24,24 +24,24 @@ from . import keys
 from .view import Change, View
 
 CHANGE_TIMEOUT_S = 4.0
-"""The time for a whole change, so that a caller gets an answer within five seconds."""
+"""Timeout for a whole change, including retries, so that a client gets a response within five seconds."""
 ATTEMPTS_MAX = 64
-"""How often one change is tried while others are quicker."""
+"""Maximum number of attempts at a change whose transactions keep conflicting."""
 
 Plan = Callable[[View], Transaction]
 Fold = Callable[[View, Snapshot | Batch], tuple[View, tuple[Change, ...]]]
-"""Takes a view and news of the store; returns the new view, which may be the same object, and the changes."""
+"""Applies a snapshot or watch events to a view. Returns the view (maybe the same object) and the changes."""
 
 
 def fold_in_place(view: View, update: Snapshot | Batch) -> tuple[View, tuple[Change, ...]]:
-    """Fold the news into the view itself."""
+    """Apply a snapshot or a batch of watch events by mutating the view."""
     return view, view.fold(update)
 
 
 class StoreCache:
-    """A store, the view of it, and the changes that this node commits.
+    """A local cache of a store: a View that a watch keeps current, and optimistic transactions on it.
 
-    ``listeners`` are called with the changes of every fold, in the order in which they were added.
+    ``listeners`` are called, in order, with the changes of each update that is folded into the view.
     """
 
     def __init__(
@@ -55,13 +55,13 @@ class StoreCache:
         self.connected = False
         self.reason = "not connected yet"
         self.since = clock.now()
-        """When it was connected, or disconnected, on the node's clock."""
+        """When ``connected`` was last set, on the node's clock."""
         self.committed = 0
         """The newest revision that this node committed itself."""
         self.folded_at = clock.now()
         """When the view last changed, on the node's clock."""
         self.report: Callable[[str, BaseException], None] | None = None
-        """Hears of bugs in listeners."""
+        """Called with (description, exception) when a listener raises. If None, the exception propagates."""
         self.listeners: list[Callable[[tuple[Change, ...]], None]] = []
         self.connection_listeners: list[Callable[[bool, str], None]] = []
         """Called when the connection to the store breaks, with the reason, and when it is back."""
@@ -72,14 +72,14 @@ class StoreCache:
         """Set by the next fold; None if no task waits for it."""
 
     async def follow(self) -> None:
-        """Fold what the store sends, for ever. State reaches the node on no other path."""
+        """Apply the store's watch to the view, until cancelled. State reaches the node by no other path."""
         async for update in follow(
             self.store, keys.ROOT, sleep=self._clock.sleep, random=self._rng, on_state=self._on_state
         ):
             self._apply(update)
 
     def forget(self) -> None:
-        """Empty the view, because the node has left the store: all records are gone for its parts."""
+        """Clear the view when the node leaves the swarm. Listeners see every record as deleted."""
         self.is_present = self.connected = False
         self.reason, self.committed = "not connected yet", 0
         self._apply(Snapshot(0, ()))
@@ -90,7 +90,7 @@ class StoreCache:
         for listener in self.listeners:
             try:
                 listener(changes)
-            except Exception as error:  # the node must go on hearing of changes
+            except Exception as error:  # a bug in one listener must not stop the watch
                 if self.report is None:
                     raise
                 self.report(f"listener of the {self.name} store", error)
@@ -107,7 +107,7 @@ class StoreCache:
 
     @property
     def away_s(self) -> float:
-        """For how many seconds the store has not been reached; 0 while it is."""
+        """Seconds since the connection to the store was lost; 0 while connected."""
         return 0.0 if self.connected else max(0.0, self._clock.now() - self.since)
 
     async def until(self, condition: Callable[[View], bool]) -> None:
@@ -118,11 +118,11 @@ class StoreCache:
             await self._folded.wait()
 
     async def change(self, plan: Plan) -> int:
-        """Commit what ``plan`` makes of the view, and return its revision once the view shows it.
+        """Commit the transaction that ``plan`` builds from the view; return its revision once in the view.
 
-        If another node was quicker, ``plan`` is called again with the newer view; it raises its own error if
-        the change has become impossible. Raises Unavailable if the store cannot be reached, or if a record
-        that the change depends on cannot be read.
+        On a conflict, ``plan`` is called again with the newer view; it raises its own error if the change has
+        become impossible. Raises Unavailable if the store is unreachable, or if a record that the change
+        depends on is undecodable.
         """
         deadline = asyncio.get_running_loop().time() + CHANGE_TIMEOUT_S
         try:
@@ -149,7 +149,7 @@ class StoreCache:
             transaction = plan(self.view)
             if not transaction.operations:
                 return self.view.revision
-            # Writing a key that could not be read would replace new content by old.
+            # Writing an undecodable key would overwrite its new value with one based on a stale record.
             self.view.require(*(each.key for each in (*transaction.compares, *transaction.operations)))
             try:
                 async with asyncio.timeout_at(deadline):
@@ -173,7 +173,7 @@ class StoreCache:
 
 
 def shows_conflict(transaction: Transaction) -> Callable[[View], bool]:
-    """A condition: the view shows the change with which the transaction conflicted."""
+    """Return a predicate that is true once a view contains the write that made the transaction fail."""
 
     def check(view: View) -> bool:
         return any(view.modified(compare.key) != compare.modified for compare in transaction.compares)

@@ -1,4 +1,4 @@
-"""Words errors as the swarm's managers do: the engine passes on what they say over gRPC, with its code."""
+"""Builds errors in SwarmKit's format: the engine passes on a manager's gRPC status code and message."""
 
 from __future__ import annotations
 
@@ -7,34 +7,34 @@ from ..errors import Conflict, Failed, InvalidParameter, NotFound
 
 
 def invalid(reason: str) -> InvalidParameter:
-    """Return the error for a wish that is wrong in itself."""
+    """Return the InvalidArgument error, for a request that is invalid in itself."""
     return InvalidParameter(f"rpc error: code = InvalidArgument desc = {reason}")
 
 
 def failed_precondition(reason: str) -> InvalidParameter:
-    """Return the error for a wish that does not fit the present state."""
+    """Return the FailedPrecondition error, for a request that the current state does not allow."""
     return InvalidParameter(f"rpc error: code = FailedPrecondition desc = {reason}")
 
 
 def exists(reason: str) -> Conflict:
-    """Return the error for a name that is taken."""
+    """Return the AlreadyExists error, for a name that is taken."""
     return Conflict(f"rpc error: code = AlreadyExists desc = {reason}")
 
 
 def gone(reason: str) -> NotFound:
-    """Return the error for an object that does not exist any more."""
+    """Return the NotFound error, for an object that no longer exists."""
     return NotFound(f"rpc error: code = NotFound desc = {reason}")
 
 
 def unsupported(reason: str) -> errors.NotImplemented:
-    """Return the error for a change that the swarm never makes."""
+    """Return the Unimplemented error, for a change that a swarm does not support."""
     return errors.NotImplemented(f"rpc error: code = Unimplemented desc = {reason}")
 
 
 def failed(reason: str) -> Failed:
-    """Return the error for all else."""
+    """Return the Unknown error, for any other failure."""
     return Failed(f"rpc error: code = Unknown desc = {reason}")
 
 
 OUT_OF_SEQUENCE = "update out of sequence"
-"""The object has changed since the user looked at it."""
+"""The message for an update with a stale version: the object changed since the client read it."""

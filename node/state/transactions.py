@@ -39,14 +39,14 @@ AUXILIARY_HOLDER = "auxiliary"
 
 @dataclass(frozen=True, slots=True)
 class NewNetwork:
-    """What is decided of a new network before its transaction is built."""
+    """The properties of a new network that are decided before its transaction is built."""
 
     id: str
     created: str
     scope: Scope
     predefined: bool = False
     skips_gateway: bool = False
-    """Its driver needs no gateway: an address is reserved only if the user names one."""
+    """Its driver needs no gateway, so one is reserved only if the user gives it."""
     driver_state: dict[str, str] = field(default_factory=dict)
 
 
@@ -98,7 +98,8 @@ def create_network(
         absent(keys.NETWORKS + record.id),
     ]
     for other in view.index.with_same_subnet(record):
-        # An endpoint that is being created there is planned again, and sees what this network has reserved.
+        # Rewrite that network, so that a concurrent endpoint creation there retries and sees our
+        # reservations.
         key = keys.NETWORKS + other
         compares.append(Compare(key, view.modified(key)))
         operations.append(Put(key, encode(view.networks[other])))
@@ -106,7 +107,7 @@ def create_network(
 
 
 def _reservations(network: NetworkRecord) -> list[Put]:
-    """Addresses that no endpoint gets: gateways, and the auxiliary addresses of the user."""
+    """Return the writes that reserve a network's gateways and auxiliary addresses."""
     puts = []
     for subnet in network.subnets:
         if subnet.gateway:
@@ -117,7 +118,7 @@ def _reservations(network: NetworkRecord) -> list[Put]:
 
 
 def driver_of(spec: NetworkSpec) -> str:
-    """The driver of a new network. A configuration network has the null driver (moby: NewNetwork)."""
+    """Return a new network's driver name: "null" for a config-only network (moby: NewNetwork)."""
     return "null" if spec.config_only else spec.driver
 
 
@@ -141,7 +142,7 @@ def with_configuration(view: View, spec: NetworkSpec) -> NetworkSpec:
 
 
 def _requested(spec: NetworkSpec, choose: Callable[[], IPv4Network]) -> tuple[Subnet, ...]:
-    """The subnets that the user named, or one that is chosen; none for drivers without addresses."""
+    """Return the user's subnets, else one from ``choose``; none for drivers without addresses."""
     if spec.driver in ("host", "null"):
         return ()
     asked = tuple(subnet for subnet in spec.subnets if subnet.subnet)
@@ -151,9 +152,9 @@ def _requested(spec: NetworkSpec, choose: Callable[[], IPv4Network]) -> tuple[Su
 
 
 def _reserved(view: View, requests: tuple[Subnet, ...], new: NewNetwork) -> tuple[Subnet, ...]:
-    """The subnets with their gateways, after a check that they are free. Subnets of IPAM plugins stay.
+    """Check that the subnets are free, and return them with gateways. Raises Forbidden, Failed.
 
-    Raises Forbidden, Failed.
+    Subnets from IPAM plugins are passed through unchanged.
     """
     chosen: list[Subnet] = []
     for request in requests:
@@ -170,7 +171,7 @@ def _reserved(view: View, requests: tuple[Subnet, ...], new: NewNetwork) -> tupl
 
 
 def _vnis(view: View, spec: NetworkSpec, subnets: tuple[Subnet, ...]) -> tuple[int, ...]:
-    """One identifier for each subnet: first those that the user listed, then the next free ones."""
+    """Return one VNI for each subnet: first those that the user listed, then the next free ones."""
     taken = dict(view.index.vnis)
     listed = [text for text in spec.options.get(vni.VNI_OPTION, "").split(",") if text]
     chosen: list[int] = []
@@ -186,7 +187,7 @@ def _vnis(view: View, spec: NetworkSpec, subnets: tuple[Subnet, ...]) -> tuple[i
 
 
 def remove_network(view: View, network: NetworkRecord) -> Transaction:
-    """Remove a network that nobody needs. Raises Forbidden, NotFound, InvalidParameter."""
+    """Plan the removal of an unused network. Raises Forbidden, NotFound, InvalidParameter."""
     if network.id not in view.networks:
         raise NotFound(f"network {network.name} not found")
     if network.config_only and any(other.config_from == network.name for other in view.networks.values()):
@@ -208,12 +209,12 @@ def remove_network(view: View, network: NetworkRecord) -> Transaction:
 
 
 def clear_network(view: View, network_id: str) -> Transaction:
-    """Delete what remove_network left: endpoints in the ingress network of a large swarm."""
+    """Plan the deletion of keys that did not fit in remove_network, as with a large swarm's ingress."""
     return Transaction((), tuple(_left_behind(view, network_id)[:OPERATIONS_MAX]))
 
 
 def _left_behind(view: View, network_id: str) -> list[Delete]:
-    """The remaining keys of a network. Addresses without endpoint are first: nodes release the others."""
+    """Return deletions of a network's keys. Addresses without endpoints go first: no node releases those."""
     taken = view.addresses(network_id)
     addresses = {e.id: e.address.partition("/")[0] for e in view.endpoints(network_id).values()}
     reserved = taken.keys() - set(addresses.values())
@@ -227,13 +228,13 @@ def _left_behind(view: View, network_id: str) -> list[Delete]:
 
 @dataclass(frozen=True, slots=True)
 class Addressing:
-    """How a new endpoint gets its addresses and gateway. ``pinned``: the address that the user named."""
+    """How a new endpoint gets its addresses and gateway. ``pinned`` is the user's static address, or ""."""
 
     pinned: str
     gives_gateway: bool
     choose_mac: Callable[[str], str]
     choose_address: Callable[[Container[str], str], str]
-    """From the addresses that are taken, and those given out last."""
+    """Called with the taken addresses and the allocation cursors; returns a free address."""
 
 
 def create_endpoint(
@@ -280,7 +281,7 @@ def create_endpoint(
 
 
 def _belongs(view: View, node: str) -> Compare:
-    """Require that the node belongs to the swarm: a removed node gets no endpoints. Raises Unavailable."""
+    """Return a compare that fails if the node is removed from the swarm. Raises Unavailable if it was."""
     view.require(keys.NODES + node)
     if node not in view.nodes:
         raise Unavailable(f"node {node} does not belong to the swarm: start it again, and it joins")
@@ -288,7 +289,7 @@ def _belongs(view: View, node: str) -> Compare:
 
 
 def update_endpoint(view: View, endpoint: EndpointRecord) -> Transaction:
-    """Replace an endpoint's record; without effect if the endpoint is gone."""
+    """Plan the replacement of an endpoint's record. The transaction is empty if the endpoint is gone."""
     key = keys.endpoint(endpoint.network, endpoint.id)
     if not view.modified(key):
         return Transaction()
@@ -296,14 +297,14 @@ def update_endpoint(view: View, endpoint: EndpointRecord) -> Transaction:
 
 
 def taken_in(view: View, pools: list[str]) -> Container[str]:
-    """The addresses that networks with the same subnet have given out."""
+    """Return the addresses taken in the networks with the ids in ``pools``, which share a subnet."""
     if len(pools) == 1:
         return view.addresses(pools[0])
     return {address for pool in pools for address in view.addresses(pool)}
 
 
 def complete_endpoint(view: View, before: EndpointRecord, after: EndpointRecord) -> Transaction:
-    """Record what a driver has filled in. Raises NotFound, Forbidden, InvalidParameter."""
+    """Plan the write of a driver's join results. Raises NotFound, Forbidden, InvalidParameter."""
     key = keys.endpoint(after.network, after.id)
     if not view.modified(key):
         raise NotFound(f"endpoint {after.name} has gone")
@@ -321,7 +322,7 @@ def complete_endpoint(view: View, before: EndpointRecord, after: EndpointRecord)
 
 
 def release_endpoint(view: View, endpoint: EndpointRecord) -> Transaction:
-    """Remove an endpoint and release its address; without effect if the endpoint is gone."""
+    """Plan the deletion of an endpoint and its address. The transaction is empty if it is already gone."""
     key = keys.endpoint(endpoint.network, endpoint.id)
     if not view.modified(key):
         return Transaction()

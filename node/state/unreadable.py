@@ -17,7 +17,7 @@ SHOWN_MAX = 5
 
 
 class UnreadableRecords:
-    """Watches the ledgers for records that cannot be read, and reports them."""
+    """Watches the store caches for undecodable records, and reports them."""
 
     def __init__(self, caches: Mapping[str, StoreCache], telemetry: Telemetry) -> None:
         self._caches = caches
@@ -28,7 +28,7 @@ class UnreadableRecords:
             cache.listeners.append(partial(self._look, scope))
 
     def _look(self, scope: str, _: object) -> None:
-        """The view has changed."""
+        """Log each record that has newly become undecodable. Called after every change of a view."""
         cache, reported = self._caches[scope], self._reported[scope]
         if cache.view.undecodable == reported:
             return
@@ -38,7 +38,7 @@ class UnreadableRecords:
         self._reported[scope] = dict(cache.view.undecodable)
 
     def warnings(self) -> Iterator[str]:
-        """A sentence for each of the first records, and one for all others."""
+        """Yield a warning for each of the first SHOWN_MAX undecodable records, and one for the rest."""
         warnings = [
             f"WARNING: {visible(key)} in the {self._caches[scope].name} store cannot be read: {reason}"
             for scope, reported in self._reported.items()

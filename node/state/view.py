@@ -40,7 +40,7 @@ class Change:
 
 
 class View:
-    """Records by kind, and the revisions that transactions compare."""
+    """An in-memory copy of one store: records by type, and the key revisions that transactions compare."""
 
     def __init__(self) -> None:
         self.revision = 0
@@ -49,10 +49,10 @@ class View:
         self.services = ServiceIndex()
         self.members: dict[str, Member] = {}
         self.member_changes = 0
-        """Counts changes of members."""
+        """Incremented whenever ``members`` changes, so that caches can detect it."""
         self.nodes: dict[str, NodeRecord] = {}
         self.former_nodes: dict[str, NodeRecord] = {}
-        """Nodes that have left, by id, if others have their names now."""
+        """By id: nodes that have left, and whose names now belong to other nodes."""
         self.swarm: SwarmRecord | None = None
         self.containers: dict[str, ContainerRecord] = {}
         self.images: dict[str, ImageRecord] = {}
@@ -70,7 +70,7 @@ class View:
         self._texts: dict[str, str] = {}
 
     def fork(self) -> View:
-        """An independent copy: news folded into one does not change the other."""
+        """Return an independent copy: updates folded into one do not change the other."""
         fork = copy(self)
         fork.index, fork.services = self.index.fork(), self.services.fork()
         fork.networks, fork.members, fork.nodes = self.networks.copy(), self.members.copy(), self.nodes.copy()
@@ -90,13 +90,13 @@ class View:
         return self._modified
 
     def modified(self, key: str) -> int:
-        """The revision of the key's last change as seen here; 0 when it does not exist."""
+        """Return the revision of the key's last change as seen here; 0 if the key does not exist."""
         return self._modified.get(key, 0)
 
     def require(self, *prefixes: str) -> None:
-        """Refuse to change what depends on keys that cannot be read. Raises Unavailable.
+        """Raise Unavailable if any of these keys is undecodable, so that no change is based on it.
 
-        A text that ends with a slash means every key below it.
+        An argument that ends with a slash stands for every key below it.
         """
         for key, reason in self.undecodable.items():
             if any(key == text or (text.endswith("/") and key.startswith(text)) for text in prefixes):
@@ -106,36 +106,36 @@ class View:
                 )
 
     def endpoints(self, network_id: str) -> Mapping[str, EndpointRecord]:
-        """Endpoints of a network, by id, in the order of their creation."""
+        """Return a network's endpoints by id, in order of creation."""
         return self._endpoints.get(network_id, {})
 
     def all_endpoints(self) -> Iterator[EndpointRecord]:
-        """Endpoints of all networks."""
+        """Yield the endpoints of all networks."""
         for endpoints in self._endpoints.values():
             yield from endpoints.values()
 
     def endpoints_on(self, node: str) -> Mapping[str, EndpointRecord]:
-        """Endpoints of a node, by id, in the order of their creation."""
+        """Return the named node's endpoints by id, in order of creation."""
         return self._on_nodes.get(node, {})
 
     def owners(self) -> KeysView[str]:
-        """Names of nodes that have endpoints."""
+        """Return the names of the nodes that have endpoints."""
         return self._on_nodes.keys()
 
     def addresses(self, network_id: str) -> Mapping[str, str]:
-        """Addresses of a network that are taken, and their owners."""
+        """Return a network's allocated addresses, mapped to their owners."""
         return self._addresses.get(network_id, {})
 
     def last_address(self, network_id: str) -> str:
-        """The address given out last in each subnet, separated by spaces; empty if there was none."""
+        """Return the last address allocated in each subnet, separated by spaces; "" if there was none."""
         return self._texts.get(keys.LAST_ADDRESS + network_id, "")
 
     def last_number(self, guard: str) -> int:
-        """The number given out last, as a guard's key says: a VNI, or a published port; 0 if none was."""
+        """Return the last VNI or published port allocated, as stored in a guard key; 0 if there was none."""
         return int(self._texts.get(guard) or 0)
 
     def fold(self, update: Snapshot | Batch) -> tuple[Change, ...]:
-        """Apply news of the store. A snapshot replaces everything: keys that it lacks were deleted."""
+        """Apply watch events or a snapshot, and return the changes. Keys not in a snapshot are deleted."""
         changes: list[Change] = []
         if isinstance(update, Snapshot):
             present = {item.key for item in update.items}
@@ -143,7 +143,7 @@ class View:
                 self._forget(key, changes)
             for item in update.items:
                 self._apply(item, changes)
-            self.revision = 0  # a store that has lost its data begins anew
+            self.revision = 0  # revisions restart if the store has lost its data
         else:
             for event in update.events:
                 if event.item is None:

@@ -14,7 +14,7 @@ VNI_OPTION = "com.docker.network.driver.overlay.vxlanid_list"
 
 
 def choose(taken: Container[int], last: int) -> int:
-    """The next free identifier after the last one; the search wraps around. Raises InvalidParameter."""
+    """Return the next free VNI after ``last``, wrapping around. Raises InvalidParameter."""
     start = last + 1 if VNI_FIRST <= last < VNI_LAST else VNI_FIRST
     for vni in chain(range(start, VNI_LAST + 1), range(VNI_FIRST, start)):
         if vni not in taken:
@@ -23,7 +23,7 @@ def choose(taken: Container[int], last: int) -> int:
 
 
 def parse_requested(option: str, subnet: str, taken: Container[int]) -> int:
-    """The identifier that the user named for a subnet. Raises InvalidParameter."""
+    """Parse the VNI that the user requested for a subnet, and check it is free. Raises InvalidParameter."""
     try:
         vni = int(option)
     except ValueError:

@@ -1,4 +1,4 @@
-"""Finds the node behind an address, and the network behind a VXLAN network identifier."""
+"""Maps addresses to node names, and VNIs to network names."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ LAN = "lan"
 
 
 class AddressBook:
-    """Looks up names of nodes and networks, "" if there is none."""
+    """Maps addresses to node names, and VNIs to network names. Lookups return "" if there is no match."""
 
     def __init__(self, swarm: StoreCache, config: NodeConfig) -> None:
         self._swarm = swarm
@@ -26,22 +26,22 @@ class AddressBook:
         }
         """Names by address, of hosts that may belong to no swarm or another one."""
         self._networks: dict[int, str] = {}
-        """Names by VNI, at this revision:"""
+        """Cache of network names by VNI, valid at ``_revision``."""
         self._revision = -1
         self._nodes: dict[str, str] = {}
-        """Names by underlay, LAN and control address, after this many changes of members:"""
+        """Cache of node names by underlay, LAN and control address, valid at ``_member_changes``."""
         self._member_changes = -1
 
     def node_at(self, underlay_address: str) -> str:
-        """The living member or neighbor at an underlay address."""
+        """Return the name of the live member or configured neighbor with this underlay address."""
         return self._node("underlay " + underlay_address)
 
     def node_on_lan(self, lan_address: str) -> str:
-        """The living member with this address on the LAN."""
+        """Return the name of the live member or configured neighbor with this LAN address."""
         return self._node("lan " + lan_address)
 
     def node_called_at(self, control_address: str) -> str:
-        """The living member that answers calls of other nodes at this address."""
+        """Return the name of the live member or configured neighbor with this control (gRPC) address."""
         return self._node("control " + control_address)
 
     def _node(self, address: str) -> str:
@@ -59,7 +59,7 @@ class AddressBook:
         return self._nodes.get(address) or self._neighbors.get(address, "")
 
     def network_of(self, channel: Channel, vni: int) -> str:
-        """The network whose frames carry this VNI."""
+        """Return the name of the network whose frames carry this VNI on this channel."""
         if channel is Channel.CABLE or not self._swarm.is_present:
             return LAN
         view = self._swarm.view

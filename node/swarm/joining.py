@@ -1,4 +1,4 @@
-"""Checks the requests of new nodes to join the swarm, and builds the transactions that keep join tokens."""
+"""Validates join requests, and builds the transactions that store join tokens and reserve node names."""
 
 from __future__ import annotations
 
@@ -21,18 +21,18 @@ NO_TOKEN = "A valid join token is necessary to join this cluster"  # noqa: S105 
 
 
 class JoinRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a new node sends to a manager."""
+    """A new node's request to a manager: the join token's secret, its name and address, and a CSR."""
 
     secret: str
     name: str
     address: str
     """The underlay address of the new node."""
     signing_request: str = msgspec.field(name="request")
-    """PEM."""
+    """The certificate signing request, in PEM."""
 
 
 class JoinResponse(msgspec.Struct, frozen=True):
-    """What a new node gets from a manager. ``store``: the addresses of the swarm's store."""
+    """A manager's response to a JoinRequest: the node's certificate and role, and the store's addresses."""
 
     certificate: str
     role: Role
@@ -40,17 +40,17 @@ class JoinResponse(msgspec.Struct, frozen=True):
 
 
 def offer_tokens(view: View, authority: str, key_rng: random.Random) -> Transaction:
-    """Create tokens for this certificate authority, unless it has some."""
+    """Plan the creation of join tokens for this certificate authority, unless it has some."""
     if view.join_tokens is not None and view.join_tokens.authority == authority:
         return Transaction()
     return _written(view, JoinTokens(authority, new_secret(key_rng), new_secret(key_rng)))
 
 
 def check_request(view: View, request: JoinRequest) -> Role:
-    """The role that the secret gives to a new node. Raises InvalidParameter, Conflict, Unavailable.
+    """Validate a join request; return the role that its secret grants.
 
-    A secret does not prove an identity. So a new node cannot get the name of another node, or the address of
-    a living one.
+    A secret does not prove an identity, so a new node may not take another node's name or a live node's
+    address. Raises InvalidParameter, Conflict, Unavailable.
     """
     view.require(keys.JOIN_TOKENS)
     role = _role_of(view.join_tokens, request.secret)
@@ -76,7 +76,7 @@ def check_request(view: View, request: JoinRequest) -> Role:
 
 
 def reserve_name(view: View, request: JoinRequest, lease: int) -> Transaction:
-    """Reserve the name for a new node: of two that ask two managers at the same time, only one gets it.
+    """Plan the reservation of a joining node's name, so that only one of two concurrent joins gets it.
 
     Raises InvalidParameter, Conflict.
     """
@@ -86,7 +86,7 @@ def reserve_name(view: View, request: JoinRequest, lease: int) -> Transaction:
 
 
 def _role_of(tokens: JoinTokens | None, secret: str) -> Role | None:
-    """The role that a secret gives. The comparison takes the same time for every wrong secret."""
+    """Return the role that a secret grants, or None. Comparisons take constant time."""
     if tokens is None:
         return None
     if hmac.compare_digest(tokens.manager.encode(), secret.encode()):

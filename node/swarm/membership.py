@@ -1,11 +1,11 @@
-"""Keeps this node a living member of the swarm, and asks other members whether they answer.
+"""Keeps this node a live member of the swarm, and probes the other members.
 
-    join --> renew, renew, renew ...        every third of the lease
-               | lease gone (paused too long, store lost)
+    join --> renew, renew, renew ...        every third of the lease's TTL
+               | lease expired (paused too long, store lost)
                v
              join again under a new lease
 
-A member that is alive has a key under a lease. When the key is gone, the other nodes stop forwarding to that
+A live member has a key attached to a lease. When the key is gone, the other nodes stop forwarding to that
 node, but it keeps its endpoints and addresses.
 """
 
@@ -33,10 +33,10 @@ from ..state.view import Change
 PROBE_INTERVAL_S = 1.0
 PROBE_TIMEOUT_S = 0.5
 PROBES_AT_ONCE = 3
-"""Nodes asked in each interval, at random: so the load grows with the swarm's size, not its square."""
+"""Members probed per interval, chosen at random, so that load grows linearly with the swarm's size."""
 RETRY_S = 0.2
 LEADERLESS_S = 15.0
-"""How long a manager answers although it does not reach the store."""
+"""How long a manager keeps serving requests while the store is unreachable."""
 NO_LEADER = (
     "rpc error: code = Unknown desc = The swarm does not have a leader. It's possible that too few managers "
     "are online. Make sure more than half of the managers are online."
@@ -45,7 +45,7 @@ NO_LEADER = (
 
 @dataclass(slots=True)
 class MemberHealth:
-    """What the probes of this node say about another member."""
+    """The results of this node's probes of another member, and the revisions that they exchanged."""
 
     round_trip_s: float | None = None
     answered_at: float | None = None
@@ -57,7 +57,7 @@ class MemberHealth:
 
 
 class Membership:
-    """Renews this node's lease, and knows the health of other members. It lives longer than a swarm."""
+    """Renews this node's lease, and tracks the health of other members. Reused from swarm to swarm."""
 
     def __init__(self, cache: StoreCache, config: NodeConfig, control: Control) -> None:
         lan_address = config.lan_address.partition("/")[0]
@@ -65,7 +65,7 @@ class Membership:
             id="", name=config.name, role="worker", created=NEVER, lan_address=lan_address
         )
         self._begun = self.record
-        """The record as the node has begun with it."""
+        """The record that was passed to ``begin``, without later changes from the store."""
         self.me = Member(
             id="",
             name=config.name,
@@ -77,7 +77,7 @@ class Membership:
             cable_port=config.cable_port,
         )
         self.public_key = b""
-        """With it, others seal secrets for this node."""
+        """The key with which other nodes seal secrets for this node."""
         self.health: dict[str, MemberHealth] = {}
         self.newest_announced = 0
         self.removed = False
@@ -88,7 +88,7 @@ class Membership:
         cache.listeners.append(self._on_changes)
 
     def begin(self, record: NodeRecord, started: str) -> None:
-        """The node belongs to a swarm from now on. ``started`` is the time of its start, RFC 3339."""
+        """Reset the state for a new swarm. ``started`` is the node's start time, in RFC 3339."""
         self.record = self._begun = record
         self.me = msgspec.structs.replace(self.me, id=record.id, started=started)
         self.health.clear()
@@ -100,9 +100,9 @@ class Membership:
         return self._cache.is_present and self.record.role == "manager"
 
     def check_quorum(self) -> None:
-        """Raise Failed unless more than half of the managers are alive, as Raft needs it.
+        """Raise Failed without a majority of live managers, or if the store has long been unreachable.
 
-        Here etcd could do without them. But users are to see what happens to a real swarm.
+        etcd does not need that majority, but users should see what happens to a real swarm, whose Raft does.
         """
         view = self._cache.view
         records = *view.nodes.values(), *view.former_nodes.values()
@@ -122,12 +122,12 @@ class Membership:
         return self._lease
 
     def _is_living(self, record: NodeRecord) -> bool:
-        """Whether a node is alive: another one may have its name now."""
+        """Return whether a node is alive. A member with its name may be another node that reused it."""
         view = self._cache.view
         return record.name in view.members and record.id not in view.former_nodes
 
     def alive(self, name: str) -> bool:
-        """Whether a node is a living member of the swarm."""
+        """Return whether the named node is a live member of the swarm."""
         return name in self._cache.view.members
 
     async def join(self, lease_s: float) -> None:
@@ -170,7 +170,7 @@ class Membership:
                 telemetry.emit("member.lapsed", node=self.me.name)
                 self._lease = 0
             except (StoreUnavailable, OutcomeUnknown) as error:
-                if not away:  # once, however often it is tried
+                if not away:  # log once per outage, not per retry
                     telemetry.emit("member.store_away", node=self.me.name, reason=str(error))
                 away = True
                 await clock.sleep(RETRY_S)
@@ -188,7 +188,7 @@ class Membership:
 
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
         if not self._cache.is_present:
-            return  # the node has left, and forgets everything
+            return  # the node has left, and its view is being cleared
         for change in changes:
             match change.before, change.after:
                 case Member() as member, None:
@@ -199,7 +199,7 @@ class Membership:
                     self.record = after
 
     async def probe_others(self, clock: Clock, rng: random.Random) -> None:
-        """Probe some other members, and announce new revisions to them, again and again, for ever."""
+        """Periodically probe a few random members, and announce new revisions to them, until cancelled."""
         while True:
             await clock.sleep(PROBE_INTERVAL_S)
             for other in self._some_others(rng):
@@ -216,7 +216,7 @@ class Membership:
         return [member for member in drawn if member.name != self.me.name][:PROBES_AT_ONCE]
 
     async def _ask(self, other: Member, health: MemberHealth, clock: Clock) -> None:
-        """Ask a member for an answer, and if there is a new revision, announce it with the same call."""
+        """Probe a member. If this node has committed a newer revision, announce that as the probe."""
         address, sender = other.control_address, self.me.name
         if (committed := self._cache.committed) > health.notified:
             begun = clock.now()
@@ -231,19 +231,19 @@ class Membership:
         health.answered_at = clock.now()
 
     def probed(self, sender: str) -> None:
-        """Another member has probed this node."""
+        """Handle a probe from another member."""
         if self.alive(sender):
             self.health.setdefault(sender, MemberHealth())
 
     def announced(self, sender: str, revision: int) -> int:
-        """Another member has committed a revision; returns the revision of the own view."""
-        if self.alive(sender):  # unknown names are not kept: there could be any number
+        """Handle another member's announcement of a committed revision; return this node's view revision."""
+        if self.alive(sender):  # ignore unknown senders, so that the table stays bounded
             self.health.setdefault(sender, MemberHealth()).announced = revision
             self.newest_announced = max(self.newest_announced, revision)
         return self._cache.view.revision
 
 
 def chosen_lease(swarm: SwarmRecord | None, default_s: float) -> float:
-    """Return how long a silent node counts as alive: three heartbeats, if users have chosen their period."""
+    """Return the lease TTL in seconds: three heartbeat periods if users have set one, else ``default_s``."""
     period = Dispatcher().heartbeat_period if swarm is None else swarm.spec.dispatcher.heartbeat_period
     return default_s if period == Dispatcher().heartbeat_period else 3 * period / NANOSECONDS

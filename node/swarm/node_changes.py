@@ -22,7 +22,7 @@ from ..state.view import View
 
 
 def check_removal(seen: NodeDetails, *, force: bool) -> None:
-    """Refuse to remove a manager, and a living node without ``force``. Raises InvalidParameter."""
+    """Raise InvalidParameter if the node to remove is a manager, or is alive and ``force`` is not set."""
     begin = f"node {seen.record.id}"
     if seen.record.role == "manager":
         raise swarm_errors.failed_precondition(
@@ -34,9 +34,9 @@ def check_removal(seen: NodeDetails, *, force: bool) -> None:
 
 
 def check_leaving(found: Sequence[NodeDetails]) -> None:
-    """Refuse to let a manager leave without `--force` (moby: daemon/cluster/swarm.go). Raises Unavailable.
+    """Raise the Unavailable error for a manager that leaves without `--force`.
 
-    ``found`` is empty if the swarm does not answer.
+    ``found`` lists the swarm's nodes; it is empty if there is no leader (moby: daemon/cluster/swarm.go).
     """
     managers = [seen for seen in found if seen.record.role == "manager"]
     reachable = sum(seen.member is not None for seen in managers)
@@ -58,7 +58,7 @@ def check_leaving(found: Sequence[NodeDetails]) -> None:
 
 
 def check_update(nodes: Sequence[NodeDetails], seen: NodeDetails, version: int, spec: NodeSpec) -> None:
-    """Refuse an outdated update, and one that leaves too few managers. Raises InvalidParameter, Failed."""
+    """Reject a node update that is stale or would lose the quorum. Raises InvalidParameter, Failed."""
     if spec.role == "worker" and seen.record.role == "manager":
         managers = [node for node in nodes if node.record.role == "manager"]
         if len(managers) == 1:
@@ -78,7 +78,7 @@ def key_of(view: View, record: NodeRecord) -> str:
 
 
 def remove_node(view: View, record: NodeRecord) -> Transaction:
-    """Delete the records of a node; without effect if it has none."""
+    """Plan the deletion of a node's records. The transaction is empty if it has none."""
     node, member = key_of(view, record), keys.MEMBERS + record.name
     if not view.modified(node):
         return Transaction()
@@ -105,7 +105,7 @@ def _changed(record: NodeRecord, spec: NodeSpec) -> NodeRecord:
 
 
 def make_only_manager(view: View, identity: str) -> Transaction:
-    """Demote all managers but this one, because the others are lost."""
+    """Plan the demotion of all managers but this one, for `docker swarm init --force-new-cluster`."""
     every = (*view.nodes.values(), *view.former_nodes.values())
     others = [record for record in every if record.role == "manager" and record.id != identity]
     steps = [
@@ -119,7 +119,7 @@ def make_only_manager(view: View, identity: str) -> Transaction:
 
 
 def endpoints_of_removed_nodes(view: View) -> Iterator[EndpointRecord]:
-    """Endpoints of nodes that no longer belong to the swarm."""
+    """Return the endpoints of nodes that no longer belong to the swarm."""
     if view.owners() <= view.nodes.keys():
         return iter(())
     # A node whose record cannot be read still belongs to the swarm.

@@ -1,7 +1,7 @@
-"""Describes the swarm itself, and plans changes of it: `docker swarm update`, `ca` and `join-token --rotate`.
+"""The swarm's own settings, and changes to them: `docker swarm update`, `ca` and `join-token --rotate`.
 
-A swarm whose nodes were started together has no record at first: until somebody changes it, everything about
-it follows from the nodes' settings.
+A swarm whose nodes were started together has no record at first. Until somebody changes it, its settings are
+derived from the nodes' config.
 """
 
 from __future__ import annotations
@@ -38,16 +38,16 @@ FIXED_AUTHORITY = (
     "form a swarm with `docker swarm init` to try this"
 )
 ALWAYS_TAKEN = ("TaskHistoryRetentionLimit", "KeepOldSnapshots", "AutoLockManagers")
-"""Fields of which 0 and False are values; of others they mean "as before" (moby: convert/swarm.go)."""
+"""Fields where 0 and False are real values. Elsewhere they mean "unchanged" (moby: convert/swarm.go)."""
 
 
 class SwarmSettings:
-    """What managers know of the swarm itself, and change."""
+    """Reads and updates the swarm's record: its spec, CA, join tokens and unlock key."""
 
     def __init__(
         self, config: NodeConfig, cache: StoreCache, stores: SwarmStores, clock: Clock, key_rng: random.Random
     ) -> None:
-        """``key_rng``: nobody can guess what it gives."""
+        """``key_rng`` generates join tokens and unlock keys, so it must be unpredictable."""
         self._config = config
         self._cache = cache
         self._stores = stores
@@ -56,11 +56,11 @@ class SwarmSettings:
 
     @property
     def record(self) -> SwarmRecord:
-        """The swarm's record, or one that follows from the node's settings."""
+        """The swarm's stored record or, if there is none, one derived from the node's config."""
         view, config = self._cache.view, self._config
         if view.swarm is not None:
             return view.swarm
-        # Its first network began with the swarm, and is never removed.
+        # The ingress network is as old as the swarm and is never removed, so it lends its id and date.
         ingress = next((network for network in view.networks.values() if network.ingress), None)
         created = ingress.created if ingress is not None else NEVER
         return SwarmRecord(
@@ -77,7 +77,7 @@ class SwarmSettings:
     def tokens(self) -> JoinTokens | None:
         """The join tokens; None if a swarm with certificates has none yet.
 
-        Without certificates nothing is secret, so they follow from the swarm's id.
+        Without certificates nothing is secret, so they are derived from the swarm's id.
         """
         swarm, stored = self.record, self._cache.view.join_tokens
         if stored is not None or self._stores.given_authority():
@@ -90,16 +90,16 @@ class SwarmSettings:
 
     @property
     def version(self) -> int:
-        """The revision of the last change of the swarm itself. An update must name it."""
+        """The store revision of the last change to the swarm's settings, which an update must pass back."""
         view = self._cache.view
         return max(view.modified(key) for key in KEYS)
 
     async def change(
         self, version: int, changes: Mapping[str, Any], roles: Sequence[Role] = (), *, renew_key: bool = False
     ) -> None:
-        """Change the swarm's spec, and replace the join tokens of these roles. Raises NodeError.
+        """Merge ``changes`` into the swarm's spec, and rotate the join tokens of ``roles``.
 
-        ``renew_key``: replace the key that unlocks managers.
+        ``renew_key`` also rotates the managers' unlock key. Raises NodeError.
         """
         spec, authority = merged(self.record.spec, changes), ""
         if spec.ca_config.force_rotate != self.record.spec.ca_config.force_rotate:
@@ -134,7 +134,7 @@ class SwarmSettings:
         return JoinTokens(fingerprint(swarm.authority.encode()), worker, manager)
 
     def unlock_key(self, before: SwarmRecord, spec: SwarmSpec, *, renew: bool = False) -> str:
-        """Return the key that managers need after they have started; "" if they need none.
+        """Return the key that unlocks managers after a restart; "" if autolock is off.
 
         The format is Docker's (swarmkit: manager/encryption, HumanReadableKey).
         """
@@ -146,7 +146,7 @@ class SwarmSettings:
 
 
 def merged(spec: SwarmSpec, changes: Mapping[str, Any]) -> SwarmSpec:
-    """Return the spec with the fields that the user has sent. Raises InvalidParameter."""
+    """Return the spec updated with the fields that the client sent. Raises InvalidParameter."""
     try:
         changed = msgspec.convert(_merged(msgspec.to_builtins(spec), changes), SwarmSpec)
     except msgspec.ValidationError as error:
@@ -167,5 +167,5 @@ def _merged(before: dict[str, Any], changes: Mapping[str, Any]) -> dict[str, Any
 
 
 def digest(unlock_key: str) -> str:
-    """Return what a node remembers of the key; "" for no key."""
+    """Return the SHA-256 of an unlock key, which is all that a node saves of it; "" for no key."""
     return hashlib.sha256(unlock_key.encode()).hexdigest() if unlock_key else ""

@@ -1,4 +1,4 @@
-"""Answers `docker node` and the swarm's part of `docker info`, and lets new nodes join."""
+"""Implements `docker node` and the swarm section of `docker info`, and admits new nodes."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ OUTSIDE = {
     "locked": "Swarm is encrypted and needs to be unlocked before it can be used. "
     'Please use "docker swarm unlock" to unlock it.',
 }
-"""Why a node does not manage a swarm, by its state."""
+"""The error for a manager command on a node outside a swarm, by the node's state."""
 RESERVED_S = 60.0
 """How long a name is reserved for a node that has a certificate but is no member yet."""
 REMOVED = 'a manager has removed this node from the swarm: type "docker swarm leave", and let it join again'
 
 
 class Swarm:
-    """The nodes of the swarm, as this node knows them."""
+    """The backend of `docker node`: lists, updates and removes the swarm's nodes, and admits new ones."""
 
     def __init__(self, cache: StoreCache, membership: Membership, settings: SwarmSettings) -> None:
         self.outside = SwarmFacts()
@@ -51,7 +51,7 @@ class Swarm:
         self.settings = settings
 
     def facts(self) -> SwarmFacts:
-        """The state of this node in its swarm, and of the swarm itself."""
+        """Return this node's swarm state and the swarm's settings, as for `docker info`."""
         view, membership = self._cache.view, self._membership
         if not self._cache.is_present:
             return self.outside
@@ -80,7 +80,7 @@ class Swarm:
         )
 
     def managing(self) -> StoreCache:
-        """The swarm's ledger, for managers. Raises Unavailable on others, Failed without a leader."""
+        """Return the swarm's store cache. Raises Unavailable unless on a manager, Failed without a quorum."""
         cache, membership = self._cache, self._membership
         if not cache.is_present or membership.removed:
             raise Unavailable(OUTSIDE.get(self.outside.state, NO_SWARM))
@@ -90,7 +90,7 @@ class Swarm:
         return cache
 
     def nodes(self) -> Sequence[NodeDetails]:
-        """Every node of the swarm, by name. Raises Unavailable if this node is no manager."""
+        """Return all nodes of the swarm, sorted by name. Raises Unavailable if this node is not a manager."""
         cache = self.managing()
         leader = cache.view.services.leader
         return [
@@ -143,7 +143,7 @@ class Swarm:
         await self._cache.change(partial(joining.offer_tokens, authority=authority, key_rng=key_rng))
 
     def admit(self, request: JoinRequest) -> Role:
-        """The role of a new node. Raises InvalidParameter, Conflict."""
+        """Validate a join request, and return the new node's role. Raises InvalidParameter, Conflict."""
         return joining.check_request(self._cache.view, request)
 
     async def reserve(self, request: JoinRequest) -> None:
@@ -156,7 +156,7 @@ class Swarm:
         await cache.change(partial(joining.reserve_name, request=request, lease=lease))
 
     def _seen(self, identity: str) -> NodeDetails:
-        """Raises NotFound, Unavailable."""
+        """Return the details of the node with this id. Raises NotFound, Unavailable."""
         for seen in self.nodes():
             if seen.record.id == identity:
                 return seen
@@ -169,6 +169,6 @@ class Swarm:
 
 
 def _living(view: View, record: NodeRecord) -> Member | None:
-    """The node as a living member: another one may have its name now."""
+    """Return a node's member record if it is alive. A member with its name may be another node."""
     member = view.members.get(record.name)
     return member if record.id not in view.former_nodes else None

@@ -1,4 +1,4 @@
-"""Spreads tasks over nodes: over the values of labels first, if the service prefers that.
+"""Spreads tasks over nodes, first over the label values in the service's placement preferences.
 
     zone a:  node-1, node-2    3 tasks
     zone b:  node-3            3 tasks
@@ -17,13 +17,13 @@ from .filters import Filters
 from .node_load import NodeLoad
 
 FAILURES_MAX = 5
-"""A node where so many tasks of a service's spec have failed lately comes last."""
+"""A node with this many recent failures of a service's spec is ranked last."""
 
 Rank = tuple[int, int, int, int, int]
 
 
 class Branch:
-    """Some nodes. ``labels`` are the labels by whose values they are split further."""
+    """A subtree of the spread decision tree: a group of nodes, split further by the values of ``labels``."""
 
     def __init__(
         self, loads: Sequence[NodeLoad], labels: Sequence[str], task: TaskRecord, filters: Filters
@@ -46,7 +46,7 @@ class Branch:
     def _rank(self, load: NodeLoad, number: int) -> Rank:
         failures = load.failures[self._task.service, self._task.specs]
         avoided = failures if failures >= FAILURES_MAX else 0
-        # The engine leaves ties to chance. Here tasks that an update will end decide, so the rest is even.
+        # The engine breaks ties at random. Here tasks of the same spec do, so an update ends evenly spread.
         new = load.of_spec[self._task.service, self._task.specs]
         return avoided, load.of_service[self._task.service], load.tasks, new, number
 

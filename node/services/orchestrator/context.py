@@ -1,4 +1,4 @@
-"""Holds what a decision knows besides the records."""
+"""The inputs of an orchestrator decision other than the store's records."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ def _never(_task: str) -> float | None:
 
 @dataclass(frozen=True, slots=True)
 class DecisionContext:
-    """When a decision is made, and what the leader has seen until then (observations.py)."""
+    """The inputs of a decision besides the records: time, rng and the leader's observations."""
 
     now: float
-    """Seconds since 1970."""
+    """Unix time, in seconds."""
     rng: random.Random
     """For the ids of new tasks."""
     down: Set[str] = field(default_factory=frozenset)
     """Names of the nodes that count as down."""
     given_up: Set[str] = field(default_factory=frozenset)
-    """Names of those that have been down for so long that their tasks count as lost."""
+    """Names of the nodes that have been down for so long that their tasks count as orphaned."""
     ran_for: Callable[[str], float | None] = _never
-    """How many seconds ago a task, given by its id, began to run or ended without; None if it did not."""
+    """Maps a task id to the seconds since it started running, or ended without running; else None."""

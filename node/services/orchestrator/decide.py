@@ -1,4 +1,4 @@
-"""Decides what is to change in the swarm's tasks now, and when to look again."""
+"""The orchestrator's entry point: decides which tasks to change now, and when to decide again."""
 
 from __future__ import annotations
 
@@ -42,23 +42,23 @@ STEPS = {
         restarts.release_prepared,
     ),
 }
-"""What is decided for a service of each mode, in this order."""
+"""The steps of a decision for each service mode, in order."""
 
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """What to change, and in how many seconds each service needs another look if nothing happens."""
+    """The transaction to commit, and the seconds until each service is due again if nothing changes."""
 
     transaction: Transaction = field(default_factory=Transaction)
     recheck_s: Mapping[str, float] = field(default_factory=dict)
     bugs: Mapping[str, Exception] = field(default_factory=dict)
-    """By service: why nothing more could be decided for it."""
+    """By service id: the unexpected exception that aborted its decision."""
 
 
 def decide(view: View, services: Iterable[str], context: DecisionContext) -> Decision:
-    """Look at some services, given by their ids, and at all tasks that wait for a node.
+    """Reconcile the services with these ids, and schedule all pending tasks.
 
-    Nothing is remembered. If the transaction is full, the rest is decided after it.
+    Keeps no state. If the transaction fills up, the services are due again at once, for the remaining work.
     """
     draft = Draft(view, context)
     recheck = dict.fromkeys(sorted(services), 0.0)
@@ -95,7 +95,7 @@ def _decide_service(draft: Draft, identity: str, bugs: dict[str, Exception]) -> 
 
 
 def _with_unreadable_records(view: View) -> Set[str]:
-    """Return the services that must wait until all their records can be read here."""
+    """Return the ids of services to skip because their record, or one of their tasks', is undecodable."""
     services = {key.removeprefix(keys.SERVICES) for key in view.undecodable}
     tasks = (view.services.tasks.get(key.rpartition("/")[2]) for key in view.undecodable)
     return services | {task.service for task in tasks if task is not None}

@@ -15,14 +15,14 @@ from .task_facts import is_waiting
 
 
 class TransactionFull(Exception):
-    """The transaction can hold no more changes. The others are decided again, after it."""
+    """The transaction can hold no more changes. The rest is left to the next decision."""
 
 
 class Draft:
-    """The view as it will be after this decision.
+    """The uncommitted changes of one decision, overlaid on the view.
 
-    What is written together is committed together. So whatever does not fit any more can wait: each
-    transaction leaves the swarm in a state from which the next decision goes on.
+    The changes of one ``write`` are committed atomically. So whatever no longer fits can wait: each
+    transaction leaves the swarm in a state from which the next decision can continue.
     """
 
     def __init__(self, view: View, context: DecisionContext) -> None:
@@ -47,15 +47,15 @@ class Draft:
         return list(tasks.values())
 
     def waiting(self) -> list[TaskRecord]:
-        """Return the tasks for which the scheduler has not decided yet."""
+        """Return the tasks that the scheduler has not assigned yet."""
         changed = {key: task for tasks in self._tasks.values() for key, task in tasks.items()}
         tasks = {**self.view.services.waiting, **changed}
         return [task for task in tasks.values() if task is not None and is_waiting(task)]
 
     def write(self, *tasks: TaskRecord, service: ServiceRecord | None = None) -> None:
-        """Create or change tasks, and their service, all of them in one transaction. Raises TransactionFull.
+        """Add new or changed tasks, and optionally their service, atomically. Raises TransactionFull.
 
-        If somebody else changes the service at the same time, everything is decided again.
+        If the service is written and changes concurrently, the commit fails and the decision is redone.
         """
         operations: list[Put | Delete] = [Put(keys.TASKS + task.id, encode(task)) for task in tasks]
         if service is not None:
@@ -67,12 +67,12 @@ class Draft:
             self._tasks.setdefault(task.service, {})[task.id] = task
 
     def include(self, transaction: Transaction) -> None:
-        """Make a change that others have planned on the same view. Raises TransactionFull."""
+        """Merge in a transaction that was planned on the same view. Raises TransactionFull."""
         self._add(list(transaction.operations))
         self._compares |= {compare.key: compare for compare in transaction.compares}
 
     def delete(self, task: TaskRecord) -> None:
-        """Delete a task, and what its node says of it. Raises TransactionFull."""
+        """Delete a task and its status record. Raises TransactionFull."""
         self._add([Delete(keys.TASKS + task.id), Delete(keys.TASK_STATUS + task.id)])
         self._tasks.setdefault(task.service, {})[task.id] = None
 
@@ -87,7 +87,7 @@ class Draft:
         self._bytes += size
 
     def transaction(self, leader: Compare) -> Transaction:
-        """Return all changes. They are refused if somebody else leads by now."""
+        """Return all changes as a transaction, guarded by ``leader`` so that a deposed leader's fails."""
         if not self._operations:
             return Transaction()
         return Transaction((leader, *self._compares.values()), tuple(self._operations.values()))

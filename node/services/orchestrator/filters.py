@@ -1,7 +1,7 @@
-"""Tells whether a node can run a task, and why not, in the engine's order and words.
+"""The scheduler's filters: whether a node can run a task, with the engine's order and messages.
 
-Plugins are not checked, because nodes do not tell which ones they have.
-Source: swarmkit, manager/scheduler (filter.go, pipeline.go).
+There is no plugin filter, because nodes do not report their plugins. Source: swarmkit, manager/scheduler
+(filter.go, pipeline.go).
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ REASONS: Mapping[str, str] = {
     "ports": "host-mode port already in use on {}",
     "replicas": "max replicas per node limit exceed",
 }
-"""The checks in their order."""
+"""The message of each filter, in the order in which they are applied."""
 ALSO_CALLED = {"amd64": "x86_64", "arm64": "aarch64"}
 
 
 class Filters:
-    """Checks nodes for one task, and for all that are made from the same spec."""
+    """Filters nodes for one task, and thus for all tasks with the same spec."""
 
     def __init__(self, task: TaskRecord, nodes: Nodes) -> None:
         self._nodes = nodes
@@ -39,7 +39,7 @@ class Filters:
         self._placement = task.spec.placement or Placement()
 
     def failed_filter(self, load: NodeLoad) -> str | None:
-        """Return the first check that a node does not pass; None if it can run the task."""
+        """Return the name of the first filter that rejects a node; None if it can run the task."""
         placement, reserved = self._placement, self._reserved
         if not self._nodes.accepts(load.node):
             return "ready"

@@ -13,7 +13,7 @@ from .task_facts import has_ended, is_waiting
 
 
 def trim(plan: ServicePlan) -> None:
-    """Delete removed tasks that have stopped, and what is too much in each slot."""
+    """Delete ended tasks that are marked for removal or exceed their slot's history limit."""
     update = plan.service.update
     is_updating = update is not None and update.state in RUNNING_UPDATES
     kept, by_id = records_kept(plan.service, plan.draft.view.swarm), plan.draft.nodes.by_id

@@ -1,4 +1,4 @@
-"""Lets the tasks of jobs run until enough of them have completed.
+"""Runs the tasks of jobs until enough of them have completed.
 
 Every update begins a new iteration, in which all tasks run again.
 Source: swarmkit, manager/orchestrator/jobs.
@@ -13,7 +13,7 @@ from .task_facts import has_ended
 
 
 def end_former_iterations(plan: ServicePlan) -> None:
-    """Remove tasks of former iterations that still run. Those that have ended stay in the list."""
+    """Remove unfinished tasks of earlier job iterations. Those that have ended stay as history."""
     for tasks in list(plan.slots.values()):
         for task in list(tasks):
             is_former = task.iteration != plan.service.iteration
@@ -22,7 +22,7 @@ def end_former_iterations(plan: ServicePlan) -> None:
 
 
 def fill_slots(plan: ServicePlan) -> None:
-    """Create as many tasks of a replicated job as may run at a time, until enough have completed."""
+    """Create tasks of a replicated job, up to MaxConcurrent at a time, until enough have completed."""
     job = plan.service.spec.mode.replicated_job
     assert job is not None
     total = 1 if job.total_completions is None else job.total_completions
@@ -47,7 +47,7 @@ def cover_nodes(plan: ServicePlan) -> None:
 
 
 def _of_this_iteration(plan: ServicePlan, slot: Slot) -> TaskRecord | None:
-    """Return the task that runs in a slot or has completed there, or the last one if it gets no successor."""
+    """Return the slot's live or completed task in this iteration, else its last if that may not restart."""
     tasks = [task for task in plan.slots.get(slot, ()) if task.iteration == plan.service.iteration]
     if not tasks:
         return None

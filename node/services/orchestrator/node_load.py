@@ -1,4 +1,4 @@
-"""Counts what the tasks of a node take of it."""
+"""Accounts for the resources that the tasks on a node use."""
 
 from __future__ import annotations
 
@@ -20,23 +20,23 @@ HostPort = tuple[str, int]
 
 
 class NodeLoad:
-    """A node with its tasks."""
+    """The scheduler's tally for one node: task counts, recent failures, free resources and host ports."""
 
     def __init__(self, node: NodeRecord) -> None:
         self.node = node
         self.tasks = 0
         self.of_service: Counter[str] = Counter()
         self.of_spec: Counter[tuple[str, int]] = Counter()
-        """The same, by service and number of its spec."""
+        """Number of wanted tasks, by service id and spec version."""
         self.failures: Counter[tuple[str, int]] = Counter()
-        """Recent ones, by service and number of its spec."""
+        """Number of recent failures, by service id and spec version."""
         self.free_cpus = CPUS * NANOSECONDS
-        """Billionths of a processor that no task has reserved."""
+        """Unreserved CPU, in nano-CPUs."""
         self.free_bytes = MEMORY_BYTES
         self.ports: set[HostPort] = set()
 
     def add(self, task: TaskRecord, status: TaskStatus, now: float) -> None:
-        """Count a task. What it has reserved is free again when it has stopped, not when it is to stop."""
+        """Count a task. Its reservations are held until it has ended, even if it is already due to stop."""
         if has_ended(status):
             is_failure = status.state in ("failed", "rejected")
             if is_failure and now - timestamp(status.since) < FAILURES_REMEMBERED_S:
@@ -53,13 +53,13 @@ class NodeLoad:
 
 
 def reservations(task: TaskRecord) -> Reservations:
-    """Return what a task reserves."""
+    """Return a task's CPU and memory reservations; zero if it has none."""
     resources = task.spec.resources
     return (resources.reservations if resources is not None else None) or NOTHING
 
 
 def host_ports(task: TaskRecord) -> Iterator[HostPort]:
-    """Return the ports that a task needs on its own host."""
+    """Yield the fixed host-mode ports that a task needs on its node."""
     for port in task.endpoint.ports if task.endpoint is not None else ():
         if port.publish_mode == "host" and port.published_port:
             yield port.protocol, port.published_port

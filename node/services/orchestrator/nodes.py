@@ -1,4 +1,4 @@
-"""Tells which nodes can run tasks."""
+"""The orchestrator's view of which nodes can run tasks."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ...state.view import View
 
 
 class Nodes:
-    """The nodes of the swarm by id. ``down`` and ``given_up``: see Moment."""
+    """The swarm's nodes by id, and which can run tasks. ``down`` and ``given_up``: see DecisionContext."""
 
     def __init__(self, view: View, down: Set[str], given_up: Set[str]) -> None:
         self.by_id = {record.id: record for record in view.nodes.values()}
@@ -18,7 +18,7 @@ class Nodes:
         self._given_up = given_up
 
     def in_order(self) -> list[NodeRecord]:
-        """Return all nodes: node-2 comes before node-10."""
+        """Return all nodes in natural order of name: node-2 before node-10."""
         return sorted(self.by_id.values(), key=lambda node: (len(node.name), node.name))
 
     def is_lost(self, identity: str) -> bool:
@@ -27,12 +27,12 @@ class Nodes:
         return record is None or record.name in self._down
 
     def is_given_up(self, identity: str) -> bool:
-        """Return whether nobody will hear of a node's tasks: it is removed, or has been down for a day."""
+        """Return whether a node's tasks count as orphaned: it was removed, or has been down for a day."""
         record = self.by_id.get(identity)
         return record is None or record.name in self._given_up
 
     def can_keep(self, identity: str) -> bool:
-        """Return whether the tasks of a node can go on: it is not lost, and the user has not drained it."""
+        """Return whether a node may keep its tasks: it is not removed, down or drained."""
         record = self.by_id.get(identity)
         return record is not None and record.availability != "drain" and record.name not in self._down
 

@@ -1,7 +1,7 @@
-"""What a manager has seen happen, and how long ago, on its own clock.
+"""Records when a manager saw nodes go down and tasks start, on its own clock.
 
-Times in the records come from many clocks. Every manager sees the same changes, so a new leader knows how
-long a node has been gone, or a task has run.
+Timestamps in the records come from many clocks, so they cannot give durations. Every manager sees the same
+changes, so a new leader also knows how long a node has been down or a task has run.
 """
 
 from __future__ import annotations
@@ -15,20 +15,20 @@ from ...state.view import Change, View
 from .task_facts import runs_or_has_ended
 
 ORPHANED_AFTER_S = 24 * 3600.0
-"""When a node has been gone for so long, nobody waits for its tasks any more (swarmkit: dispatcher.go)."""
+"""After a node has been down for this long, its tasks are orphaned (swarmkit: dispatcher.go)."""
 
 
 class Observations:
-    """Remembers when nodes went away and tasks began to run. All times are those of one monotonic clock."""
+    """Remembers when nodes went down and tasks started running, all on one monotonic clock."""
 
     def __init__(self) -> None:
         self._gone: dict[str, float] = {}
-        """Names of nodes that belong to the swarm and are not alive."""
+        """When each dead node of the swarm was first seen down, by name."""
         self._ran: dict[str, float] = {}
-        """Ids of tasks that run, or have ended."""
+        """When each task was first seen running or ended, by id."""
 
     def note(self, changes: Iterable[Change], now: float) -> None:
-        """Take in what has just changed in the swarm's store."""
+        """Timestamp the relevant changes of the swarm's store with ``now``."""
         for change in changes:
             match change.before, change.after:
                 case (_, Member(name=name)) | (NodeRecord(name=name), None):
@@ -41,7 +41,7 @@ class Observations:
                     self._ran.pop(task, None)
 
     def catch_up(self, view: View, now: float) -> None:
-        """Take in what happened unseen, as if it happened now, and forget what is no more."""
+        """Resync with the view: timestamp missed changes with ``now``, and drop stale entries."""
         services = view.services
         absent = sorted(view.nodes.keys() - view.members.keys())
         ran = [task.id for task in services.tasks.values() if runs_or_has_ended(services.status(task))]
@@ -49,15 +49,15 @@ class Observations:
         self._ran = {task: self._ran.get(task, now) for task in ran}
 
     def gone_for(self, after_s: float, now: float) -> Set[str]:
-        """Return the names of nodes that have been gone for this time."""
+        """Return the names of the nodes that have been down for at least ``after_s``."""
         return {name for name, since in self._gone.items() if since + after_s <= now}
 
     def next_gone_at(self, times_s: Iterable[float], now: float) -> float:
-        """Return when the next node will have been gone for one of these times; infinity if there is none."""
+        """Return the next time at which a node's downtime reaches one of ``times_s``; infinity if never."""
         timestamps = (since + after_s for after_s in times_s for since in self._gone.values())
         return min((timestamp for timestamp in timestamps if timestamp > now), default=math.inf)
 
     def ran_for(self, task: str, now: float) -> float | None:
-        """Return how long ago a task began to run, or ended without; None if it has not."""
+        """Return the seconds since a task started running, or ended without running; None if neither."""
         since = self._ran.get(task)
         return None if since is None else now - since

@@ -1,4 +1,4 @@
-"""Gives a global service one task on each node that fits.
+"""Keeps one task of a global service on each eligible node.
 
 Source: swarmkit, manager/orchestrator/global.
 """
@@ -10,7 +10,7 @@ from .restarts import current
 
 
 def cover_nodes(plan: ServicePlan) -> None:
-    """Create missing tasks, and shut down those on nodes that do not fit any more."""
+    """Create missing tasks, and shut down those on nodes that no longer meet the constraints."""
     nodes = plan.draft.nodes
     for node in nodes.in_order():
         if not plan.may_run_on(node):

@@ -1,4 +1,4 @@
-"""Holds one service during a decision: its slots, and what is changed in them."""
+"""The working state of one service during a decision: its slots, and the changes to them."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ from .task_facts import age, has_ended, is_waiting, timestamp
 from .up_to_date import is_up_to_date
 
 Slot = int | str
-"""The number of a replica; of a service with one task on each node, the node's id."""
+"""A replica number or, for a global service, a node id."""
 
 ENDED = frozenset(state for state in TASK_STATES if RANK[state] > RANK["running"])
 KEPT_MAX = 100
-"""Records of a slot, also if `docker swarm update --task-history-limit -1` wants all of them."""
+"""Maximum task records per slot, even with `docker swarm update --task-history-limit -1` (unlimited)."""
 ATTEMPTS_MAX = 1000
-"""Attempts that are counted: a slot that may have more of them is restarted for ever."""
+"""Maximum restart attempts that are counted. A policy that allows more restarts forever."""
 RUNNING_UPDATES = ("updating", "rollback_started")
 STEP_S = 0.001
-"""The shortest time that counts. A task is at least so much younger than the one before it in its slot."""
+"""Time resolution. A new task's creation time is at least this much after the previous one in its slot."""
 
 
 class ServicePlan:
-    """The tasks of one service by slot. Another decision is due in ``recheck_s``."""
+    """One service's tasks by slot, during a decision. The next decision is due in ``recheck_s`` seconds."""
 
     def __init__(self, draft: Draft, service: ServiceRecord) -> None:
         self.draft = draft
@@ -44,16 +44,16 @@ class ServicePlan:
         self.is_job = service.mode.endswith("job")
         self.is_global = service.mode.startswith("global")
         self.slots: dict[Slot, list[TaskRecord]] = {}
-        """The oldest task first."""
+        """The tasks of each slot, oldest first."""
         self.unsettled: dict[Slot, None] = {}
-        """All slots but those where one task runs as it should and all others have ended."""
+        """Slots that need attention. A slot is settled if one task runs as desired and the rest ended."""
         self.outdated: list[Slot] = []
-        """Slots that are not restless, but where the service wants another task by now."""
+        """Settled slots whose running task no longer matches the service's spec."""
         self._up_to_date: dict[tuple[int, str], bool] = {}
         self._sort_tasks()
 
     def _sort_tasks(self) -> None:
-        """Find what needs a closer look. Most slots do not, and there may be thousands."""
+        """Group tasks by slot, and find the unsettled and outdated slots: usually few among thousands."""
         services, by_id = self.draft.view.services, self.draft.nodes.by_id
         steady = {node.id for node in by_id.values() if self._is_steady(node)}
         running: dict[Slot, TaskRecord] = {}
@@ -83,18 +83,18 @@ class ServicePlan:
         """Return whether the service's tasks on a node can stay there."""
         return self.draft.nodes.can_keep(node.id) and (node.availability == "pause" or self.may_run_on(node))
 
-    # -- looking ----------------------------------------------------------------------------------
+    # -- queries ----------------------------------------------------------------------------------
 
     def status(self, task: TaskRecord) -> TaskStatus:
-        """Return how far a task is."""
+        """Return a task's current status."""
         return self.draft.view.services.status(task)
 
     def wanted(self, slot: Slot) -> list[TaskRecord]:
-        """Return the tasks of a slot that are to live, the oldest first."""
+        """Return a slot's tasks that are not meant to stop, oldest first."""
         return [task for task in self.slots.get(slot, ()) if task.is_wanted]
 
     def is_up_to_date(self, task: TaskRecord) -> bool:
-        """Return whether a task may stay as it is. On one node, all from the same spec are alike."""
+        """Return whether a task matches the service's spec. Cached per spec version and node."""
         kind = task.specs, task.node
         if (known := self._up_to_date.get(kind)) is None:
             node = self.draft.nodes.by_id.get(task.node)
@@ -107,17 +107,17 @@ class ServicePlan:
         return placement is None or meets(node, placement.constraints)
 
     def is_gone(self, task: TaskRecord) -> bool:
-        """Return whether a task does not run any more, as far as anybody can know."""
+        """Return whether a task has ended, or its node is down or removed."""
         return has_ended(self.status(task)) or (task.node != "" and self.draft.nodes.is_lost(task.node))
 
     def is_over(self, left_s: float) -> bool:
-        """Return whether a time is over, of which so much is left; if not, there is another decision then."""
+        """Return whether a wait with ``left_s`` remaining is over; if not, schedule a recheck for its end."""
         if left_s < STEP_S:
             return True
         self.recheck_s = min(self.recheck_s, left_s)
         return False
 
-    # -- changing ---------------------------------------------------------------------------------
+    # -- changes ----------------------------------------------------------------------------------
 
     def write(self, *tasks: TaskRecord, service: ServiceRecord | None = None) -> None:
         """Create or change tasks, and the service, all in one transaction. Raises TransactionFull."""
@@ -138,16 +138,16 @@ class ServicePlan:
             del self.unsettled[slot]
 
     def ended(self, task: TaskRecord, desired: TaskState = "shutdown") -> TaskRecord:
-        """Return a task that is to live no longer. If it never got to a node, it has ended with that."""
+        """Return the task with a terminal desired state. If it is unassigned, mark it shut down at once."""
         if is_waiting(task):
             status = replace(task.assigned, state="shutdown", since=rfc3339(self.now), message="shutdown")
             return replace(task, desired=desired, assigned=status)
         return replace(task, desired=desired)
 
     def new_task(self, slot: Slot, desired: TaskState | None = None, run_after: str = NEVER) -> TaskRecord:
-        """Return a new task for a slot, younger than all others there. It is not written yet.
+        """Return a new task for a slot, newer than all others there. The caller must write it.
 
-        It is to run, or to complete a job, unless ``desired`` says otherwise.
+        Its desired state defaults to ``goal``.
         """
         service, others = self.service, self.slots.get(slot, ())
         created = max([self.now, *(timestamp(task.created) + STEP_S for task in others)])
@@ -169,12 +169,12 @@ class ServicePlan:
 
     @property
     def goal(self) -> TaskState:
-        """Return what a task is to reach in the end."""
+        """The desired state of a task that may run: "complete" for a job, else "running"."""
         return "complete" if self.is_job else "running"
 
 
 def records_kept(service: ServiceRecord, swarm: SwarmRecord | None) -> int:
-    """Return how many records a slot keeps: enough to count attempts, and to see what failed in an update."""
+    """Return a slot's task history limit: enough to count restart attempts and failures in an update."""
     policy, update = service.spec.task_template.restart_policy, service.update
     if policy is not None and policy.max_attempts:
         return min(policy.max_attempts, ATTEMPTS_MAX) + 1

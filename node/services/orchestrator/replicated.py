@@ -1,4 +1,4 @@
-"""Gives a replicated service as many slots as it wants.
+"""Scales a replicated service to its desired number of slots.
 
 Source: swarmkit, manager/orchestrator/replicated (services.go, slot.go).
 """
@@ -15,7 +15,7 @@ from .restarts import current
 
 
 def wanted_replicas(plan: ServicePlan) -> int:
-    """Return how many slots the service wants."""
+    """Return the service's desired number of replicas; 1 if unset."""
     replicated = plan.service.spec.mode.replicated
     return 1 if replicated is None or replicated.replicas is None else replicated.replicas
 
@@ -35,7 +35,7 @@ def scale(plan: ServicePlan) -> None:
 
 
 def _remove(plan: ServicePlan, slot: Slot) -> None:
-    """Remove a slot with its history."""
+    """Mark all tasks of a slot, including its history, for removal."""
     if wanted := plan.wanted(slot):
         plan.write(*(plan.ended(task, "remove") for task in wanted))
     for task in list(plan.slots[slot]):
@@ -44,10 +44,11 @@ def _remove(plan: ServicePlan, slot: Slot) -> None:
 
 
 def _least_useful_first(plan: ServicePlan, used: Iterable[Slot]) -> list[Slot]:
-    """Sort the slots in the order in which they go.
+    """Sort slots in the order in which scaling down removes them.
 
-    First those that are doubled or have no node yet, then those on the nodes with the most tasks of this
-    service, so that the rest is even; then those that do not run, and the highest number.
+    First those with several tasks or no node yet; then those on the nodes with the most tasks of this
+    service, so that the rest stays balanced. Ties go to slots that are not running, then to the highest
+    number.
     """
     current_tasks = {slot: current(plan, slot) for slot in used}
     runs = {

@@ -20,15 +20,15 @@ from .task_facts import has_ended, timestamp
 from .update_rules import with_failure
 
 DELAY_S = 5.0
-"""Before a replacement runs, if the service does not say otherwise."""
+"""Default restart delay."""
 TIMEOUT_S = 60.0
-"""A replacement runs after this time, even if the old task has not stopped."""
+"""A replacement starts after this time, even if the old task has not stopped."""
 REJECTED = "task rejected by constraint enforcer"
 NOT_MET = "assigned node no longer meets constraints"
 
 
 def replace_ended(plan: ServicePlan) -> None:
-    """Replace every task that can't go on, if the restart policy allows it."""
+    """Replace tasks that have ended or cannot stay on their node, if the restart policy allows it."""
     nodes = plan.draft.nodes
     for slot in list(plan.unsettled):
         for task in list(plan.slots[slot]):
@@ -42,7 +42,7 @@ def replace_ended(plan: ServicePlan) -> None:
             elif not task.is_wanted or (plan.is_job and status.state == "complete"):
                 continue
             elif has_ended(status):
-                # A task that could not even be prepared has a delay of its own, which passes first.
+                # If it failed during preparation, let its own restart delay pass first.
                 if task.desired != "ready" or plan.is_over(timestamp(task.run_after) - plan.now):
                     _replace(plan, slot, task)
             elif task.node and not nodes.can_keep(task.node):
@@ -57,9 +57,9 @@ def _now(plan: ServicePlan, status: TaskStatus, state: TaskState) -> TaskStatus:
 
 
 def _is_permitted(plan: ServicePlan, task: TaskRecord) -> bool:
-    """Return whether a task's node still meets its constraints.
+    """Return whether a task's node meets the task's constraints, or else the service's current ones.
 
-    If only the service has new ones that the node does not meet, that is a matter for the update.
+    A node that fails only the service's new constraints is left to the rolling update.
     """
     placement, node = task.spec.placement, plan.draft.nodes.by_id.get(task.node)
     if placement is None or node is None or node.availability != "active":
@@ -68,7 +68,7 @@ def _is_permitted(plan: ServicePlan, task: TaskRecord) -> bool:
 
 
 def _replace(plan: ServicePlan, slot: Slot, task: TaskRecord) -> None:
-    """Shut a task down, and create the next one of its slot, if it is to have one."""
+    """Shut a task down, and create its successor if the restart policy and the slot allow one."""
     service, old = with_failure(plan, slot, task), plan.ended(task)
     if not may_restart(plan, slot, task) or not _has_room(plan, slot, task):
         plan.write(old, service=service)
@@ -81,7 +81,7 @@ def _replace(plan: ServicePlan, slot: Slot, task: TaskRecord) -> None:
 
 
 def _has_room(plan: ServicePlan, slot: Slot, task: TaskRecord) -> bool:
-    """Return whether the slot needs another task, and its node can run it, if the slot belongs to a node."""
+    """Return whether a slot lacks an up-to-date task and, in global mode, its node can take one."""
     if any(other.id != task.id and plan.is_up_to_date(other) for other in plan.wanted(slot)):
         return False
     if not plan.is_global:
@@ -91,8 +91,9 @@ def _has_room(plan: ServicePlan, slot: Slot, task: TaskRecord) -> bool:
 
 
 def current(plan: ServicePlan, slot: Slot) -> list[TaskRecord]:
-    """Return the tasks that make a slot count as used: those that are to live, or else the last one, if the
-    restart policy allows no other. A rollback gives each slot a living task again.
+    """Return the tasks that occupy a slot: its wanted tasks, else its last one if that may not restart.
+
+    During a rollback only wanted tasks count, so that every slot gets a live task again.
     """
     if wanted := plan.wanted(slot):
         return wanted

@@ -22,7 +22,7 @@ CONFIRMED = "scheduler confirmed task can run on preassigned node"
 
 
 def place_tasks(draft: Draft) -> None:
-    """Give a node to every task that waits for one, or say why it gets none. Raises TransactionFull."""
+    """Assign a node to every pending task, or record why none is suitable. Raises TransactionFull."""
     groups: dict[tuple[str, int], list[TaskRecord]] = {}
     for task in sorted((task for task in draft.waiting() if task.is_wanted), key=age):
         groups.setdefault((task.service, task.specs), []).append(task)
@@ -35,7 +35,7 @@ def place_tasks(draft: Draft) -> None:
 
 
 def _loads(draft: Draft) -> Mapping[str, NodeLoad]:
-    """Return all nodes with what their tasks take, by id, in their order."""
+    """Return the load of every node, by node id, in natural order of name."""
     loads = {node.id: NodeLoad(node) for node in draft.nodes.in_order()}
     services = draft.view.services
     for service in sorted({*services.by_id, *services.services_with_tasks()}):
@@ -66,7 +66,7 @@ def _place(tasks: list[TaskRecord], loads: Mapping[str, NodeLoad], draft: Draft)
 
 
 def _confirm(tasks: list[TaskRecord], loads: Mapping[str, NodeLoad], draft: Draft) -> None:
-    """Let tasks run on the nodes for which they were made, if these can run them."""
+    """Confirm preassigned tasks (global mode) whose nodes pass the filters; record an error on the others."""
     for task in tasks:
         if (load := loads.get(task.node)) is not None:
             filters = Filters(task, draft.nodes)

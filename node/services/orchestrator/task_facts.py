@@ -1,4 +1,4 @@
-"""Answers small questions about tasks."""
+"""Small predicates and helpers for tasks."""
 
 from __future__ import annotations
 
@@ -12,25 +12,25 @@ TIMES_REMEMBERED_MAX = 16_384
 
 @lru_cache(TIMES_REMEMBERED_MAX)
 def timestamp(text: str) -> float:
-    """Return an RFC 3339 time as seconds since 1970."""
+    """Convert an RFC 3339 time to Unix time, in seconds."""
     return times.seconds(text)
 
 
 def has_ended(status: TaskStatus) -> bool:
-    """Return whether the task has run, or never will."""
+    """Return whether the task is in a terminal state, that is, past "running"."""
     return RANK[status.state] > RANK["running"]
 
 
 def runs_or_has_ended(status: TaskStatus) -> bool:
-    """Return whether the task has come so far that others may wait for it."""
+    """Return whether the task has reached "running" or a terminal state."""
     return RANK[status.state] >= RANK["running"]
 
 
 def is_waiting(task: TaskRecord) -> bool:
-    """Return whether the scheduler has not decided yet about the task."""
+    """Return whether the task is still waiting for the scheduler."""
     return task.assigned.state in ("new", "pending")
 
 
 def age(task: TaskRecord) -> tuple[float, int, str]:
-    """Sort the older task first, and tasks of the same age by slot."""
+    """Return a sort key for tasks: oldest first, then by slot."""
     return timestamp(task.created), task.slot, task.id

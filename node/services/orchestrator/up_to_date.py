@@ -1,4 +1,4 @@
-"""Tells whether a task still is what its service wants."""
+"""Decides whether a task still matches its service's spec."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from ..constraints import meets
 
 
 def is_up_to_date(service: ServiceRecord, task: TaskRecord, node: NodeRecord | None) -> bool:
-    """Return whether a task may stay as it is. ``node`` is the task's node, if that exists.
+    """Return whether a task needs no replacement. ``node`` is the task's node, if that exists.
 
-    Only what tasks are made from counts, and it counts by value. If only the placement is another one, a task
-    stays where the service's constraints allow it. Source: swarmkit, manager/orchestrator/task.go.
+    Only the task template and the endpoint spec are compared, by value. If only the placement differs, the
+    task stays as long as its node meets the new constraints. Source: swarmkit, manager/orchestrator/task.go.
     """
     if task.specs == service.specs:
         return True

@@ -1,4 +1,4 @@
-"""Reads how an update, or a rollback, is to go on; and what has failed in it."""
+"""The configuration of a rolling update or rollback, and which task failures count against it."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class UpdateRules:
 
     @classmethod
     def of(cls, service: ServiceRecord) -> UpdateRules:
-        """Return the rules that are in force now."""
+        """Return the service's rollback configuration during a rollback, else its update configuration."""
         is_rollback = service.update is not None and service.update.state.startswith("rollback")
         config = service.spec.rollback_config if is_rollback else service.spec.update_config
         config = config or UpdateConfig(parallelism=1)
@@ -46,7 +46,7 @@ class UpdateRules:
 
 
 def first_of_update(plan: ServicePlan, slot: Slot) -> TaskRecord | None:
-    """Return the task with which an update has begun a slot; None if it has not, or the slot goes."""
+    """Return the first task that the update created in a slot; None if none, or the slot is being removed."""
     tasks, specs = plan.slots.get(slot, ()), plan.service.specs
     if len(tasks) < 2 or tasks[-1].specs != specs or tasks[-1].desired == "remove":
         return None
@@ -56,7 +56,7 @@ def first_of_update(plan: ServicePlan, slot: Slot) -> TaskRecord | None:
 
 
 def with_failure(plan: ServicePlan, slot: Slot, task: TaskRecord) -> ServiceRecord | None:
-    """Return the service with one failure more, if the end of this task counts as one of its update."""
+    """Return the service with this task's end counted as an update failure; None if it does not count."""
     update, rules = plan.service.update, UpdateRules.of(plan.service)
     if update is None or update.state not in RUNNING_UPDATES or rules.action == "continue":
         return None

@@ -1,12 +1,11 @@
-"""Replaces the tasks of a service, some slots at a time, when it wants other ones.
+"""Rolling updates: replaces a service's outdated tasks, a few slots at a time.
 
     stop-first     old: shutdown, new: ready --the old one has stopped--> new: running
     start-first    new: running --it runs--> old: shutdown
 
-A slot counts as one of those that are changed at a time until its new task runs or has ended, and the delay
-has passed. After the last one, failures are watched for some time more. How far an update is stands in the
-tasks, and in the update status of the service.
-Source: swarmkit, manager/orchestrator/update/updater.go.
+A slot counts against the parallelism until its new task runs or has ended, and the delay has passed. After
+the last slot, failures are monitored for a while longer. An update's progress is stored only in the tasks and
+in the service's update status. Source: swarmkit, manager/orchestrator/update/updater.go.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ PAUSED = ("paused", "rollback_paused")
 
 
 def advance(plan: ServicePlan) -> None:
-    """Go on with the update of a service, or begin one if some of its tasks are out of date."""
+    """Advance a service's rolling update, or start one if any of its tasks are outdated."""
     _stop_replaced(plan)
     update = plan.service.update
     if update is not None and update.state in PAUSED:
@@ -75,7 +74,7 @@ def _dirty_slots(plan: ServicePlan) -> Sequence[Slot]:
 
 
 def _can_renew(plan: ServicePlan, slot: Slot) -> bool:
-    """Return whether a new task can take the place of the old one: not on a node that is paused."""
+    """Return whether a slot can get a new task. In global mode, its node must be active and alive."""
     node = plan.draft.nodes.by_id.get(str(slot))
     return not plan.is_global or (node is not None and plan.draft.nodes.accepts(node))
 
@@ -89,7 +88,7 @@ def _renew(plan: ServicePlan, slot: Slot, rules: UpdateRules) -> None:
 
 
 def _is_busy(plan: ServicePlan, slot: Slot, rules: UpdateRules) -> bool:
-    """Return whether the update still waits for a slot."""
+    """Return whether a slot's new task is still starting, or within the update delay."""
     task = first_of_update(plan, slot)
     if task is None:
         return False
@@ -100,7 +99,7 @@ def _is_busy(plan: ServicePlan, slot: Slot, rules: UpdateRules) -> bool:
 
 
 def _is_proven(plan: ServicePlan, rules: UpdateRules) -> bool:
-    """Return whether the last new task has run for so long that its end would be no failure of the update."""
+    """Return whether the update's newest task has outlasted the delay and the monitor period."""
     monitor_s = rules.monitor_s if rules.delay_s < rules.monitor_s else rules.delay_s + 1
     tasks = [task for slot in plan.slots if (task := first_of_update(plan, slot)) is not None]
     ran_for_s = [plan.draft.context.ran_for(task.id) for task in tasks]
@@ -125,7 +124,7 @@ def _complete(plan: ServicePlan) -> None:
 
 
 def _has_failed(plan: ServicePlan, rules: UpdateRules) -> bool:
-    """Pause the update or roll it back if too many of its tasks have failed; return whether that is so."""
+    """Pause or roll back the update if its failure ratio is exceeded; return whether it was."""
     service, update = plan.service, plan.service.update
     assert update is not None
     if update.failures <= rules.failure_ratio * update.slots:
@@ -133,7 +132,7 @@ def _has_failed(plan: ServicePlan, rules: UpdateRules) -> bool:
     is_rollback = update.state == "rollback_started"
     reason = f"due to failure or early termination of task {update.failed}"
     if rules.action == "rollback" and not is_rollback and service.previous is not None:
-        with contextlib.suppress(NodeError):  # then it can only pause
+        with contextlib.suppress(NodeError):  # if the rollback fails, pause instead
             plan.draft.include(roll_back_update(plan.draft.view, service, reason, rfc3339(plan.now)))
             return True
     subject = "rollback" if is_rollback and rules.action == "rollback" else "update"
