@@ -96,7 +96,7 @@ class Networks:
     # -- networks ---------------------------------------------------------------------------------
 
     def GetCapabilities(self, _body: Body) -> Body:
-        """local: a network belongs to one host. global: it connects all hosts of a swarm."""
+        """Reports the scope. local: a network belongs to one host. global: it spans the swarm."""
         return {"Scope": self._scope, "ConnectivityScope": self._scope}
 
     def AllocateNetwork(self, _body: Body) -> Body:
@@ -137,11 +137,11 @@ class Networks:
         return {"Interface": {"MacAddress": f"02:70:{address.packed.hex(':')}"}}
 
     def DeleteEndpoint(self, body: Body) -> None:
-        """The container has left the network."""
+        """Called when a container has left the network."""
         self.endpoints.pop(body["EndpointID"], None)
 
     def EndpointOperInfo(self, _body: Body) -> Body:
-        """Returns information about an endpoint for people."""
+        """Returns operational data about an endpoint. This driver has none."""
         return {"Value": {}}
 
     def Join(self, body: Body) -> Body:
@@ -192,7 +192,7 @@ class Addresses:
         return cast(Body, self._plugin.state["pools"])
 
     def GetCapabilities(self, _body: Body) -> Body:
-        """This driver needs no MAC addresses, and no repetition of all requests when Docker starts."""
+        """Reports that this driver needs no MAC addresses, and no replay of requests when Docker starts."""
         return {"RequiresMACAddress": False, "RequiresRequestReplay": False}
 
     def GetDefaultAddressSpaces(self, _body: Body) -> Body:
@@ -213,7 +213,7 @@ class Addresses:
         return {"PoolID": wanted, "Pool": wanted, "Data": {}}
 
     def ReleasePool(self, body: Body) -> None:
-        """The network is removed."""
+        """Frees the subnet of a network that is removed."""
         self.pools.pop(body["PoolID"], None)
 
     def RequestAddress(self, body: Body) -> Body:
@@ -230,7 +230,7 @@ class Addresses:
         return {"Address": f"{address}/{pool.prefixlen}", "Data": {}}
 
     def ReleaseAddress(self, body: Body) -> None:
-        """The address is free again."""
+        """Frees an address. An unknown one is ignored."""
         taken = self.pools.get(body["PoolID"], [])
         if body["Address"] in taken:
             taken.remove(body["Address"])
@@ -300,7 +300,7 @@ def main() -> None:
 
 
 def save(file: Path, state: Body) -> None:
-    """Replaces the file in one step, so that it is never half written."""
+    """Writes the state atomically, so that a crash never leaves half a file."""
     new = file.with_suffix(".new")
     new.write_text(json.dumps(state, indent=1))
     new.replace(file)

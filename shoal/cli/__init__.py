@@ -1,1 +1,1 @@
-"""The shoal command, one verb a file."""
+"""The `shoal` command line. main.py dispatches to the subcommands in commands/."""

@@ -1,6 +1,6 @@
 """A prompt for inspecting a simulation that is paused at a failure.
 
-Time passes only while a command of theirs needs it.
+Virtual time advances only while a command at the prompt needs it.
 """
 
 from __future__ import annotations
@@ -60,22 +60,22 @@ def debug(scenario: Scenario, seed: int) -> Verdict:
 
 
 class DebugPrompt:
-    """Answers commands like those of docker. ``homes`` has the node of each container."""
+    """A REPL with docker-like commands. ``homes`` maps each container to its node."""
 
     def __init__(self, testbed: SimulatedTestbed, homes: Mapping[str, str]) -> None:
         self._testbed = testbed
         self._homes = homes
 
     async def run(self) -> None:
-        """Ask for commands until the person quits."""
+        """Read and run commands until "quit" or EOF."""
         click.echo(f"\nThe simulation is paused at {self._testbed.now():.3f} s. Commands:\n{HELP}", nl=False)
         while True:
             try:
-                # Nothing else can run meanwhile, and this is the purpose.
+                # Blocks the event loop on purpose: the simulation must stay paused.
                 words = shlex.split(input(f"{self._testbed.now():.3f} s> "))  # noqa: ASYNC250
             except EOFError:
                 return
-            except ValueError as error:  # a quotation mark without its twin
+            except ValueError as error:  # an unclosed quote
                 click.echo(str(error))
                 continue
             if words[:1] == ["docker"]:

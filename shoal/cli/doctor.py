@@ -1,4 +1,4 @@
-"""Finds out by trying what Shoal can do on this machine, and names the command that gets what is missing."""
+"""The checks of `shoal doctor`. Each tries a feature on this machine, and says how to fix what is missing."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ from shoal.simulator.kernel.fork_server import ForkServer
 
 DOCKER_MIN = 20, 10
 CRUN_TESTED, CRUN_COMPLETE = (0, 17), (1, 8)
-"""The oldest crun that tests run with, and the oldest with which no option is known to be lost."""
+"""The oldest crun that is tested, and the oldest that is not known to ignore any option."""
 NEWER_CRUN = "put a newer one on your PATH, from https://github.com/containers/crun/releases"
 JAIL_GAPS = {"proc": "no /proc", "users": "no user namespace for each program"}
 OPTIONS: Mapping[str, Limit] = {"-m": "memory", "--cpus": "cpu", "--pids-limit": "pids"}
-"""The limits that users ask for, and what each needs."""
+"""The resource limit options of `docker run`, and the cgroup controller that each needs."""
 
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """What one check has found: a sentence. It names the command that helps, if anything is missing."""
+    """The result of one check. If something is missing, ``text`` includes the command that fixes it."""
 
     level: Literal["ok", "warning", "missing"]
     """"warning": Shoal works, but not everything does."""
@@ -100,7 +100,7 @@ def _crun() -> Finding:
 
 
 def _node_js() -> Finding:
-    """Only programs in JavaScript need it, so it is never "missing"."""
+    """Check Node.js. Only JavaScript programs need it, so a problem is a warning, never "missing"."""
     try:
         version = node_js.checked_version(path := node_js.find())
     except NoStart as error:
@@ -113,7 +113,7 @@ def _node_js() -> Finding:
 
 def _jails() -> Finding:
     try:
-        with redirect_stderr(io.StringIO()), closing(ForkServer(preloaded=())) as server:  # it warns, too
+        with redirect_stderr(io.StringIO()), closing(ForkServer(preloaded=())) as server:  # hide its warning
             missing = server.missing
     except (NodeError, OSError) as error:
         return Finding("missing", f"Python programs cannot run on virtual time: {error}")
@@ -169,7 +169,7 @@ def _limits() -> Finding:
     try:
         with tempfile.TemporaryDirectory(dir=home(), prefix="doctor-", ignore_cleanup_errors=True) as folder:
             found = asyncio.run(find_limits(Path(folder), IMAGES_CACHE))
-    except (NodeError, OSError):  # the check of real programs says why
+    except (NodeError, OSError):  # the "real programs" check reports the reason
         return Finding("warning", "not checked, because no real programs run")
     if missing := [option for option, limit in OPTIONS.items() if limit not in found]:
         needs = "that needs systemd and cgroup version 2"
@@ -191,4 +191,4 @@ CHECKS: Mapping[str, Callable[[], Finding]] = {
     "images": _images,
     "limits": _limits,
 }
-"""The checks by what they look at, in an order in which each needs only those before it."""
+"""The checks by name. Each depends only on earlier ones."""

@@ -38,7 +38,7 @@ _TYPES = {Seconds: SPAN, "fraction": FRACTION, "bandwidth": BANDWIDTH, "bytes": 
 
 
 def command_of(row: type[FaultStep], spec: ChaosCommand) -> click.Command:
-    """Make the command for a row of the table of faults."""
+    """Generate the `shoal chaos` subcommand for a kind of fault from the fields of its step class."""
     types: dict[str, Any] = {}
 
     def step_of(**values: Any) -> FaultStep:
@@ -65,9 +65,9 @@ def command_of(row: type[FaultStep], spec: ChaosCommand) -> click.Command:
 def fault(
     kind: type[Kind], *, wire: bool = True, after: tuple[str, str] | None = None
 ) -> Callable[[Callable[..., FaultStep]], Callable[..., None]]:
-    """Let a command inject the fault that its function returns; the function gets the scope as keywords.
+    """Turn a function that returns a FaultStep into a command callback that injects the step.
 
-    ``kind`` and ``wire`` are those of scope_options(), ``after`` is that of inject().
+    It gets the scope as keywords. ``kind`` and ``wire`` go to scope_options(), ``after`` to inject().
     """
 
     def wrap(step_of: Callable[..., FaultStep]) -> Callable[..., None]:
@@ -83,7 +83,7 @@ def fault(
 
 
 def scope_options(kind: type[Kind], *, on: bool = True, wire: bool = True) -> Callable[[Command], Command]:
-    """Add --for, --name, --json; --on; and for network faults those that select the traffic."""
+    """Add --for, --name and --json; with ``on``, also --on; with ``wire``, the traffic selectors."""
     many = functools.partial(click.option, multiple=True)
     options: list[Callable[[Any], Any]] = [lasts_option, name_option, json_option]
     if on:
@@ -128,7 +128,7 @@ def lasts_option(command: Command) -> Command:
 
 
 def scope_of(values: dict[str, Any]) -> dict[str, Any]:
-    """Take the values of scope_options() out of ``values``; return them as fields of a FaultStep."""
+    """Pop the options of scope_options() from ``values``; return them as fields of a FaultStep."""
     taken: dict[str, Any] = {"at": 0.0, "lasts": values.pop("lasts")}
     for field in ("on", "peers", "containers", "to"):
         taken[field] = tuple(name for text in values.pop(field, ()) for name in text.split(",") if name)
@@ -143,14 +143,14 @@ def scope_of(values: dict[str, Any]) -> dict[str, Any]:
 def inject(
     name: str, step: FaultStep, *, as_json: bool, after: tuple[str, str] | None = None, note: str = ""
 ) -> None:
-    """Inject a fault and report it. Raises ClusterError; then no node has the fault.
+    """Inject a fault and report it. Raises ClusterError, in which case no node keeps the fault.
 
-    ``after``: a command to type next, of shoal or docker, and what for. ``note``: what else to know.
+    ``after`` is a shoal or docker command to suggest next, with its purpose. ``note`` is an extra message.
     """
     cluster = existing(name)
     entries = running_nodes(cluster)
     node_injections = _injections(cluster, entries, step)
-    # A wrong clock acts on the host itself, also if the real programs there keep the right time.
+    # Clock skew still affects the host, even though its real programs keep the right time.
     identity, unreached = _inject_on_all(entries, node_injections, may_miss=isinstance(step, ClockSkewStep))
     warnings = [
         *unreached,
@@ -173,7 +173,7 @@ def inject(
 
 
 def running_nodes(cluster: Cluster) -> list[NodeEntry]:
-    """Return the nodes that can answer, and name the frozen ones. Raises ClusterError if none can."""
+    """Return the nodes that are alive and not frozen; warn of frozen ones. Raises ClusterError if none."""
     living = [entry for entry in cluster.nodes if entry.is_alive]
     frozen = [entry for entry in living if entry.is_paused]
     for entry in frozen:
@@ -209,9 +209,9 @@ def _injections(cluster: Cluster, entries: list[NodeEntry], step: FaultStep) -> 
 
 
 def _homes(cluster: Cluster, entries: list[NodeEntry], step: FaultStep) -> dict[str, list[str]]:
-    """Return the nodes of each container that the step names. Raises ClusterError.
+    """Map each container that the step names to the nodes that may run it. Raises ClusterError.
 
-    Nodes on other machines do not list their containers here, so each may have any. Each may get a task, too.
+    A remote node cannot be listed, so it may have any container. A service's task may move to any node.
     """
     homes: dict[str, list[str]] = {name: [] for name in (*step.containers, *step.to)}
     for entry in entries if homes else ():
@@ -228,7 +228,7 @@ def _homes(cluster: Cluster, entries: list[NodeEntry], step: FaultStep) -> dict[
 
 
 def _shared_namespaces(entries: list[NodeEntry], step: FaultStep) -> Iterator[str]:
-    """Say which other traffic a fault hits, because it cannot be told from that of a named container."""
+    """Yield a warning for each named container that shares its network namespace, and so the fault."""
     named = {*step.containers, *step.to}
     for entry in entries if named else ():
         for one in containers_of(entry) or ():
@@ -247,7 +247,7 @@ def _shared_namespaces(entries: list[NodeEntry], step: FaultStep) -> Iterator[st
 def _nothing_to_hit(
     entries: list[NodeEntry], step: FaultStep, node_injections: Sequence[tuple[str, Injection]]
 ) -> Iterator[str]:
-    """Say where no container runs. That is no error: the user can start one while the fault lasts."""
+    """Yield warnings if no running container is affected. That is no error: one may start later."""
     if not {Plane.DATA, Plane.CONTAINERS} & {*node_injections[0][1].scope.planes}:
         return
     named = dict.fromkeys((*step.containers, *step.to))
@@ -300,7 +300,8 @@ def _inject_on_all(
 ) -> tuple[str, list[str]]:
     """Inject the fault into the first node, which chooses its id, then into all others.
 
-    Returns the id, and what the fault does not reach. Without ``may_miss``, that is an error.
+    Return the id, and the nodes' warnings about what the fault cannot affect. Without ``may_miss``, such a
+    warning raises ClusterError. After any error, the fault is healed again.
     """
     by_name = {entry.config.name: entry for entry in entries}
     (first, injection), *others = node_injections

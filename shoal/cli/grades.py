@@ -1,4 +1,4 @@
-"""Prints a grade for its student, and the errors of labs."""
+"""Prints a student's grade, and converts lab errors into command-line errors."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `shoal` command. It imports only the verb that is called."""
+"""The entry point of the `shoal` command. It imports only the subcommand that is called."""
 
 from __future__ import annotations
 
@@ -63,33 +63,33 @@ SECTIONS = {
         "completion": "Print a script for tab completion in your shell.",
     },
 }
-"""All verbs with their summaries, under the headings of `shoal --help`."""
+"""All subcommands with their summaries, under the headings of `shoal --help`."""
 VERBS = {name: summary for verbs in SECTIONS.values() for name, summary in verbs.items()}
 SHARED_MODULES = {
     **dict.fromkeys(("kill", "pause", "resume", "restart"), "nodes"),
     **dict.fromkeys(("wait", "save", "rewind"), "virtual_time"),
 }
-"""The modules of these verbs. Each other one has a module of its own, with ``command``."""
+"""Subcommands that share a module. Every other one is ``command`` in a module of its own name."""
 OTHER_WORDS = {"start": "up", "stop": "down", "list": "status", "ls": "status", "nodes": "status"}
-"""Names that other programs use for a verb."""
+"""Names that other tools use for a subcommand, to suggest ours in the error message."""
 
 
 class Verbs(click.Group):
-    """Finds the module of a verb in shoal/cli/commands."""
+    """A click group that imports its subcommands lazily from shoal/cli/commands."""
 
     def list_commands(self, context: click.Context) -> list[str]:
-        """Return the verbs in the order of the help."""
+        """Return the subcommands in the order of the help."""
         return list(VERBS)
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        """List the verbs under their headings, without importing any."""
+        """List the subcommands under their headings, without importing any."""
         width = max(map(len, VERBS))
         for heading, verbs in SECTIONS.items():
             with formatter.section(heading):
                 formatter.write_dl([(name.ljust(width), summary) for name, summary in verbs.items()])
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
-        """Import the verb's module."""
+        """Import and return a subcommand; None if the name is unknown."""
         if name not in VERBS:
             return None
         module = import_module(f"shoal.cli.commands.{SHARED_MODULES.get(name, name)}")
@@ -101,7 +101,7 @@ class Verbs(click.Group):
     def resolve_command(
         self, context: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find a verb as click does. The error for an unknown verb suggests similar ones."""
+        """Resolve a subcommand as click does, but suggest similar names for an unknown one."""
         word = args[0]
         if word.endswith("/maelstrom"):  # as courses write it: ./maelstrom test
             word, args = "maelstrom", ["maelstrom", *args[1:]]
@@ -126,7 +126,7 @@ def shoal() -> None:
 
 
 def _interrupt(number: int, frame: FrameType | None) -> None:
-    """Do what Ctrl-C does now. While asyncio runs, it ends the tasks first, and leaves none half done."""
+    """Call the current SIGINT handler. That of asyncio cancels the main task, so that it can clean up."""
     handler = signal.getsignal(signal.SIGINT)  # ignored in the background jobs of a script
     (handler if callable(handler) else signal.default_int_handler)(number, frame)
 
@@ -140,12 +140,12 @@ def main() -> None:
 
     guard_output()
     descriptor_limit.raise_limit()
-    # Both are handled as Ctrl-C, so that commands clean up. With nohup, closing the terminal ends nothing.
+    # Handle both like Ctrl-C, so that commands clean up. An ignored signal stays ignored, as under nohup.
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, _interrupt)
     try:
-        # terminal.py decides about colours; click would silently remove escape sequences of others.
+        # terminal.py decides about colors; otherwise click would silently strip foreign escape sequences.
         code = shoal.main(standalone_mode=False, color=True)
     except click.ClickException as error:
         error.show()

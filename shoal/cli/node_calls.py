@@ -26,7 +26,7 @@ def check_running(entry: NodeEntry) -> None:
 
 
 def call_node(entry: NodeEntry, question: Callable[[NodeClient], Awaitable[Answer]]) -> Answer:
-    """Call one node; return its answer. Raises ClusterError."""
+    """Run ``question`` with a gRPC client of one node, and return its result. Raises ClusterError."""
     return call_nodes([entry], question)[0]
 
 

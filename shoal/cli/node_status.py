@@ -1,4 +1,4 @@
-"""Asks all nodes whether they are connected to the store and which other nodes they see."""
+"""Queries all nodes for their connection to the store and the other nodes that they see alive."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ TIMEOUT_S = 1.0
 
 
 def node_statuses(entries: Sequence[NodeEntry]) -> dict[str, dict[str, Any]]:
-    """Return the state of each node by name:
+    """Return the status of each node, by name.
 
-    ``role``; ``store``, "connected" or "away", for ``store_since_s``; ``revision`` that it knows;
-    ``seen_by``, the nodes that see it alive; ``open``, ports of its containers that this machine
-    reaches, each with its best address. Of a node that does not answer, only ``seen_by`` is known.
+    Its keys are ``role``; ``store`` ("connected" or "away") and ``store_since_s``; ``revision``; ``seen_by``,
+    the nodes that see it alive; and ``open``, its published ports that this machine can reach, each with its
+    best address. For a node that does not respond, only ``seen_by`` is known.
     """
     statuses = asyncio.run(_ask(entries))
     answers = {name: status for name, status in statuses.items() if status is not None}

@@ -1,4 +1,4 @@
-"""Prints tables, JSON, next steps and errors, and has the options that many verbs share."""
+"""Prints tables, JSON, next steps and errors, and defines the options that many subcommands share."""
 
 from __future__ import annotations
 
@@ -21,14 +21,13 @@ if TYPE_CHECKING:
 
 Command = TypeVar("Command", bound=Callable[..., Any])
 WHOLE = ("NODE", "STATE", "ROLE", "CONTAINER", "LAN ADDRESS", "UNDERLAY", "SERVICE", "IMAGE")
-"""Columns whose words are never broken, because people copy them."""
+"""Columns that are never wrapped, because people copy their values."""
 
 
 class CommandGroup(click.Group):
-    """A verb with verbs of its own. Its help shows whole sentences, where click cuts them."""
+    """A click group that lists each subcommand with its whole first paragraph, which click would truncate."""
 
     def add_command(self, cmd: click.Command, name: str | None = None) -> None:
-        """See click.Group."""
         if cmd.short_help is None:
             cmd.short_help = " ".join((cmd.help or "").split("\n\n")[0].split())
         super().add_command(cmd, name)
@@ -50,7 +49,7 @@ def python_option(command: Command) -> Command:
     """Add --python: the path of an interpreter, for the setting of the same name."""
 
     def absolute(_context: object, _option: object, path: Path | None) -> dict[str, str]:
-        return {} if path is None else {"python": str(path.absolute())}  # a link knows its environment
+        return {} if path is None else {"python": str(path.absolute())}  # keeps a venv's symlink
 
     return click.option(
         "--python",
@@ -106,7 +105,7 @@ def warn_of_slow_path(cluster: Cluster) -> None:
 
 
 def next_step(command: str, why: str = "") -> None:
-    """Suggest a command to type next, and say what for. It goes to stderr, so that pipes stay clean."""
+    """Suggest a command to run next, and why. It goes to stderr, so that pipes stay clean."""
     text, reason = f"Next: {command}", f"  ({why})" if why else ""
     if sys.stderr.isatty() and len(text + reason) > shutil.get_terminal_size().columns:
         reason = f"\n    {reason}"

@@ -31,15 +31,15 @@ from shoal.node.wire.malformed import Malformed
 from shoal.scenario.fault_text import describe
 
 REPORT_TIMEOUT_S = 10.0
-"""How long to wait after the ping until all nodes have sent what they saw."""
+"""The timeout for all nodes to deliver their captures after the ping."""
 CONNECT_S = 3.0
 TOOLS_IMAGE = "nicolaka/netshoot"
 PREPARED_S = 60.0
-"""The first time on a machine, the node has to get the tools."""
+"""The Engine API timeout. It is long because the first trace on a machine has to get the tools image."""
 TOOLS_S = 60
-"""How long the tools stay if nobody removes them."""
+"""The tools container exits by itself after this long, in case it is not removed."""
 PLACE_COLUMN = 15
-"""Column of a line where the place begins, behind the time."""
+"""The output column where the node and interface start, after the time."""
 REFUSED = "Connection refused"
 FRAME_PLANES = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
 STAGES = {
@@ -54,22 +54,22 @@ ON_THE_LAN = {"encapsulate": "onto the LAN", "receive": "from the LAN"}
 
 @dataclass(frozen=True, slots=True)
 class Walk:
-    """The path of one ping or connection: its steps in order, whether it was answered, and what lost it."""
+    """The path of one ping or connection: its steps in order, whether it got a reply, and why not."""
 
     steps: tuple[Step, ...]
     answered: bool
     culprits: tuple[tuple[str, ActiveFault], ...] = ()
     """Faults that hit it, each with its node."""
     reasons: tuple[str, ...] = ()
-    """For each step, what the tables of the node say; may be empty."""
+    """For each step, the explanation from the node's tables; may be ""."""
     arp_error: str = ""
     """A message about the ARP request that got no reply."""
     output: str = ""
     """What the sending program printed, if there was no answer."""
     places: tuple[str, ...] = ()
-    """The places that it passed, beginning with the container."""
+    """The containers, nodes and links that it passed, starting with the sender."""
     missed: tuple[str, ...] = ()
-    """Nodes that did not send all that they saw. Steps may be missing."""
+    """Nodes whose capture is incomplete, so that steps may be missing."""
 
 
 def trace(cluster: Cluster, entry: NodeEntry, container: str, destination: str) -> Walk:
@@ -106,9 +106,9 @@ class Probe:
     engine: Engine
     container: str
     tools: str
-    """The container beside it in which the command runs."""
+    """The id of the tools container, which shares the sender's network namespace and runs the command."""
     sandbox: str
-    """The name that its interfaces begin with."""
+    """The prefix of the sender's interface names in captures."""
     address: str
     command: tuple[str, ...]
     route: str
@@ -116,7 +116,7 @@ class Probe:
 
 @contextmanager
 def _tools_beside(engine: Engine, container: str) -> Iterator[str]:
-    """Run a container with network tools in the network of another one, whose image may have none."""
+    """Run network tools in a container's network namespace, since its own image may have none."""
     state = engine.call("GET", f"/containers/{container}/json")
     network = f"container:{state['Id']}"
     tools = engine.create(TOOLS_IMAGE, ["sleep", str(TOOLS_S)], network=network)
@@ -128,14 +128,14 @@ def _tools_beside(engine: Engine, container: str) -> Iterator[str]:
 
 
 def _connect_command(engine: Engine, tools: str, address: str, port: str) -> tuple[str, ...]:
-    """The command that opens a connection and closes it. BusyBox's nc has no -z."""
+    """Return the command that opens a TCP connection and closes it. BusyBox's nc has no -z."""
     if "BusyBox" in engine.execute(tools, ["nc", "-h"])[1]:
         return ("nc", "-w", "1", address, port, "-e", "true")
     return ("nc", "-z", "-v", "-w", "1", address, port)
 
 
 def _address(engine: Engine, container: str, tools: str, destination: str) -> str:
-    """The destination as the container itself resolves it."""
+    """Resolve the destination to an IPv4 address, as the container would. Raises ClusterError."""
     with suppress(ValueError):
         return format_ipv4(parse_ipv4(destination))
     code, text = engine.execute(tools, ["getent", "hosts", destination])
@@ -155,14 +155,14 @@ class Steps:
     def __init__(self) -> None:
         self.steps: list[Step] = []
         self._reported_until: dict[str, float] = {}
-        """By node, on the clock of this node."""
+        """By node: the time on its own clock up to which its capture is complete."""
         self._left_out: set[str] = set()
         self._updated = asyncio.Event()
 
     async def read(
         self, node: str, answers: AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]
     ) -> None:
-        """Collect the steps of one node until it goes away."""
+        """Collect the steps of one node until its stream ends."""
         with suppress(Unreachable, NodeError):
             async for caught, _ in answers:
                 self.steps.extend(steps_of(node, caught))
@@ -172,9 +172,9 @@ class Steps:
                 self._updated.set()
 
     async def wait_for(self, moments: Mapping[str, float]) -> tuple[str, ...]:
-        """Wait until each node has reported all that it saw before this moment of its clock.
+        """Wait until each node's capture is complete up to its time in ``moments``, on its own clock.
 
-        Return the nodes that did not do so in time, or that left packets out.
+        Return the nodes that timed out, or that missed packets.
         """
 
         def silent() -> set[str]:
@@ -270,7 +270,7 @@ def story(walk: Walk) -> list[str]:
 
 
 def headline(walk: Walk) -> str:
-    """ "probe > node-1 > tunnel > node-2 > far: answered, 1.2 ms"."""
+    """Return a summary such as "probe > node-1 > tunnel > node-2 > far: answered, 1.2 ms"."""
     places = [*walk.places, *["..."] * bool(walk.missed)]
     unanswered = "refused" if REFUSED in walk.output else "no answer"
     what = "answered" if walk.answered else unanswered
@@ -285,7 +285,7 @@ def incomplete(walk: Walk) -> str:
 
 
 def _unseen(walk: Walk) -> str:
-    """Say why there is no step."""
+    """Explain why no packet was captured."""
     if walk.answered:
         return "No packet left the container: it has this address itself."
     return f"Nothing was sent: {walk.output or 'no packet left the container'}"

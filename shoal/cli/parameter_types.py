@@ -21,7 +21,7 @@ _BINARY = {"": 1, "k": 1 << 10, "m": 1 << 20}
 
 
 class Amount(click.ParamType[float]):
-    """A quantity such as 10s or 5%. The error for a wrong value says what to write."""
+    """A quantity such as 10s or 5%. The error for an invalid value includes ``hint``."""
 
     def __init__(self, name: str, read: Callable[[str], float], hint: str) -> None:
         self.name = name
@@ -29,7 +29,6 @@ class Amount(click.ParamType[float]):
         self._hint = hint
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
-        """See click.ParamType."""
         if isinstance(value, (int, float)):
             return float(value)
         try:
@@ -86,7 +85,7 @@ class _ClusterName(click.ParamType[str]):
 
 
 class _Names(click.ParamType[str]):
-    """One name or several, with commas between them; ``known`` returns those of the cluster."""
+    """A name or comma-separated names, with shell completion. ``known`` returns the candidates."""
 
     name = "text"
 

@@ -1,4 +1,4 @@
-"""Tables and progress bars of rich. They are not in terminal.py, because rich is slow to import."""
+"""The rich console for tables and progress bars. It is not in terminal.py, because rich is slow to import."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from shoal.node.model.visible import visible
 
 
 class RichConsole(Console):
-    """Makes control characters in texts visible, but keeps the escape sequences of rich."""
+    """A rich Console that escapes control characters in text, but keeps rich's own escape sequences."""
 
     def __init__(self, *, stderr: bool = False, width: int | None = None) -> None:
         stream = sys.stderr if stderr else sys.stdout
@@ -22,12 +22,11 @@ class RichConsole(Console):
         super().__init__(file=file, width=width, highlight=False, markup=False)  # type: ignore[arg-type]
 
     def render_str(self, text: str, **settings: Any) -> Text:
-        """See rich.console.Console."""
         return super().render_str(visible(text), **settings)
 
 
 class _Rendered(io.TextIOBase):
-    """The stream that rich writes to."""
+    """Wraps a Terminal for rich, marking the escape sequences that rich writes as trusted."""
 
     def __init__(self, terminal: Terminal) -> None:
         self._terminal = terminal

@@ -27,7 +27,7 @@ class Reports:
     recording: Recording | None = None
 
     def record(self, scenario: Scenario, name: str, testbed: Testbed) -> AbstractAsyncContextManager[None]:
-        """Record a live cluster during the context, if the page is wanted."""
+        """Return a context that records a live cluster's journal, if an HTML report was requested."""
         if self.html is None:
             return nullcontext()
         from shoal.web.runs import Recording, recorded_live
@@ -36,7 +36,7 @@ class Reports:
         return recorded_live(self.recording, scenario, name, testbed)
 
     def write(self, scenario: Scenario, result: Result, again: str) -> None:
-        """Write the reports of one run. A simulated one is played again for its journal."""
+        """Write the reports of one run. A simulated run is replayed to record its journal."""
         if self.html is not None:
             from shoal.web.document import page, whole
             from shoal.web.runs import about_run, record_simulation

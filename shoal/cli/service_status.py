@@ -13,7 +13,7 @@ _RUNNING = '{"desired-state":["running"]}'
 
 
 def services(managers: Sequence[Engine]) -> list[dict[str, Any]]:
-    """Return the services by name, as the first manager that answers knows them."""
+    """Return the services sorted by name, from the first manager that responds."""
     for engine in managers:
         try:
             found = engine.call("GET", "/services?status=true")

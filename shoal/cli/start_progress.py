@@ -13,7 +13,7 @@ class StartProgress:
         self._last = ""
 
     def show(self, cluster: Cluster) -> None:
-        """Show the present state."""
+        """Update the progress line from the cluster's record."""
         ready = sum(entry.state == "ready" for entry in cluster.nodes)
         what = (
             "etcd" if cluster.swarm and not cluster.etcd else f"{ready} of {len(cluster.nodes)} nodes ready"

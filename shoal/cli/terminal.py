@@ -1,8 +1,8 @@
 """Makes all output of `shoal` safe for the terminal.
 
 A name, an event or a log line can contain control characters that move the cursor, hide text or reverse its
-direction. They are printed as \\u001b, so that JSON stays valid. Colours of `shoal` itself work: they are
-marked with a random text that nobody outside this process knows.
+direction. They are printed as \\u001b, so that JSON stays valid. The escape sequences of `shoal` itself pass
+through: they are marked with a random token that is known only to this process.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class Terminal(io.TextIOWrapper):
     """Replaces standard output or standard error, and makes control characters visible."""
 
     def __init__(self, stream: TextIO) -> None:
-        self._stream = stream  # if it were deleted, it would close the buffer that both use
+        self._stream = stream  # if it were garbage-collected, it would close the shared buffer
         # Always UTF-8: click does not use an ASCII stream.
         super().__init__(
             stream.buffer,
@@ -35,7 +35,7 @@ class Terminal(io.TextIOWrapper):
         )
 
     def write(self, text: str) -> int:
-        """Write a text with visible control characters, except in our own escape sequences."""
+        """Write text, escaping all control characters except those of our own escape sequences."""
         return super().write("\x1b".join(visible(part) for part in text.split(_OWN)))
 
 
@@ -45,7 +45,7 @@ def guard_output() -> None:
 
 
 def allow_escapes(text: str) -> str:
-    """Mark escape characters as our own. Only for texts without any input from outside."""
+    """Mark the escape sequences in a text as trusted. Never use it on untrusted input."""
     return text.replace("\r", "\x1b[G").replace("\x1b", _OWN)
 
 

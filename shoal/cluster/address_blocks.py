@@ -1,11 +1,11 @@
 """Reserves a block of loopback addresses, 127.0.K.0/24, for a new cluster.
 
     start a cluster --> claim: bind a socket in the block --> supervisor --> nodes: each inherits it
-                          | in use: try the next block                    free when all have ended
+                          | in use: try the next block                    released when all have exited
 
-The search begins at a block that depends on the cluster's name: so it gets the same addresses each time, if
-they are free. The kernel gives the socket to one process only, also when two start at the same moment or
-belong to different users. After a crash there is nothing to clean up.
+The search starts at a hash of the cluster's name, so a cluster gets the same addresses each time they are
+free. The bound socket is the lock: only one bind() succeeds, even if two processes race or belong to
+different users, and a crash leaves nothing to clean up.
 """
 
 from __future__ import annotations
@@ -19,19 +19,19 @@ from shoal.cluster.record import BLOCKS_MAX, ETCD_CLIENT_PORT, ClusterError, use
 from shoal.suggestions import DEFAULT_CLUSTER, suggested
 
 NAMED_BLOCKS = range(1, 200)
-"""Blocks for clusters with a name. The last blocks are for clusters of a single run."""
+"""The blocks that cluster names hash to. Higher blocks are left for temporary clusters."""
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """A block, and the socket that reserves it while any process has it open."""
+    """An address block, and the bound socket that reserves it while any process keeps it open."""
 
     block: int
     held: socket.socket
 
 
 def claim(wanted: int | None = None, *, name: str = DEFAULT_CLUSTER, last: bool = False) -> Claim:
-    """Reserve this block, or the first free one for the name, or the last free one. Raises ClusterError."""
+    """Reserve ``wanted``, else the first free block for ``name`` or the last one. Raises ClusterError."""
     if wanted is not None and not 0 <= wanted < BLOCKS_MAX:
         raise ClusterError(f"--block {wanted} must be between 0 and {BLOCKS_MAX - 1}")
     taken = used_blocks()
@@ -54,7 +54,7 @@ def preferred_block(name: str) -> int:
 
 
 def _bound(block: int) -> socket.socket | None:
-    """Bind a UDP socket with the number of etcd's TCP port, to which nobody sends. None: it is in use."""
+    """Lock a block by binding etcd's client port for UDP, which nothing uses. Return None if it is taken."""
     held = socket.socket(type=socket.SOCK_DGRAM)
     try:
         held.bind((f"127.0.{block}.1", ETCD_CLIENT_PORT))

@@ -1,4 +1,4 @@
-"""Makes a certificate authority, and signs certificates with it. Each has a directory of its own:
+"""Creates a certificate authority (CA) and issues certificates, each in its own directory.
 
     authority/   ca.pem, ca-key.pem            the signing key; it stays on this machine
     node-1/      ca.pem, cert.pem, key.pem     to be copied to the machine of node-1
@@ -26,19 +26,19 @@ from shoal.node.settings import NODE_NAME
 from shoal.suggestions import suggested_certs
 
 CLOCK_BACK_S = 365 * DAY_S
-"""The clock of the machine may be set back this far while a cluster is running."""
+"""Certificates are backdated by this much, in case the clock is set back while a cluster runs."""
 
 
 @dataclass(frozen=True, slots=True)
 class IssuedCertificate:
-    """A directory, and what the certificate in it says."""
+    """A certificate's directory and its parsed fields."""
 
     path: Path
     shown: x509.CertificateInfo
 
 
 def make_authority(directory: Path, name: str, now: float, days: int = x509.AUTHORITY_DAYS) -> Path:
-    """Make the authority; return its directory. ``now`` is in seconds since 1970. Raises ClusterError."""
+    """Create the CA and return its directory. ``now`` is Unix time. Raises ClusterError."""
     place = directory / AUTHORITY
     if place.exists():
         raise ClusterError(
@@ -59,7 +59,7 @@ def issue(
     *,
     replace: bool = False,
 ) -> Path:
-    """Make a key and a certificate; return their directory. Raises ClusterError."""
+    """Create a key and a certificate signed by the CA; return their directory. Raises ClusterError."""
     place = directory / subject.name
     if subject.name == AUTHORITY or not NODE_NAME.fullmatch(subject.name):
         raise ClusterError(
@@ -70,7 +70,7 @@ def issue(
     authority = _authority(directory)
     with _as_cluster_errors():
         made = x509.issued(authority, subject, now, days)
-    # The certificate is written last: a reader in between notices that key and certificate do not match.
+    # Write the certificate last: a concurrent reader then sees a mismatch between key and certificate.
     write_private_files(
         place, {AUTHORITIES: authority.certificate, KEY: made.key, CERTIFICATE: made.certificate}
     )
@@ -78,7 +78,7 @@ def issue(
 
 
 def list_certificates(directory: Path) -> list[IssuedCertificate]:
-    """Return the authority, then all others by name. Raises ClusterError."""
+    """Return the CA's certificate, then the others sorted by name. Raises ClusterError."""
     paths = [directory / AUTHORITY / AUTHORITIES, *sorted(directory.glob(f"*/{CERTIFICATE}"))]
     if not paths[0].exists():
         new = suggested_certs("authority", directory)
@@ -114,7 +114,7 @@ def _as_cluster_errors() -> Iterator[None]:
 
 
 def write_private_files(place: Path, files: dict[str, bytes]) -> None:
-    """Write files that only the owner can read, each one whole or not at all. Raises ClusterError."""
+    """Write each file atomically, with mode 0600. Raises ClusterError."""
     try:
         place.mkdir(mode=0o700, parents=True, exist_ok=True)
         for name, content in files.items():

@@ -1,4 +1,4 @@
-"""Defines the commands that the supervisors of live and simulated clusters take."""
+"""The commands that the supervisors of live and simulated clusters accept."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ WAIT_S_MAX = 3600.0
 
 
 class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One command, as send_command in lifecycle.py sends it. Members of the store count from 1."""
+    """A command to a supervisor, as lifecycle.send_command sends it. etcd members are numbered from 1."""
 
     command: Literal[
         "restart", "stop",
@@ -23,7 +23,7 @@ class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     node: str = ""
     member: int = 0
     duration_s: float = 0.0
-    """How long the member is lost."""
+    """How long the etcd member stays down."""
     store: str = ""
     seconds: Annotated[float, msgspec.Meta(ge=0, le=WAIT_S_MAX)] = 0.0
     """How long to wait."""

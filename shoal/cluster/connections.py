@@ -23,7 +23,7 @@ def connect_node(config: NodeConfig, timeout_s: float = TIMEOUT_S) -> NodeClient
 
 
 def connect_store(cluster: Cluster) -> EtcdStore:
-    """Connect to the store of a cluster that has a swarm. Raises Unavailable, as above."""
+    """Connect to the etcd of a cluster's swarm. Raises Unavailable if the certificate cannot be read."""
     config = cluster.nodes[0].config
     credentials = _credentials(config)
     return EtcdStore(cluster.store, credentials=lambda: credentials and credentials.for_calls())
@@ -47,12 +47,12 @@ def etcdctl(cluster: Cluster) -> tuple[Path, dict[str, str]]:
 
 
 async def certificate_problem(config: NodeConfig) -> str:
-    """Return the reason if a node refuses the certificate, else ""."""
+    """Return why a node rejects our client certificate; "" if it does not."""
     if (credentials := _credentials(config)) is None:
         return ""
     return await refusal(f"{config.underlay_address}:{config.control_port}", credentials, time.time())
 
 
 def _credentials(config: NodeConfig) -> Credentials | None:
-    """Load the certificate of the `shoal` command, which lies beside that of the node."""
+    """Load the client certificate of the `shoal` command, which is stored next to the node's."""
     return None if config.certificates is None else Credentials(config.certificates.parent / BENCH)

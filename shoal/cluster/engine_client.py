@@ -1,7 +1,7 @@
-"""The client of a node's Docker Engine API, over its unix socket.
+"""A blocking client for a node's Docker Engine API, over its unix socket.
 
-Calls block. To wait for many answers at once, call it in threads, as shoal/cluster/testbed/testbed.py does.
-docker-py can do the same, but it takes 0.15 s to import, and every `shoal status` would be slower.
+For concurrent requests, call it from threads, as testbed/testbed.py does. docker-py would work too, but its
+import takes 0.15 s, which would slow down every `shoal status`.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ from shoal.scenario.engine_api import body_of
 
 TIMEOUT_S = 5.0
 LISTING_S = 2.0
-"""How long to wait for a list of containers."""
+"""The timeout for listing containers."""
 
 
 class Engine:
     """Sends requests to the Engine API of one node. Every method but close() raises EngineError."""
 
     def __init__(self, path: Path, timeout_s: float = TIMEOUT_S, name: str = "") -> None:
-        """``path`` is the node's docker.sock; ``name`` is what errors call the node."""
+        """``path`` is the node's docker.sock; ``name`` identifies the node in error messages."""
         self._path = path
         self._timeout_s = timeout_s
         self._name = name or f"the node at {path}"
@@ -37,7 +37,7 @@ class Engine:
         self._is_closed = False
 
     def close(self) -> None:
-        """End all requests that other threads wait for."""
+        """Abort the requests that other threads are waiting for, and refuse new ones."""
         self._is_closed = True
         for connected in tuple(self._open):
             with contextlib.suppress(OSError):
@@ -46,7 +46,7 @@ class Engine:
     def request(
         self, method: str, path: str, body: object = None, *, timeout_s: float | None = None
     ) -> tuple[int, bytes]:
-        """Send one request; return the HTTP status, also of an error, and the body of the answer."""
+        """Send a request; return the response's status and body. An HTTP error status does not raise."""
         content = None if body is None else json.dumps(body)
         headers = {"Content-Type": "application/json"} if content else {}
         connection = http.client.HTTPConnection("localhost")
@@ -69,14 +69,14 @@ class Engine:
     def call(
         self, method: str, path: str, body: object = None, *, timeout_s: float | None = None, **query: object
     ) -> Any:
-        """Send one request; return the decoded JSON answer, or None if it is empty."""
+        """Send a request; return the decoded JSON response, or None if it is empty."""
         data = self.raw(method, path, body, timeout_s=timeout_s, **query)
         return json.loads(data) if data.strip() else None
 
     def raw(
         self, method: str, path: str, body: object = None, *, timeout_s: float | None = None, **query: object
     ) -> bytes:
-        """Send one request; return the body of the answer."""
+        """Send a request; return the response body."""
         target = path + (f"?{urlencode(query)}" if query else "")
         return body_of(*self.request(method, target, body, timeout_s=timeout_s))
 
@@ -123,7 +123,7 @@ class Engine:
         return str(self.call("POST", "/containers/create", body, timeout_s=None, **query)["Id"])
 
     def logs(self, container: str, **options: int) -> str:
-        """Return what `docker logs` shows. ``options`` are those of the request, such as tail."""
+        """Return what `docker logs` shows. ``options`` are query parameters, such as tail."""
         return _finish(engine_api.logs(self._sender(), container, **options))[1]
 
     def execute(self, container: str, command: Sequence[str], timeout_s: float = 60.0) -> tuple[int, str]:
@@ -149,9 +149,9 @@ def _finish(call: Coroutine[None, None, tuple[int, str]]) -> tuple[int, str]:
 
 
 def containers_of(entry: NodeEntry, *, ended: bool = False) -> list[dict[str, Any]] | None:
-    """Return what the node's Engine API lists, the oldest first; None if it does not answer.
+    """List a node's containers, oldest first; None if the node does not respond.
 
-    ``ended``: also containers that do not run.
+    With ``ended``, include stopped containers.
     """
     if entry.state == "elsewhere" or not entry.is_alive or entry.is_paused:
         return None
@@ -163,12 +163,12 @@ def containers_of(entry: NodeEntry, *, ended: bool = False) -> list[dict[str, An
 
 
 def name_of(container: dict[str, Any]) -> str:
-    """Return the name of a container from this list."""
+    """Return the name of a container that ``containers_of`` has listed."""
     return str(container["Names"][0]).lstrip("/")
 
 
 def task_names(container: dict[str, Any]) -> tuple[str, ...]:
-    """Return what users call a container of a service: its task "web.1", and "web"; () for others."""
+    """Return the task and service name of a container, such as ("web.1", "web"); () if it is no task."""
     labels = container["Labels"] or {}
     service = labels.get("com.docker.swarm.service.name", "")
     if not service:
@@ -178,7 +178,7 @@ def task_names(container: dict[str, Any]) -> tuple[str, ...]:
 
 
 def meant_by(name: str, listed: Sequence[dict[str, Any]]) -> tuple[str, ...]:
-    """Return the names of the containers that a user means, who may name a task or a whole service."""
+    """Resolve the name of a container, task or service to container names. Unknown names pass through."""
     if name in map(name_of, listed):
         return (name,)
     return tuple(name_of(one) for one in listed if name in task_names(one)) or (name,)

@@ -1,8 +1,8 @@
 """Subscribes to the events that nodes publish over MQTT (docs/observing.md).
 
-retained: recent events of each node --> sorted --+
-                                                  +--> every event once
-live: events, and nodes that start and end ---------'
+retained: recent events of each node --> sorted ---+
+                                                   +--> deduplicated events
+live: events, and nodes that start and stop -------'
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from shoal.node.model.times import stamp
 from shoal.node.settings import EXPECTED, error_message
 
 START_S = 5.0
-"""A broker that has just started answers within this time."""
+"""The timeout for connecting to a broker that may still be starting."""
 RETAINED_S = 3.0
-"""Retained messages arrive within this time, also when the nodes have just connected to the broker."""
+"""The timeout for retained messages. It allows for nodes that have only just connected to the broker."""
 POLL_S = 0.05
 HEARD_MAX = 10_000
-"""Events to remember, to leave out repeated ones. Nodes repeat their last 50."""
+"""How many events to remember for deduplication. Nodes republish their last 50."""
 
 
 async def listen(
@@ -55,7 +55,7 @@ async def listen(
 
 @asynccontextmanager
 async def connected(broker: str) -> AsyncIterator[aiomqtt.Client]:
-    """Connect to a broker as soon as it answers. Raises ClusterError, also when the connection breaks."""
+    """Connect once the broker listens. Raises ClusterError if it does not, or if the connection breaks."""
     await _wait_for(broker)
     try:
         async with client(broker) as connection:
@@ -79,13 +79,13 @@ async def _wait_for(broker: str) -> None:
 
 
 class _Subscription:
-    """Subscribes to the events of a cluster, and leaves out repeated ones."""
+    """Subscribes to the events of a cluster, and drops duplicates."""
 
     def __init__(self, client: aiomqtt.Client, cluster: str) -> None:
         self._client = client
         self._cluster = cluster
         self._heard: dict[tuple[str, str, int], None] = {}
-        """Node, time and number of known events, the oldest first."""
+        """The node, time and sequence number of each event seen, oldest first."""
         self._status: dict[str, str] = {}
         self._silent: set[str] = set()
         """Nodes whose recent events have not arrived yet."""
@@ -98,7 +98,7 @@ class _Subscription:
         for rest in ("state", "recent", "events/+"):
             await self._client.subscribe(topic(self._cluster, "+", rest), AT_LEAST_ONCE)
         await self._client.subscribe(mark)
-        await self._client.publish(mark)  # it comes back after all retained messages
+        await self._client.publish(mark)  # a sentinel: it arrives after all retained messages
         events: list[TelemetryEvent] = []
         try:
             async with asyncio.timeout(RETAINED_S):
@@ -112,7 +112,7 @@ class _Subscription:
         return sorted(events, key=lambda event: (event.at, event.node, event.sequence))
 
     def sort(self, message: aiomqtt.Message) -> list[TelemetryEvent]:
-        """Return the new events in a message; none if it is not a message of Shoal."""
+        """Decode a message and return its unseen events; none if it is not a Shoal message."""
         _, _, _, kind, *_ = *message.topic.value.split("/"), "", "", ""
         assert isinstance(message.payload, bytes)
         try:
@@ -138,7 +138,7 @@ class _Subscription:
         return list(new.values())
 
     def _state_change(self, state: NodeState) -> list[TelemetryEvent]:
-        """Make an event when a node starts or ends."""
+        """Return a synthetic event if the status of a node has changed."""
         before, self._status[state.node] = self._status.get(state.node), state.status
         if before in (None, state.status):
             return []

@@ -28,10 +28,10 @@ from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, Neighbor, NodeCon
 from shoal.suggestions import DEFAULT_CLUSTER, suggested
 
 ETCD_MEMBERS = (1, 3, 5)
-"""Numbers of members. An even number survives no more failures than the odd one below it."""
+"""Allowed etcd cluster sizes. An even size tolerates no more failures than the odd one below it."""
 
 FROM_ENVIRONMENT = ("internet", "registry_mirror", "insecure_registries", "layer_store")
-"""These settings belong to a machine. So variables such as SHOAL_NODE_INTERNET apply to all its clusters."""
+"""Per-machine settings: environment variables such as SHOAL_NODE_INTERNET set them for all clusters."""
 OPTIONS = {"lease_s": "--lease", "plugin_timeout_s": "--plugin-timeout", "broker": "--broker"}
 """Settings that have their own option of `shoal up`."""
 CHOSEN_FOR_EACH = {
@@ -65,7 +65,7 @@ class ClusterOptions:
     block: int | None = None
     """None: choose a free one by the name of the cluster."""
     temporary: bool = False
-    """It is for a single run. It uses the last free block, so that other clusters keep their addresses."""
+    """For a single run. It takes the last free block, so that other clusters keep their addresses."""
     etcd_members: int = 1
     settings: Mapping[str, str] = field(default_factory=dict)
     """Further settings of every node (node/config.py), as text."""
@@ -163,7 +163,7 @@ def _neighbors(options: ClusterOptions, block: int, node: int) -> dict[str, Neig
 
 
 def _endpoints(options: ClusterOptions, block: int, node: int) -> tuple[str, ...]:
-    """Order the members of the store. Nodes use the first that answers; each node begins with another one."""
+    """Return a node's etcd endpoints, rotated so that nodes spread out: each uses the first that is up."""
     count = options.etcd_members if options.swarm else 0
     members = [(node - 1 + further) % count + 1 for further in range(count)]
     return tuple(f"{etcd_address(block, member)}:{ETCD_CLIENT_PORT}" for member in members)
@@ -177,7 +177,7 @@ def _broker(options: ClusterOptions, directory: Path, block: int) -> str:
 
 
 def etcd_address(block: int, member: int = 1) -> str:
-    """Return the address of a member of the store: before all nodes for the first, else behind them."""
+    """Return an etcd member's address: .1 for the first, and addresses above the nodes' for the others."""
     return f"127.0.{block}.{1 if member == 1 else 249 + member}"
 
 

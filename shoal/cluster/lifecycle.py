@@ -41,11 +41,11 @@ LOG_LINES = 5
 Progress = Callable[[Cluster], None]
 
 _supervisors: list[subprocess.Popen[bytes]] = []
-"""Supervisors that this process has started, and must wait for."""
+"""The supervisors that this process has started, and must reap."""
 
 
 def start(options: ClusterOptions, progress: Progress) -> Cluster:
-    """Start a cluster; return when all nodes are ready. Raises ClusterError; then no process is left."""
+    """Start a cluster and wait until all nodes are ready. On failure, stop it and raise ClusterError."""
     make_room(options.name)
     claimed = claim(options.block, name=options.name, last=options.temporary)
     with claimed.held:
@@ -55,7 +55,7 @@ def start(options: ClusterOptions, progress: Progress) -> Cluster:
 
 
 def make_room(name: str) -> None:
-    """Remove what an ended cluster of this name has left. Raises ClusterError if it still runs."""
+    """Clean up after a dead cluster of this name. Raises ClusterError if it is still running."""
     standing = load(name)
     if standing is not None:
         if alive(standing.supervisor) or any(entry.is_alive for entry in standing.nodes):
@@ -67,7 +67,7 @@ def make_room(name: str) -> None:
 
 
 def supervise(cluster: Cluster, module: str, progress: Progress, *held: int) -> Cluster:
-    """Start the supervisor in ``module``, which keeps the files ``held`` open. See start()."""
+    """Run ``module`` as the supervisor, passing it the descriptors ``held``; wait until nodes are ready."""
     cluster.save()
     supervisor, changes = _spawn(cluster, module, held)
     _supervisors.append(supervisor)
@@ -81,11 +81,12 @@ def supervise(cluster: Cluster, module: str, progress: Progress, *held: int) -> 
 
 
 def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subprocess.Popen[bytes], int]:
-    """Start the supervisor; return it, and a pipe that it writes to when the cluster's record has changed.
+    """Spawn the supervisor; return it, and a pipe that it writes to when the cluster's record changes.
 
-    It does not read the machine's certificate authorities, which aiohttp does when it is imported: that
-    takes a tenth of the start. A node reads them at its first pull (node/edge/images/web.py).
-    With -P, it imports nothing from the current folder, which can be a stranger's project.
+    SSL_CERT_FILE stops aiohttp from loading the system's CA certificates on import, which takes a tenth of
+    the startup time. A node loads them at its first pull (node/edge/images/web.py).
+
+    -P keeps the working directory, which may be an untrusted project, out of sys.path.
     """
     changes, writer = os.pipe()
     log = cluster.directory / "supervisor.log"
@@ -110,7 +111,7 @@ def _spawn(cluster: Cluster, module: str, held: tuple[int, ...]) -> tuple[subpro
 
 
 def _wait_ready(name: str, changes: int, progress: Progress) -> Cluster:
-    """Read the record after each change. The pipe ends with the supervisor, or when all nodes are ready."""
+    """Reload the record after each change until all nodes are ready. Raises ClusterError."""
     deadline = time.monotonic() + START_TIMEOUT_S
     is_over = False
     while True:
@@ -129,7 +130,7 @@ def _wait_ready(name: str, changes: int, progress: Progress) -> Cluster:
 
 
 def _check_started(entry: NodeEntry) -> None:
-    """Raises ClusterError if a node has ended."""
+    """Raise ClusterError if the node has died."""
     if entry.state == "dead":
         log = entry.config.directory / "output.log"
         raise ClusterError(f"{entry.config.name} did not start: {_end_of(log)}")
@@ -144,7 +145,7 @@ def _end_of(log: Path) -> str:
 
 
 def send_command(cluster: Cluster, *, timeout_s: float = COMMAND_TIMEOUT_S, **words: str) -> Any:
-    """Send a command to the supervisor, and return its answer when it is done. Raises ClusterError."""
+    """Send a command to the supervisor, and return its response when it is done. Raises ClusterError."""
     if cluster.is_remote:
         raise ClusterError(f'cluster "{cluster.name}" runs on other machines: you can only do this there')
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
@@ -166,13 +167,13 @@ def send_command(cluster: Cluster, *, timeout_s: float = COMMAND_TIMEOUT_S, **wo
 
 
 def restart(name: str, node: str) -> None:
-    """Start a node again, and return when it is ready. Raises ClusterError."""
+    """Restart a node, and wait until it is ready. Raises ClusterError."""
     send_command(existing(name), timeout_s=START_TIMEOUT_S, command="restart", node=node)
     _check_started(existing(name).node(node))
 
 
 def do_to_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "resume"]) -> None:
-    """Freeze, resume or kill a node (node_processes.py). Raises ClusterError if it does not run."""
+    """Freeze, resume or kill a node (live/node_processes.py). Raises ClusterError if it is not running."""
     from shoal.cluster.live import node_processes  # slow to import, and `shoal up` does not need it
 
     cluster = existing(cluster_name)
@@ -186,9 +187,9 @@ def do_to_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "res
 
 
 def stop(name: str) -> bool:
-    """Stop a cluster, whatever state it is in, and delete its files. Return False if there was nothing.
+    """Stop a cluster, whatever state it is in, and delete its files. Return False if none was found.
 
-    Ctrl-C does not interrupt this. It takes at most STOP_TIMEOUT_S and KILL_TIMEOUT_S. Raises ClusterError.
+    Ctrl-C is ignored meanwhile. It takes at most STOP_TIMEOUT_S plus KILL_TIMEOUT_S. Raises ClusterError.
     """
     with ignore_interrupts():
         return _stop(name)
@@ -235,10 +236,10 @@ def _left(cluster: Cluster | None, directory: Path) -> list[ProcessIdentity]:
 def delete(directory: Path) -> None:
     """Delete the directory of a cluster. Raises ClusterError if files are left.
 
-    What www-data has written in a container belongs to an id from /etc/subuid. Only a keeper, which has these
-    ids, can delete it for an ordinary user.
+    Files that a container user such as www-data wrote are owned by a subordinate UID (/etc/subuid). Without
+    root, only a keeper can delete them, because its user namespace maps those UIDs.
     """
-    with contextlib.suppress(RecursionError):  # it goes only 1,000 levels deep
+    with contextlib.suppress(RecursionError):  # rmtree recurses only 1,000 levels deep
         shutil.rmtree(directory, ignore_errors=True)
     if not directory.exists():
         return
@@ -246,7 +247,7 @@ def delete(directory: Path) -> None:
 
     reasons: list[str] = []
     work = threading.Thread(target=lambda: reasons.append(asyncio.run(_delete_by_keeper(directory))))
-    work.start()  # a thread of its own: the caller may have an event loop
+    work.start()  # in a thread, because the caller may be running an event loop
     work.join()
     if directory.exists():
         why = f" ({reasons[0]})" if reasons and reasons[0] else ""
@@ -254,7 +255,7 @@ def delete(directory: Path) -> None:
 
 
 async def _delete_by_keeper(directory: Path) -> str:
-    """Return why it has failed, or ""."""
+    """Delete a directory from a keeper's user namespace; return the error message, or ""."""
     from shoal.node.edge.keeper.requests import FileRequests
     from shoal.node.edge.keeper_client.connection import KeeperClient, KeeperError
     from shoal.node.errors import NodeError

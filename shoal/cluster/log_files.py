@@ -1,11 +1,11 @@
-"""Reads a node's log while it grows, and keeps every log of a cluster below a size, whoever writes it.
+"""Tails a node's log across rotations, and rotates the logs that cannot rotate themselves.
 
-node.log.1 --> node.log --(it was renamed: read its rest)--> the new node.log --> ...
+node.log.1 --> node.log --(renamed: read it to EOF)--> the new node.log --> ...
 
-What nodes open themselves, node.log, is bounded by node/edge/telemetry/log_output.py. Other programs inherit
-the file that they write to, output.log, and cannot begin a new one. When it is too big, its end goes to
-output.log.1, and it begins anew. A small process does this: the supervisor sometimes waits for others, and a
-cluster goes on when its supervisor has died.
+Nodes rotate node.log themselves (node/edge/telemetry/log_output.py). Logs such as output.log are written
+through inherited file descriptors that cannot be reopened, so they are rotated by copy and truncate: the tail
+goes to output.log.1. A small separate process does this, because the supervisor sometimes blocks, and a
+cluster survives its supervisor.
 """
 
 from __future__ import annotations
@@ -24,19 +24,19 @@ from shoal.node.edge.telemetry.log_output import OLDER, STANDARD_OUTPUT
 LOG_BYTES_MAX = 10 * 1024 * 1024
 """The largest size of a log; one older file of the same size is kept beside it."""
 LOOK_S = 1.0
-"""Between two looks: so long a log may grow beyond its bound."""
+"""The interval between size checks, during which a log can exceed the limit."""
 INHERITED = ("supervisor.log", "broker.log", "etcd*/etcd.log", "*/output.log")
 
 
 class LogFile:
-    """Returns each line of a node's log once."""
+    """Follows a node's log like `tail -F`, returning each line once."""
 
     def __init__(self, config: NodeConfig) -> None:
         in_file = config.log_path != STANDARD_OUTPUT
         self._path = config.log_path if in_file else config.directory / "output.log"
         self._open: BufferedReader | None = None
         self._begun = b""
-        """The begin of a line that is not complete yet."""
+        """The incomplete last line."""
         older = self._path.with_name(f"{self._path.name}{OLDER}")
         self._before = older.read_bytes() if older.exists() else b""
 
@@ -71,7 +71,7 @@ class LogFile:
 
 
 def _is_file_at(opened: BufferedReader, path: Path) -> bool:
-    """Return whether the path still leads to the open file."""
+    """Return whether ``path`` still names the file ``opened``."""
     try:
         return os.path.samestat(os.fstat(opened.fileno()), path.stat())
     except FileNotFoundError:
@@ -79,7 +79,7 @@ def _is_file_at(opened: BufferedReader, path: Path) -> bool:
 
 
 def bound_logs(directory: Path, in_child: Callable[[], None]) -> int:
-    """Start a small process that bounds the logs of a cluster; return its id. It calls ``in_child`` first."""
+    """Fork a process that rotates a cluster's logs; return its PID. The child calls ``in_child`` first."""
 
     def work() -> None:
         in_child()
@@ -89,14 +89,14 @@ def bound_logs(directory: Path, in_child: Callable[[], None]) -> int:
 
 
 def rotate_until_gone(directory: Path) -> None:
-    """Bound the logs of a cluster again and again, as long as its directory exists."""
+    """Rotate a cluster's logs periodically, for as long as its directory exists."""
     while directory.exists():
         rotate(directory)
         time.sleep(LOOK_S)
 
 
 def rotate(directory: Path, bytes_max: int = LOG_BYTES_MAX) -> None:
-    """Truncate every log that has become too big. Its writers append, so they go on at the new end."""
+    """Copy and truncate each oversized log. Its writers use O_APPEND, so they continue at the new end."""
     for pattern in INHERITED:
         for log in directory.glob(pattern):
             try:
@@ -104,11 +104,11 @@ def rotate(directory: Path, bytes_max: int = LOG_BYTES_MAX) -> None:
                     _keep_end(log, size - bytes_max)
                     os.truncate(log, 0)
             except FileNotFoundError:
-                pass  # the cluster has ended meanwhile
+                pass  # the cluster was deleted meanwhile
 
 
 def _keep_end(log: Path, begin: int) -> None:
-    """Copy the newest part to the older file; if the disk is full, remove that file instead."""
+    """Copy a log from offset ``begin`` to its backup file; if the disk is full, delete the backup."""
     older = log.with_name(f"{log.name}{OLDER}")
     try:
         with log.open("rb") as source, older.open("wb") as target:

@@ -1,4 +1,4 @@
-"""Finds, signals and waits for processes of this machine, safely although process ids are reused."""
+"""Finds, signals and waits for processes on this machine, guarding against PID reuse."""
 
 from __future__ import annotations
 
@@ -19,25 +19,25 @@ import msgspec
 from shoal.linux import syscalls
 
 MARKER = "SHOAL_CLUSTER_DIRECTORY"
-"""An environment variable of all processes of a cluster, by which they are found without a record."""
+"""An environment variable that all processes of a cluster inherit, to find them if the record is lost."""
 
 
 class ProcessIdentity(msgspec.Struct, frozen=True):
-    """A process id, and the start time in kernel ticks. Together they are unique."""
+    """A PID and the process's start time in clock ticks. The pair stays unique when PIDs are reused."""
 
     pid: int
     started: int
 
 
 def identify(pid: int) -> ProcessIdentity | None:
-    """Identify a process; None if it has ended. While any thread runs, it has not: its files are open."""
+    """Return a process's identity; None once all its threads have exited and so closed its descriptors."""
     try:
         # proc(5): the second field is a name in parentheses that may hold anything.
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except OSError:
         return None
     state, threads, started = fields[0], int(fields[17]), int(fields[19])
-    has_ended = state == "X" or (state == "Z" and threads <= 1)  # its first thread may end before the others
+    has_ended = state == "X" or (state == "Z" and threads <= 1)  # the main thread may exit before others
     return None if has_ended else ProcessIdentity(pid, started)
 
 
@@ -55,7 +55,7 @@ def is_stopped(process: ProcessIdentity) -> bool:
 
 
 def send_signal(process: ProcessIdentity | None, number: signal.Signals) -> bool:
-    """Send a signal to a process; return False if it has ended."""
+    """Send a signal to a process; return False if it has exited."""
     if process is None or not alive(process):
         return False
     try:
@@ -80,19 +80,19 @@ def marked_processes(directory: Path) -> Iterator[ProcessIdentity]:
 
 
 def wait_gone(processes: list[ProcessIdentity], timeout_s: float) -> list[ProcessIdentity]:
-    """Wait until all have ended, at most ``timeout_s``; return those that have not."""
+    """Wait up to ``timeout_s`` for processes to exit; return those that have not."""
     deadline = time.monotonic() + timeout_s
     return [process for process in processes if not _has_ended(process, deadline)]
 
 
 def _has_ended(process: ProcessIdentity, deadline: float) -> bool:
-    """Wait for the end of a process until a moment of time.monotonic()."""
+    """Wait for a process to exit until ``deadline`` (time.monotonic()); return whether it has."""
     try:
         descriptor = syscalls.pidfd_open(process.pid)
     except ProcessLookupError:
         return True
     try:
-        if alive(process):  # else the number belongs to another one
+        if alive(process):  # else the PID was reused
             select.select([descriptor], [], [], max(0.0, deadline - time.monotonic()))
         return not alive(process)
     finally:
@@ -100,13 +100,13 @@ def _has_ended(process: ProcessIdentity, deadline: float) -> bool:
 
 
 def fork(work: Callable[[], int | None]) -> int:
-    """Start a copy of this process that only does this work; return its id. The result is its exit code."""
+    """Fork a child that runs ``work`` and exits with its result as the exit code; return the PID."""
     pid = os.fork()
     if pid == 0:
         code = 1
         try:
             code = work() or 0
-        except BaseException:  # noqa: BLE001 - the last line before the process ends
+        except BaseException:  # noqa: BLE001 - the child must never return to the caller
             traceback.print_exc()
         finally:
             sys.stdout.flush()
@@ -116,7 +116,7 @@ def fork(work: Callable[[], int | None]) -> int:
 
 
 def port_problem(address: str, port: int, kind: str = "tcp") -> OSError | None:
-    """Return the error that a program gets which wants this "tcp" or "udp" port; None if it is free."""
+    """Try to bind a "tcp" or "udp" port; return the error, or None if the port is free."""
     with socket.socket(type=socket.SOCK_STREAM if kind == "tcp" else socket.SOCK_DGRAM) as probe:
         if kind == "tcp":  # old connections in TIME_WAIT do not matter
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -128,7 +128,7 @@ def port_problem(address: str, port: int, kind: str = "tcp") -> OSError | None:
 
 
 def port_owner(address: str, port: int, kind: str) -> str:
-    """Return which program uses a port, as ' by "etcd" (pid 12)', or "" if /proc does not tell."""
+    """Return which program uses a port, as ' by "etcd" (pid 12)', or "" if /proc does not show it."""
     raw = "".join(f"{int(part):02X}" for part in reversed(address.split(".")))
     wanted = (f"{raw}:{port:04X}", f"00000000:{port:04X}")
     inodes: set[str] = set()
@@ -152,7 +152,7 @@ def port_owner(address: str, port: int, kind: str) -> str:
 
 @contextmanager
 def ignore_interrupts() -> Iterator[None]:
-    """Ignore SIGINT and its like, so that a second Ctrl-C does not interrupt cleaning up."""
+    """Ignore SIGINT, SIGTERM and SIGHUP, so that a second Ctrl-C does not interrupt the cleanup."""
     if threading.current_thread() is not threading.main_thread():
         yield  # only the main thread handles signals
         return

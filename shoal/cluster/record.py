@@ -43,14 +43,15 @@ MQTT_PORT = 1883
 COMMAND_SOCKET = "supervisor.sock"
 RPC_SOCKET = "rpc.sock"
 SIMULATED_SOCKET = "engine.sock"
-"""The Engine API of a simulated node has this name."""
+"""The file name of a simulated node's Engine API socket."""
 RECORDING = "recording.jsonl"
 BROKER_SOCKET = "mqtt.sock"
 METRICS_PASSWORD = "metrics-password"  # noqa: S105 - the name of a file
 
 State = Literal["starting", "ready", "paused", "dead", "elsewhere"]
-"""Elsewhere: the node runs on another machine, and cannot be started or stopped from here. Only simulated
-nodes are recorded as paused: of others, the kernel knows it."""
+""""elsewhere": the node runs on another machine, and cannot be started or stopped from here.
+"paused" is only recorded for simulated nodes; for live ones, /proc shows it.
+"""
 
 
 class ClusterError(Exception):
@@ -62,7 +63,7 @@ class NewerCluster(ClusterError):
 
 
 class NodeEntry(msgspec.Struct, kw_only=True):
-    """A node in the record."""
+    """A node's configuration, process and state in the cluster's record."""
 
     config: NodeConfig
     process: ProcessIdentity | None = None
@@ -89,19 +90,19 @@ class Cluster(msgspec.Struct, kw_only=True):
     nodes: list[NodeEntry]
     supervisor: ProcessIdentity | None = None
     tls: bool = False
-    """Nodes, store and the `shoal` command use certificates; not so with `shoal up --insecure`."""
+    """Whether nodes, etcd and the `shoal` command use mutual TLS. `shoal up --insecure` turns it off."""
     etcd_members: int = 1
     etcd: list[ProcessIdentity | None] = []
-    """By member; None: it is down. Empty until they are started."""
+    """The process of each etcd member, or None while it is down. Empty until they are started."""
     formed: list[str] = []
     """The address of each store that was started for `docker swarm init`."""
     lost_members: dict[int, float] = {}
-    """When each member that is down starts again, in seconds since 1970."""
+    """When each killed etcd member will restart, in Unix time."""
     own_broker: bool = False
     """The cluster runs its own MQTT broker."""
     broker_process: ProcessIdentity | None = None
     fabric_process: ProcessIdentity | None = None
-    """It lets containers exchange frames through the kernel (node/edge/fast_path)."""
+    """The fast path's process, which lets containers exchange frames in the kernel (node/edge/fast_path)."""
 
     def node(self, name: str) -> NodeEntry:
         """Return a node by name. Raises ClusterError."""
@@ -130,7 +131,7 @@ class Cluster(msgspec.Struct, kw_only=True):
 
     @property
     def store(self) -> tuple[str, ...]:
-        """Addresses of the swarm's store: that of the first swarm, if users have formed some."""
+        """The etcd endpoints of the cluster's swarm, or of the first one made with `docker swarm init`."""
         return self.nodes[0].config.store if self.swarm else tuple(self.formed[:1])
 
     @property
@@ -159,7 +160,7 @@ class Cluster(msgspec.Struct, kw_only=True):
         make_directory(self.directory)
 
     def save(self) -> None:
-        """Write the record, whole or not at all."""
+        """Write the record atomically."""
         draft = self.record_path.with_suffix(".new")
         draft.write_bytes(msgspec.json.format(CLUSTER.marked(msgspec.json.encode(self, enc_hook=str))))
         draft.replace(self.record_path)
@@ -237,7 +238,7 @@ def existing(name: str) -> Cluster:
 
 
 def live(name: str, needed: str) -> Cluster:
-    """Return a running live cluster. Raises ClusterError: a simulated one lacks what is ``needed``."""
+    """Return a running live cluster. Raises ClusterError, naming the ``needed`` feature, if simulated."""
     cluster = existing(name)
     if cluster.is_simulated:
         other = suggested("up -d --name live")

@@ -22,11 +22,11 @@ from shoal.node.state import keys
 from shoal.node.state.codec import decode
 
 NO_BLOCK = -1
-"""It uses no addresses of this machine."""
+"""The address block of a remote cluster, which uses no addresses on this machine."""
 
 
 async def connect(name: str, endpoints: Sequence[str], certificates: Path | None) -> Cluster:
-    """Write a record with the living nodes of the swarm that uses this store. Raises ClusterError."""
+    """Save a cluster record with the live nodes of the swarm at these etcd endpoints. Raises ClusterError."""
     directory = directory_of(name)
     standing = load(name)
     if standing is not None and not standing.is_remote:
@@ -76,7 +76,7 @@ async def _members(
 
 
 def _config(member: Member, role: str, cluster: Cluster, endpoints: Sequence[str]) -> NodeConfig:
-    """Make the configuration of a node, as far as its records tell it."""
+    """Reconstruct a remote node's configuration from its records in etcd."""
     return NodeConfig(
         name=member.name,
         cluster=cluster.name,

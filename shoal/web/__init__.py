@@ -1,8 +1,8 @@
-"""The live page. It plays a journal, and live is the end of that journal.
+"""The live web page. It plays back a journal; the live view is the end of that journal.
 
     a cluster      --collector.py-+                                  +--> server.py --WebSocket--> page/
-    a simulation   --simulated.py-+--> recorder.py, walks.py --> journal.py
+    a simulation   --runs.py------+--> recorder.py, walks.py --> journal.py
                                                                      +--> document.py: one file with page/
 
-What the page does to a cluster, it does with the commands that it shows (actions.py, terminals.py).
+The page changes a cluster only by running the commands that it displays (actions.py, terminals.py).
 """

@@ -1,4 +1,4 @@
-"""python -m shoal.web CLUSTER: serves the page of `shoal up` on the socket at the standard input."""
+"""python -m shoal.web CLUSTER: serves the page of `shoal up` on the listening socket passed as stdin."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Runs what a button of the page stands for: the very `shoal` command that the page shows."""
+"""Runs the `shoal` command behind a button of the page, exactly as the page displays it."""
 
 from __future__ import annotations
 
@@ -22,18 +22,18 @@ PERMITTED = re.compile(
     r"|wait [0-9]{1,2}s",
     re.ASCII,
 )
-"""Each fault has an end."""
+"""The allowlist of commands. Every fault must have a duration."""
 
 
 class Actions:
-    """A command goes on when the page or its server has gone, so a killed host comes back in any case."""
+    """Runs the page's commands as detached processes, so a killed host restarts even if the server exits."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._running: list[subprocess.Popen[str]] = []
 
     async def run(self, command: str) -> str:
-        """Return what the command says. Raises ClusterError."""
+        """Run an allowed `shoal` command and return its output. Raises ClusterError."""
         if not PERMITTED.fullmatch(command):
             raise ClusterError("the page cannot run this command: type it in a terminal")
         self._running = [process for process in self._running if process.poll() is None]
@@ -42,13 +42,13 @@ class Actions:
         return await asyncio.to_thread(_output, self._start(command))
 
     def _start(self, command: str) -> subprocess.Popen[str]:
-        process = subprocess.Popen(  # noqa: S603 - no shell, and the words are checked
+        process = subprocess.Popen(  # noqa: S603 - no shell, and the arguments are checked
             [sys.executable, "-P", "-m", "shoal", *command.split(), "--name", self._cluster.name],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            env={**os.environ, MARKER: str(self._cluster.directory)},  # `shoal down` ends it
+            env={**os.environ, MARKER: str(self._cluster.directory)},  # so that `shoal down` kills it
             start_new_session=True,
         )
         self._running.append(process)
@@ -56,7 +56,7 @@ class Actions:
 
 
 def _output(process: subprocess.Popen[str]) -> str:
-    """Read up to the advice for the next step. `kill --for` and `pause --for` go on after it."""
+    """Read the output up to the "Next:" hint. `kill --for` and `pause --for` keep running after it."""
     assert process.stdout is not None
     with process.stdout as output:
         return " ".join(

@@ -1,4 +1,4 @@
-"""Opens the port of the page. For `shoal up`, a tiny process waits there until a browser comes."""
+"""Opens the page's port. For `shoal up`, a stub process execs the server when the first browser connects."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ import sys
 from shoal.cluster.processes import MARKER
 from shoal.cluster.record import Cluster, ClusterError
 
-TOKEN_VARIABLE = "SHOAL_WEB_TOKEN"  # noqa: S105 - only its name. Other users can read arguments
+TOKEN_VARIABLE = "SHOAL_WEB_TOKEN"  # noqa: S105 - only its name. Other users could read argv
 PORTS_VARIABLE = "SHOAL_WEB_PORTS"
-"""The ports from which a page takes a free one. In a container, these are the published ones."""
+"""The variable with the port range that pages choose from. In a container, these are the published ports."""
 PORTS_MAX = 1000
 _WAIT = """
 import os, select, sys
@@ -26,7 +26,7 @@ if os.fork() == 0:
 
 
 def open_port(port: int = 0, address: str = "127.0.0.1") -> tuple[socket.socket, str, str]:
-    """Return a listening socket, a new token, and the address of the page. Raises ClusterError."""
+    """Return a listening socket, a new access token, and the page's URL. Raises ClusterError."""
     listening = _listen(address, range(0) if port else port_range(PORTS_VARIABLE), port)
     token = secrets.token_urlsafe(16)
     return listening, token, f"http://127.0.0.1:{listening.getsockname()[1]}/?token={token}"
@@ -61,7 +61,7 @@ def port_range(variable: str) -> range:
 
 
 def serve_later(cluster: Cluster) -> str:
-    """Return the address of a page that lasts as long as the cluster. Raises ClusterError."""
+    """Start a socket-activated server that stops with the cluster; return its URL. Raises ClusterError."""
     listening, token, url = open_port()
     with listening, (cluster.directory / "web.log").open("ab") as log:
         subprocess.run(  # noqa: S603 - our own program, and a checked name

@@ -1,4 +1,4 @@
-"""Asks the nodes of a cluster for the page, over gRPC. No fault applies to these calls."""
+"""Polls the nodes of a cluster over gRPC for the page. Injected faults do not apply to these calls."""
 
 from __future__ import annotations
 
@@ -23,19 +23,19 @@ from shoal.web.walks import Walks
 
 TICK_S = 0.1
 ASK_S, ASK_MANY_S, MANY = 0.25, 0.7, 12
-"""The time between two questions to a node, also in a cluster of many."""
+"""The polling interval per node: ASK_S, or ASK_MANY_S in a cluster of at least MANY nodes."""
 ANSWER_S = 2.0
 MEMBERS_S = 3.0
-"""A swarm on other machines is asked so often who belongs to it."""
+"""The polling interval for the member list of a remote swarm."""
 _Answer = State | tuple[Overview, Sequence[ActiveFault]]
-"""What a node has said, or why it has not."""
+"""A node's overview and active faults, or the state that explains why it did not respond."""
 
 
 class Collector:
-    """Writes the journal of a cluster while `run` runs. At other times, it costs the nodes nothing."""
+    """Polls a cluster into a journal while `run` is running. Otherwise it puts no load on the nodes."""
 
     def __init__(self, name: str, journal: Journal, watched: Callable[[], Collection[str]]) -> None:
-        """``watched`` names the networks whose packets are wanted. Raises ClusterError."""
+        """``watched`` returns the networks whose packets to capture. Raises ClusterError."""
         self.cluster = existing(name)
         self._journal, self._watched = journal, watched
         self._recorder = Recorder(journal)
@@ -45,16 +45,16 @@ class Collector:
         self._virtual_times: dict[str, float] = {}
         self._record_version = (0, 0)
         self._first_round: dict[str, _Answer] | None = None
-        """The answers that are held back until every node has given one."""
+        """The first responses, buffered until there is one for every node."""
 
     @property
     def now(self) -> float:
-        """Seconds since 1970, which never go back."""
+        """Unix time in seconds, derived from the monotonic clock so that it never goes back."""
         return self._wall_s + time.monotonic()
 
     async def run(self) -> None:
         """Collect until cancelled. Raises ClusterError when the cluster has stopped."""
-        self._restart()  # what was counted while nobody looked is not reported
+        self._restart()  # reset the counters' baseline: skip what happened while no page was open
         try:
             while True:
                 self._advance()
@@ -78,7 +78,7 @@ class Collector:
             self._recorder.advance(self.now)
 
     def _wanted(self) -> dict[Hashable, Callable[[], Coroutine[None, None, None]]]:
-        """The work that must run now. A node that was started anew gets a new connection."""
+        """Return the tasks that should be running, by key. A restarted node gets a new key and connection."""
         if (version := _version(self.cluster)) != self._record_version:
             self.cluster, self._record_version = existing(self.cluster.name), version
         self._walks = {name: self._walks.get(name) or Walks(self._journal, name) for name in self._watched()}
@@ -94,7 +94,7 @@ class Collector:
     def _keep_running(self, wanted: Mapping[Hashable, Callable[[], Coroutine[None, None, None]]]) -> None:
         for key, task in list(self._tasks.items()):
             if task.done():
-                task.result()  # only an error ends one
+                task.result()  # a task only exits on an error: re-raise it
             if key not in wanted:
                 self._tasks.pop(key).cancel()
         self._tasks |= {
@@ -116,7 +116,7 @@ class Collector:
                 await asyncio.sleep(ASK_S if len(self.cluster.nodes) < MANY else ASK_MANY_S)
 
     def _record(self, node: str, answer: _Answer) -> None:
-        """The first round is recorded at once. Else hosts appear one by one, and push each other aside."""
+        """Record a node's response. The first round is batched, or hosts would pop up and shift around."""
         answers = {node: answer}
         if self._first_round is not None:
             answers = self._first_round = self._first_round | answers
@@ -152,7 +152,7 @@ class Collector:
     async def _follow_members(self) -> None:
         while True:
             known = self.cluster
-            with contextlib.suppress(ClusterError):  # the store is away, and the nodes say so
+            with contextlib.suppress(ClusterError):  # etcd is unreachable, which the nodes report too
                 found = await remote.connect(
                     known.name, known.store, known.certificates and known.certificates / BENCH
                 )

@@ -1,6 +1,6 @@
-"""What runs in a terminal of the page: python docker_prompt.py NODE CONTAINER
+"""The program in the page's terminals: python docker_prompt.py NODE CONTAINER
 
-Without a container, it asks for docker commands and runs them. It is no shell: there are no other programs.
+With a container, it execs a shell in it. Without, it prompts for docker commands, and runs no other program.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ import sys
 
 
 def main(node: str, container: str) -> None:
-    """Serve the terminal at the standard input."""
+    """Make the pty on stdin the controlling terminal, and run the container's shell or the prompt."""
     os.login_tty(0)
     if (docker := shutil.which("docker")) is None:
         sys.exit("The docker command is not installed where this page is served.")
     if container:
         os.execv(docker, ["docker", "exec", "-it", "--", container, "sh"])  # noqa: S606 - no shell of this machine
     with contextlib.suppress(ImportError):
-        import readline  # noqa: F401 - with it, the arrows bring back earlier commands
+        import readline  # noqa: F401 - enables line editing and history in input()
     while True:
         signal.signal(signal.SIGINT, signal.default_int_handler)
         try:

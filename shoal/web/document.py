@@ -1,4 +1,4 @@
-"""Makes the page: one file of HTML with its style and script. A report has its journal inside, too."""
+"""Bundles the page into one HTML file with its CSS and script. A report also embeds its journal."""
 
 from __future__ import annotations
 
@@ -34,17 +34,17 @@ MODULES = (
     "terminal",
     "main",
 )
-"""Each imports only from those before it."""
+"""The JavaScript modules in dependency order: each imports only from those before it."""
 
 
 @functools.cache
 def _script() -> str:
-    """Join the modules, for a page in one file cannot import. Each keeps a scope of its own."""
+    """Bundle the modules into one script, each in its own scope: a single-file page cannot import."""
     parts = []
     for name in MODULES:
         text = (FOLDER / f"{name}.js").read_text("utf-8")
         exported = {one: one for one in re.findall(r"^export (?:async )?\w+ (\w+)", text, re.MULTILINE)}
-        if listed := re.search(r"export\{(.*?)\};", text):  # a library has one list, at its end
+        if listed := re.search(r"export\{(.*?)\};", text):  # a minified library has one list, at its end
             text, exported = text[: listed.start()], dict(one.split(" as ") for one in listed[1].split(","))
         text = re.sub(r'import\{(.*?)\}from".*?";', _constants, text)
         text = re.sub(r"^import .*\n|^export ", "", text, flags=re.MULTILINE)
@@ -59,7 +59,7 @@ def _constants(imported: re.Match[str]) -> str:
 
 
 def policy(*, is_served: bool) -> str:
-    """The Content-Security-Policy. Only the page's own script runs; a server adds that of the terminal."""
+    """Return the Content-Security-Policy: only the page's script runs and, if served, the terminal's."""
     digest = base64.b64encode(hashlib.sha256(_script().encode()).digest()).decode()
     served = " 'self'; connect-src 'self'; frame-ancestors 'none'" if is_served else ""
     return (
@@ -69,7 +69,7 @@ def policy(*, is_served: bool) -> str:
 
 
 def whole(about: Mapping[str, Any], journal: Journal) -> bytes:
-    """Return all that a page needs to begin, as JSON."""
+    """Return the page's initial state as JSON: the metadata and the journal so far."""
     meanings = {
         **MEANINGS,
         "not_arrived": "it was not seen to arrive: its receiver may be away, or it is very late",
@@ -82,7 +82,7 @@ def whole(about: Mapping[str, Any], journal: Journal) -> bytes:
 
 
 def page(inside: bytes = b"") -> str:
-    """Return the HTML. ``inside`` is what `whole` returns; without it, the page asks its server."""
+    """Return the page's HTML. ``inside`` embeds the JSON from `whole`; without it, the server sends that."""
     style = "".join((FOLDER / name).read_text("utf-8") for name in ("vendor/xterm.css", "page.css"))
     body = [
         tag("noscript", "This page needs JavaScript."),

@@ -1,19 +1,19 @@
-"""The log that the page plays: records in the order of time. page/journal.js reads it.
+"""The time-ordered log of records that the page plays back. page/journal.js reads it.
 
 | kind      | key              | value                                                              |
 |-----------|------------------|--------------------------------------------------------------------|
 | host      | NODE             | `state` (alive, silent, frozen, dead), and HostOverview            |
 | absent    | NODE             | a message, while it is not alive                                   |
-| fault     | ID/NODE          | what it does, and to whom                                          |
+| fault     | ID/NODE          | its description, scope and end time                                |
 | change    | network          | a message, in a lab that knows its faults only as text             |
-| traffic   | NETWORK          | packets a second                                                   |
-| unseen    | all              | true while no page is looked at, so that nothing is recorded       |
+| traffic   | NETWORK          | packets per second                                                 |
+| unseen    | all              | true while no page is open, so that nothing is recorded            |
 | event     |                  | a message                                                          |
 | drops     |                  | node, network, reason, count                                       |
-| packet    |                  | its headers, its walk, and its bytes as a block of pcapng          |
+| packet    |                  | its headers, its path, and its bytes as a pcapng block             |
 | left_out  |                  | how many watched packets are not in the journal                    |
 
-A record with a key holds until the next one with that kind and key. The value null ends it.
+A keyed record stays in effect until the next one with the same kind and key. A null value deletes it.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ PACKETS_MAX = 10_000
 
 
 class Record(msgspec.Struct, frozen=True, array_like=True):
-    """``at`` is in seconds: since 1970 in a live cluster, else of virtual time."""
+    """One journal entry. ``at`` is in seconds: Unix time in a live cluster, else virtual time."""
 
     at: float
     kind: str
@@ -40,11 +40,11 @@ class Record(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Journal:
-    """Keeps the last records, and what the older ones have left to hold."""
+    """A bounded log of recent records, plus the keyed state that the evicted ones left in effect."""
 
     def __init__(self, kept_s: float = math.inf) -> None:
         self.listeners: list[Callable[[Record | None], None]] = []
-        """They get each new record, and None when the journal begins anew."""
+        """Callbacks for each new record. They get None when the journal is cleared."""
         self.begin: float | None = None
         self.now = 0.0
         self._kept_s = kept_s
@@ -55,11 +55,11 @@ class Journal:
 
     @property
     def records(self) -> list[Record]:
-        """All that a new page needs."""
+        """The records that a newly opened page needs: evicted keyed state, recent records, packets."""
         return [*self._before.values(), *self._records, *self._packets]
 
     def clear(self) -> None:
-        """Begin anew."""
+        """Discard all records, and notify the listeners."""
         self.begin, self.now = None, 0.0
         for kept in (self._records, self._packets, self._before, self._latest):
             kept.clear()
@@ -67,7 +67,7 @@ class Journal:
             listener(None)
 
     def advance(self, now: float) -> None:
-        """Let time pass, and forget what is too old or too much."""
+        """Advance the clock, and evict records beyond the age or count limit."""
         self.now = max(self.now, round(now, 6))
         self.begin = self.now if self.begin is None else max(self.begin, self.now - self._kept_s)
         while self._records and (self._records[0].at < self.begin or len(self._records) > RECORDS_MAX):
@@ -81,15 +81,15 @@ class Journal:
             self._packets.popleft()
 
     def get(self, kind: str, key: str) -> Any:
-        """Return what holds now, or None."""
+        """Return the current value of a keyed record, or None."""
         return self._latest.get((kind, key))
 
     def all(self, kind: str) -> dict[str, Any]:
-        """Return all of one kind that holds now, by key."""
+        """Return the current values of one kind, by key."""
         return {key: value for (its, key), value in self._latest.items() if its == kind}
 
     def set(self, kind: str, key: str, value: Any) -> None:
-        """Record what holds from now on, if that is a change."""
+        """Append a keyed record if its value has changed. None deletes the key."""
         if value == self.get(kind, key):
             return
         self._latest[kind, key] = value
@@ -98,7 +98,7 @@ class Journal:
         self._append(Record(self.now, kind, key, value))
 
     def add(self, kind: str, value: Any, at: float | None = None) -> None:
-        """Record what happens now. Only a packet can be earlier."""
+        """Append a record without a key, at the current time. Only packets may pass an earlier ``at``."""
         self._append(Record(self.now if at is None else round(at, 6), kind, "", value))
 
     def _append(self, record: Record) -> None:

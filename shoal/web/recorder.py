@@ -1,4 +1,4 @@
-"""Turns what nodes answer, again and again, into the records of a journal. Both worlds use it."""
+"""Converts polled node states into journal records, for both live and simulated clusters."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from shoal.web.journal import Journal
 
 State = Literal["alive", "silent", "frozen", "dead"]
 RATE_S = 2.0
-"""Packets are counted for so long. Nodes read the kernel's counters only now and then."""
+"""The window for packet rates. Nodes read the kernel's counters only occasionally."""
 BEHIND_S = 1.0
-"""Each node is behind for a moment after each change. That is not shown."""
+"""A node is shown as lagging only after this long, since every node lags briefly after each change."""
 _STATE_TEXTS = {
     "alive": "answers again",
     "silent": "does not answer",
@@ -30,7 +30,7 @@ _STATUSES = {"running": "runs", "exited": "has ended"}
 
 
 class Recorder:
-    """Records what differs from the answer before."""
+    """Diffs each node's overview against its previous one, and writes the changes to a journal."""
 
     def __init__(self, journal: Journal) -> None:
         self.journal = journal
@@ -40,7 +40,7 @@ class Recorder:
         self._up_to_date_at: dict[str, float] = {}
 
     def advance(self, now: float) -> None:
-        """Let time pass."""
+        """Advance the journal's clock, expire faults, and update the packet rates."""
         for key, fault in sorted(self.journal.all("fault").items(), key=lambda one: one[1]["ends"]):
             if fault["ends"] < now - RATE_S:  # time has jumped over its end
                 self.journal.advance(fault["ends"])
@@ -56,7 +56,7 @@ class Recorder:
             self._sent, self._counted_since = Counter(), now
 
     def answered(self, node: str, overview: Overview, faults: Sequence[ActiveFault]) -> None:
-        """Take the answer of a node."""
+        """Record a node's state, faults, traffic and drops from one poll."""
         now = self.journal.now
         if not overview.host.is_behind or node not in self._up_to_date_at:
             self._up_to_date_at[node] = now
@@ -69,14 +69,14 @@ class Recorder:
         before, self._last[node] = self._last.get(node, overview), overview
         self._sent += Counter(overview.sent) - Counter(before.sent)
         for (segment, reason), count in (_drops(overview) - _drops(before)).items():
-            if reason != Drop.NO_RECEIVER:  # a broadcast that nobody else could hear
+            if reason != Drop.NO_RECEIVER:  # a broadcast with no other port to go to
                 network = segment.partition("/")[0]
                 self.journal.add(
                     "drops", {"node": node, "network": network, "reason": reason, "count": count}
                 )
 
     def absent(self, node: str, state: State) -> None:
-        """A node has not answered. The page shows what it had last."""
+        """Record that a node did not respond. The page keeps showing its last known state."""
         self._host(
             node, {**(self.journal.get("host", node) or structs.asdict(HostOverview())), "state": state}
         )
@@ -100,7 +100,7 @@ class Recorder:
                 "event", f"{node} {'reaches the store again' if host['has_store'] else 'has lost the store'}"
             )
         if node not in self._last:
-            return  # nobody knows when its containers have changed
+            return  # first poll: the time of the containers' changes is unknown
         old, new = _statuses(before["containers"]), _statuses(host["containers"])
         for name in {**old, **new}:
             if (status := new.get(name, "gone")) not in (old.get(name), "created"):
@@ -111,7 +111,7 @@ class Recorder:
         for key, fault in {**faults, **known}.items():
             if fault["node"] == node and (key in known) != (key in faults):
                 self.journal.set("fault", key, faults.get(key))
-                is_old = key in faults and node not in self._last  # nobody knows when it has begun
+                is_old = key in faults and node not in self._last  # its start time is unknown
                 is_logged = any(one["id"] == fault["id"] and one["node"] != node for one in known.values())
                 if not is_old and not is_logged:
                     self.journal.add(

@@ -1,4 +1,4 @@
-"""Records the journal of a scenario, simulated or live, and says what the page shows beside it."""
+"""Records the journal of a simulated or live scenario run, and builds the summary shown beside it."""
 
 from __future__ import annotations
 
@@ -32,15 +32,15 @@ from shoal.web.walks import Walks
 
 TICK_S = 0.05
 ANSWERS_MAX = 20_000
-"""Of all nodes in a simulated run. A longer or larger run is looked at less often."""
+"""The budget of node polls in a simulated run. A longer or larger run is sampled less often."""
 NETWORKS_MAX = 6
-"""The packets of so many are recorded."""
+"""Packets are recorded on at most this many networks."""
 STORY_MAX, FAILURES_MAX, BARS_MAX = 2_000, 10, 400
 
 
 @dataclass(slots=True)
 class Recording:
-    """The journal of a run, and its time at which the scenario begins."""
+    """The journal of a run. ``origin`` is the journal time at which the scenario starts."""
 
     journal: Journal = field(default_factory=Journal)
     origin: float = 0.0
@@ -52,7 +52,7 @@ def _networks(journal: Journal) -> list[str]:
 
 
 def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]:
-    """Play a scenario, and look on. That changes nothing: the seed gives the same run as without it."""
+    """Simulate a scenario and record its journal. Recording does not change the run that a seed gives."""
     recording = Recording()
     lasts_s = max(scenario.lasts, last_end(scenario.timeline), *(step.at for step in scenario.timeline))
     tick_s = max(TICK_S, (lasts_s + scenario.recovery) * scenario.nodes / ANSWERS_MAX)
@@ -71,7 +71,7 @@ def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]
 
 
 class _WorldObserver:
-    """Reads the agents of a simulated world as the collector asks live ones."""
+    """Polls the agents of a simulated world, as Collector polls live nodes."""
 
     def __init__(self, world: World, journal: Journal) -> None:
         self._world, self._journal, self._recorder = world, journal, Recorder(journal)
@@ -106,7 +106,7 @@ class _WorldObserver:
 async def recorded_live(
     recording: Recording, scenario: Scenario, name: str, testbed: Testbed
 ) -> AsyncIterator[None]:
-    """Record a live cluster during the context. Packets are left alone where their speed is measured."""
+    """Record a live cluster within the context. Packets are not captured if throughput is measured."""
     from shoal.web.collector import Collector  # gRPC is slow to import
 
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
@@ -149,7 +149,7 @@ def about_run(recording: Recording, scenario: Scenario, result: Result, again: s
 
 
 def _lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[float, bool, str]]]:
-    """For each request, watch or service, each new answer: its time, whether it is good, and its text."""
+    """Return the timeline lanes: for each request, watch or service, its changes as (time, ok, text)."""
     names = [f"{one.kind} {one.source} → {one.to}" for one in scenario.traffic]
     changes = [
         (one.at, names[one.traffic], one.ok, "answered" if one.ok else one.said) for one in result.samples

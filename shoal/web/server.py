@@ -1,11 +1,11 @@
-"""Serves the page to those who know its address, and to no other page in their browser.
+"""The page's HTTP server. It admits only holders of the URL's token, and rejects cross-origin requests.
 
     /?token=TOKEN           the page; it sets the cookie, and takes the token out of the address bar
     /, /xterm.mjs           need the cookie
     /journal, /terminal     WebSockets; they need the cookie and the token
 
-A browser sends a cookie to every port of 127.0.0.1, also to one that a container publishes. So the cookie
-alone opens nothing. The page keeps the token in the storage of its tab, which other ports cannot read.
+A browser sends a cookie to every port of 127.0.0.1, even one that a container publishes. So the cookie alone
+opens no WebSocket. The page keeps the token in its tab's storage, which pages on other ports cannot read.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from shoal.web.terminals import serve_terminal
 
 SOCKETS_MAX = 64
 WAITING_MAX = 5_000
-"""Records for one page. A slower page gets the whole journal anew."""
+"""The limit on records queued for one page. A page that falls further behind gets the whole journal again."""
 MESSAGE_BYTES_MAX = 65_536
 SEND_S = 0.1
 HEARTBEAT_S = 30.0
@@ -39,7 +39,7 @@ READ_ONLY = "this page is read-only"
 
 
 class PageRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a page sends to the server."""
+    """A WebSocket message from a page: its visibility, the network it watches, and a command to run."""
 
     is_visible: bool = False
     watched: Annotated[str, msgspec.Meta(max_length=256)] = ""
@@ -51,7 +51,7 @@ class _Page:
     socket: web.WebSocketResponse
     request: PageRequest = field(default_factory=PageRequest)
     waiting: list[Record] | None = None
-    """None: it needs the whole journal."""
+    """Records not sent yet; None if the page needs the whole journal."""
 
 
 class Server:
@@ -66,7 +66,7 @@ class Server:
         source.journal.listeners.append(self._on_record)
 
     async def serve(self, listening: socket.socket) -> None:
-        """Serve until cancelled. Nodes are asked only while a page is visible. Raises ClusterError."""
+        """Serve until cancelled. Nodes are polled only while a page is visible. Raises ClusterError."""
         runner = web.ServerRunner(
             web.Server(self._answer, access_log=None, logger=SILENT), shutdown_timeout=0.1
         )
@@ -146,7 +146,7 @@ class Server:
         except ClusterError as error:
             await opened.send_bytes(str(error).encode())
         except (ConnectionError, msgspec.DecodeError):
-            pass  # the page has gone, or is none of ours
+            pass  # the client has disconnected, or sent an invalid message
         except Exception as error:  # noqa: BLE001 - aiohttp's own log is off
             asyncio.get_running_loop().call_exception_handler(
                 {"message": "a page met a bug", "exception": error}

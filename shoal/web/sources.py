@@ -1,4 +1,4 @@
-"""What a server can show: a cluster, or a simulated run that can be forked."""
+"""The data sources of the page's server: a running cluster, or a simulated run that can be forked."""
 
 from __future__ import annotations
 
@@ -19,25 +19,25 @@ if TYPE_CHECKING:
 
 
 class Source(Protocol):
-    """Its methods raise ClusterError and NodeError."""
+    """Supplies the page's journal and executes its commands. Methods raise ClusterError and NodeError."""
 
     journal: Journal
     about: dict[str, Any]
     watched: Collection[str]
-    """The networks whose packets some page wants."""
+    """The networks whose packets at least one page is watching."""
 
     async def follow(self) -> None:
         """Keep the journal up to date, until cancelled."""
 
     async def do(self, command: str) -> str:
-        """Do what a button stands for. Return a message."""
+        """Run the command behind a button; return a message for the user."""
 
     def host(self, node: str) -> NodeConfig:
-        """Find the host for a terminal."""
+        """Return the configuration of the node that a terminal connects to."""
 
 
 class ClusterSource:
-    """A cluster that runs, live or simulated. See Source."""
+    """The Source for a running cluster, live or simulated."""
 
     def __init__(self, name: str) -> None:
         self.journal = Journal(KEPT_S)
@@ -53,20 +53,17 @@ class ClusterSource:
         }
 
     async def follow(self) -> None:
-        """See Source."""
         await self._collector.run()
 
     async def do(self, command: str) -> str:
-        """See Source."""
         return await self._actions.run(command)
 
     def host(self, node: str) -> NodeConfig:
-        """See Source."""
         return self._collector.cluster.local_node(node).config
 
 
 class RunSource:
-    """A simulated run. Its commands are forks, "STEP@SECONDS", and "original". See Source."""
+    """The Source for a finished simulated run. A command is a fork, "STEP@SECONDS", or "original"."""
 
     def __init__(self, scenario: Scenario, seed: int, again: str) -> None:
         self.watched: Collection[str] = ()
@@ -85,11 +82,9 @@ class RunSource:
         return recording.journal, about_run(recording, scenario, result, again)
 
     async def follow(self) -> None:
-        """See Source."""
         await asyncio.Event().wait()
 
     async def do(self, command: str) -> str:
-        """See Source."""
         forks = [] if command == "original" else [*self._forks, command]
         played = await asyncio.wrap_future(self._thread.submit(self._play, forks))
         old, self._forks, (self.journal, self.about) = self.journal, forks, played
@@ -98,5 +93,4 @@ class RunSource:
         return "This is the fork. Press Play to see how it goes on." if forks else "This is the original run."
 
     def host(self, node: str) -> NodeConfig:
-        """See Source."""
         raise ClusterError("a run that is over has no terminals")

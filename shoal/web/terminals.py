@@ -1,6 +1,6 @@
-"""Connects a terminal of the page with docker_prompt.py, through a pseudo terminal.
+"""Connects a terminal in the page to docker_prompt.py through a pty.
 
-Binary messages are keys and output. A text is the size of the terminal: "[ROWS, COLUMNS]".
+Binary WebSocket messages carry keystrokes and output. A text message sets the size: "[ROWS, COLUMNS]".
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ from shoal.node.config import NodeConfig
 from shoal.node.edge.oci.streams import read_pieces, write_input
 
 TYPE_S = 10.0
-"""A program that reads no keys for so long, while they pile up, loses its terminal."""
+"""The timeout for writing input to a full pty. When it expires, the terminal is closed."""
 KEY_S = 0.3
 _Count = Annotated[int, msgspec.Meta(ge=1, le=1000)]
 
 
 async def serve_terminal(socket: web.WebSocketResponse, config: NodeConfig, container: str) -> None:
-    """Serve the docker command of a host, or a shell in its container, until one side ends."""
+    """Run a host's docker prompt, or a shell in one of its containers, until either side closes."""
     ours, theirs = os.openpty()
     os.set_blocking(ours, False)
     environment = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
     environment |= {"DOCKER_HOST": f"unix://{config.socket_path}", "DOCKER_BUILDKIT": "0", "TERM": "xterm"}
-    with open(ours, "rb"):  # noqa: ASYNC230 - it only closes it
+    with open(ours, "rb"):  # noqa: ASYNC230 - only to close the descriptor
         try:
             command = (
                 sys.executable,
@@ -66,7 +66,7 @@ async def serve_terminal(socket: web.WebSocketResponse, config: NodeConfig, cont
 
 
 async def _hang_up(terminal: int, process: asyncio.subprocess.Process) -> None:
-    """Type Ctrl-C and Ctrl-D, because what `docker exec` has started outlives that command."""
+    """Send Ctrl-C and Ctrl-D, because killing `docker exec` would leave its process running."""
     for key in b"\x03\x04" * 3:
         os.write(terminal, bytes([key]))
         with contextlib.suppress(TimeoutError):
@@ -75,7 +75,7 @@ async def _hang_up(terminal: int, process: asyncio.subprocess.Process) -> None:
 
 
 async def _show(terminal: int, socket: web.WebSocketResponse) -> None:
-    with contextlib.suppress(OSError):  # the program has ended, or the page has gone
+    with contextlib.suppress(OSError):  # the program has exited, or the page has disconnected
         async for piece in read_pieces(terminal):
             await socket.send_bytes(piece)
     await socket.close()

@@ -1,6 +1,6 @@
-"""Joins what several nodes have captured of one frame into one record: its headers and its walk.
+"""Merges the captures of one frame from several nodes into one record: its headers and its path (walk).
 
-A bridge or tunnel does not change a frame. So equal bytes at about the same time are the same frame.
+Bridges and tunnels do not modify a frame, so equal bytes at about the same time are the same frame.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ PACKETS_PER_S_MAX = 400
 HOPS_MAX = 24
 KEPT_BYTES = 256
 SETTLE_S, TRAVEL_S = 0.25, 3.0
-"""How long more hops of a frame are waited for: if it has come to an end somewhere, and if it has not."""
+"""How long to wait for more hops of a frame: SETTLE_S if it was delivered or dropped, else TRAVEL_S."""
 _VERBS = {
     "transmit": "sent by",
     "answer": "answered by the host, for",
@@ -46,7 +46,7 @@ class _Walk:
 
 
 class Walks:
-    """Records the packets of one network."""
+    """Groups the captured hops of one network by frame, and writes them to a journal, with a rate limit."""
 
     def __init__(self, journal: Journal, network: str) -> None:
         self._journal, self._network = journal, network
@@ -55,13 +55,13 @@ class Walks:
         self._left_out = 0
 
     def take(self, node: str, caught: CapturedFrames, offset_s: float, now: float) -> None:
-        """Take what a node has captured. ``offset_s`` turns its times into those of the journal."""
+        """Add a node's captured frames. ``offset_s`` converts their timestamps to journal time."""
         self._budget = min(PACKETS_PER_S_MAX, self._budget + (now - self._budget_at) * PACKETS_PER_S_MAX)
         self._budget_at = now
         for at, point, _, frame in caught.rows():
             is_sent = point.stage in ("transmit", "answer")
             if is_sent and frame in self._open and self._open[frame].at("transmit", "answer"):
-                self._finish(frame)  # the same bytes again, as when ARP asks twice
+                self._finish(frame)  # a retransmission, such as a repeated ARP request
             if frame not in self._open:
                 if self._budget < 1:
                     self._left_out += is_sent
@@ -72,7 +72,7 @@ class Walks:
                 self._open[frame].hops.append(_Hop(at + offset_s, node, point))
 
     def flush(self, now: float) -> None:
-        """Record the frames of which no more is expected."""
+        """Write the frames for which no more hops are expected."""
         for frame, walk in list(self._open.items()):
             if now - walk.first_seen_at >= (SETTLE_S if walk.at("deliver", "drop") else TRAVEL_S):
                 self._finish(frame)
@@ -82,7 +82,7 @@ class Walks:
 
     def _finish(self, frame: bytes) -> None:
         walk = self._open.pop(frame)
-        if sent := walk.at("transmit", "answer"):  # else its beginning was left out
+        if sent := walk.at("transmit", "answer"):  # else its first hop was missed
             walk.hops.sort(key=lambda hop: (hop.node != sent[0].node, hop.at))
             self._journal.add("packet", self._packet(frame, walk), walk.hops[0].at)
 
@@ -114,5 +114,5 @@ class Walks:
 
 
 def pcapng_head() -> bytes:
-    """What stands before the blocks of packets in a file."""
+    """Return the pcapng header that must precede the packet blocks of the journal."""
     return pcapng.section("Shoal's live page") + pcapng.interface("watched", "each watched frame, once")

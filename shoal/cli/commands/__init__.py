@@ -1,1 +1,1 @@
-"""The verbs of the `shoal` command: one module each, named after its verb, with a click command in it."""
+"""The subcommands of `shoal`, as click commands. main.py maps their names to these modules."""

@@ -1,4 +1,4 @@
-"""shoal capture"""
+"""shoal capture: writes the packets of a cluster to a pcapng file."""
 
 from __future__ import annotations
 
@@ -121,32 +121,30 @@ async def _capture(
 
 
 class TerminalOutput:
-    """Prints messages and, on a terminal, a line with the progress. All goes to stderr."""
+    """The CaptureListener for the command line: prints messages and a progress line to stderr."""
 
     def __init__(self) -> None:
         self._is_live = sys.stderr.isatty()
         self._has_line = False
 
     def emit(self, message: str) -> None:
-        """See shoal/cluster/capture/live.py."""
         self.end_line()
         click.echo(message, err=True)
 
     def show(self, progress: Progress) -> None:
-        """See shoal/cluster/capture/live.py."""
         if self._is_live:
             live_line(f"{summary(progress)}  (Ctrl-C stops it)")
             self._has_line = True
 
     def end_line(self) -> None:
-        """Erase the line with the progress."""
+        """Erase the progress line."""
         if self._has_line:
             live_line("")
             self._has_line = False
 
 
 def summary(progress: Progress) -> str:
-    """Return "12 packets, 3.4 kB; 5 are missing, because writing was too slow"."""
+    """Format the progress: "12 packets, 3.4 kB; 5 are missing, because writing was too slow"."""
     text = f"{progress.packets} packet{'s' * (progress.packets != 1)}, {decimal(progress.bytes)}"
     missing = progress.left_out
     return text + (f"; {missing} are missing, because writing was too slow" if missing else "")

@@ -1,4 +1,4 @@
-"""shoal certs"""
+"""shoal certs: creates and lists the TLS certificates for a swarm on several machines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""shoal chaos"""
+"""shoal chaos: injects, lists and heals faults. Most subcommands are generated from FAULT_STEPS."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The commands of `shoal chaos` whose flags are not the fields of one step. chaos.py has `partition`."""
+"""The subcommands of `shoal chaos` whose options are not the fields of one step. chaos.py has `partition`."""
 
 from __future__ import annotations
 

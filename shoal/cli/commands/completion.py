@@ -1,4 +1,4 @@
-"""shoal completion"""
+"""shoal completion: prints the script for tab completion."""
 
 from __future__ import annotations
 

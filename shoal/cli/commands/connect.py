@@ -1,4 +1,4 @@
-"""shoal connect"""
+"""shoal connect: registers a swarm on other machines as a cluster."""
 
 from __future__ import annotations
 

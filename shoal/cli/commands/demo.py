@@ -20,7 +20,7 @@ from shoal.suggestions import DEFAULT_CLUSTER, extending_path, is_on_path, point
 CLUSTER = "demo"
 LASTS_S = 20
 OFFLINE = {"internet": "false", "registry_mirror": ""}
-"""The tour asks for unknown names and addresses on purpose. None of that may leave the machine."""
+"""The tour uses unknown names and addresses on purpose. That traffic must not leave the machine."""
 
 
 @click.command()
@@ -65,7 +65,7 @@ def command(step: bool, keep: bool) -> None:
 
 
 def _play(tour: Tour) -> None:
-    """Start the hosts, and play all parts. Raises Ended, EngineError, ClusterError."""
+    """Start the hosts, and play all parts. Raises TourEnded, EngineError, ClusterError."""
     progress, begun = StartProgress(), time.monotonic()
     try:
         tour.cluster = start(ClusterOptions(name=CLUSTER, settings=OFFLINE), progress.show)

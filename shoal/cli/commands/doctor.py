@@ -1,4 +1,4 @@
-"""shoal doctor"""
+"""shoal doctor: runs the checks of shoal/cli/doctor.py and prints their results."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def command(as_json: bool) -> int:
     shoal doctor
     shoal doctor --json | jq '.[] | select(.level != "ok")'
     """
-    from shoal.cli.doctor import CHECKS  # it imports half a node
+    from shoal.cli.doctor import CHECKS  # slow: it imports much of the node
 
     found = {}
     for name, check in CHECKS.items():

@@ -1,4 +1,4 @@
-"""shoal down"""
+"""shoal down: stops clusters and deletes their files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""shoal drops"""
+"""shoal drops: shows the nodes' counters of dropped packets."""
 
 from __future__ import annotations
 

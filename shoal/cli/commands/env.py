@@ -1,4 +1,4 @@
-"""shoal env"""
+"""shoal env: prints the shell variables that point docker at a node."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def command(node: str | None, unset: bool, shell: str, name: str) -> None:
         raise click.UsageError(f"name a node: {suggested('env node-1', name)}")
     path = existing(name).local_node(node).config.socket_path
     host = shlex.quote(f"unix://{path}")
-    # With BuildKit, `docker build` would start a builder of its own instead of asking the host.
+    # With BuildKit, `docker build` would start its own builder instead of using the host's.
     for key, value in (("DOCKER_HOST", host), ("DOCKER_BUILDKIT", "0")):
         click.echo(f"set -gx {key} {value}" if shell == "fish" else f"export {key}={value}")
     click.echo(f"# To use it in this terminal, type: {pointing_docker(node, name)}")

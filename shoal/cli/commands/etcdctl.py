@@ -1,4 +1,4 @@
-"""shoal etcdctl"""
+"""shoal etcdctl: execs etcdctl with a cluster's endpoints and certificates."""
 
 from __future__ import annotations
 

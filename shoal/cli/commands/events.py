@@ -1,4 +1,4 @@
-"""shoal events"""
+"""shoal events: shows the events that nodes publish over MQTT."""
 
 from __future__ import annotations
 

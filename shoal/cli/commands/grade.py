@@ -1,4 +1,4 @@
-"""shoal grade"""
+"""shoal grade: grades the lab submissions of a class."""
 
 from __future__ import annotations
 

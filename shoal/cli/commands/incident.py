@@ -1,4 +1,4 @@
-"""shoal incident"""
+"""shoal incident: lists, explains and plays failures that real swarms had."""
 
 from __future__ import annotations
 
@@ -198,7 +198,7 @@ def _commands(commands: tuple[Command, ...]) -> None:
 
 
 def _width() -> int:
-    """Characters of a line of prose: no more than the terminal has."""
+    """Return the width for wrapping prose: the terminal's, but at most WIDTH_MAX."""
     return min(WIDTH_MAX, shutil.get_terminal_size((WIDTH_MAX, 0)).columns)
 
 

@@ -1,4 +1,4 @@
-"""shoal lab"""
+"""shoal lab: starts, checks and replays labs for students, and verifies them for teachers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from shoal.maelstrom.result import Result
 
 LINES_SHOWN, LINES_DRAWN = 25, 1000
-"""Messages of a replay in the terminal, and on its page."""
+"""How many messages a replay shows in the terminal, and on its HTML page."""
 seed_option = click.option("--seed", type=click.IntRange(min=0), help="Seed of the run.  [default: your own]")
 
 
@@ -97,7 +97,7 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
             place = _here()
         else:
             source, beside = find(lab), Path()
-            if Path(STUDENT).exists():  # the next lab lies beside this one, and is of the same student
+            if Path(STUDENT).exists():  # inside a lab: create the next one beside it, for the same student
                 student, course, beside = student or _here().student, course or _here().course, Path("..")
             place = Workplace(beside / f"lab-{source.name}", source, student or getpass.getuser(), course)
         has_cluster = place.lab.cluster is not None
@@ -327,7 +327,7 @@ def _here() -> Workplace:
 def _play(
     place: Workplace, run: str | None, seed: int | None, watch: Watch, cluster: str
 ) -> tuple[str, Result]:
-    """Play a run of the student's program. Return its name, too."""
+    """Play one of the lab's runs with the student's program; return the run's name and result."""
     from msgspec.structs import replace
 
     from shoal.course.program_checks import PROGRAMS, choice_of, limits_here, play_run

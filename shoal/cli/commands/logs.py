@@ -1,4 +1,4 @@
-"""shoal logs"""
+"""shoal logs: shows the logs of nodes, or sets their log level."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""shoal maelstrom"""
+"""shoal maelstrom: tests programs that speak Maelstrom's protocol, with Maelstrom's options."""
 
 from __future__ import annotations
 
@@ -36,13 +36,13 @@ MODELS = (
 )  # fmt: skip
 DISTRIBUTIONS = ("constant", "uniform", "exponential")
 OWN = re.compile(r"--(seed|seeds|test-count)")
-"""Options that the command that plays one run again does not repeat."""
+"""Options that are removed from the printed command for reproducing one run."""
 WORDS = "shoal.words"
 INTERVAL_IN_CONTAINERS_S_MAX = 1_800
-"""A fault lasts up to twice as long, and faults of a live cluster end by themselves after an hour."""
+"""A fault lasts up to twice the interval, and faults of a live cluster expire after an hour."""
 LONG_DASHES = ("\N{EN DASH}", "\N{EM DASH}")
 LOG_BYTES_MAX = 64 << 20
-"""Of the log of one node; what comes later is left out."""
+"""The size limit of each node's log file. Later output is discarded."""
 
 
 @click.group(cls=CommandGroup)
@@ -51,23 +51,22 @@ def command() -> None:
 
 
 class KeepsArguments(click.Command):
-    """Remembers the words that were typed, for the command that plays a run again."""
+    """A command that keeps its raw arguments, to print the command line that reproduces a run."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """See click.Command."""
         ctx.meta[WORDS] = tuple(args)
         return super().parse_args(ctx, args)
 
 
 class Concurrency(click.ParamType[Any]):
-    """A number of clients, or one for each node: "10", "2n"."""
+    """A number of clients, in total or per node: "10", "2n"."""
 
     name = "number"
 
     def convert(
         self, value: Any, param: click.Parameter | None, ctx: click.Context | None
     ) -> tuple[int, bool]:
-        """Return the number, and whether it counts for each node."""
+        """Return the number, and whether it is per node."""
         found = re.fullmatch(r"(\d{1,20})(n?)", str(value))
         if not found or int(found[1]) == 0:
             self.fail(
@@ -79,7 +78,7 @@ class Concurrency(click.ParamType[Any]):
 
 
 class Listed(click.ParamType[Any]):
-    """Words with commas between them."""
+    """A comma-separated list, optionally limited to ``choices``."""
 
     name = "list"
 
@@ -89,7 +88,6 @@ class Listed(click.ParamType[Any]):
     def convert(
         self, value: Any, param: click.Parameter | None, ctx: click.Context | None
     ) -> tuple[str, ...]:
-        """Return the words."""
         if isinstance(value, tuple):
             return value
         words = tuple(word.strip().lstrip(":") for word in str(value).split(",") if word.strip())
@@ -100,12 +98,11 @@ class Listed(click.ParamType[Any]):
 
 
 class Availability(click.ParamType[Any]):
-    """A part from 0 to 1, or "total"."""
+    """A fraction from 0 to 1, or "total" for 1."""
 
     name = "fraction"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
-        """Return the part."""
         try:
             part = 1.0 if value == "total" else float(value)
         except ValueError:
@@ -231,7 +228,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], as_json: bool, **opt
 
 
 def _check_dashes(arguments: tuple[str, ...]) -> None:
-    """Refuse an option that a web page has printed with long dashes: it would go to the program."""
+    """Reject options pasted with an en or em dash, which would be passed to the program as arguments."""
     for word in arguments:
         if word.startswith(LONG_DASHES):
             meant = f"--{word.lstrip('-' + ''.join(LONG_DASHES))}"
@@ -258,7 +255,7 @@ def _settings(options: dict[str, Any], choice: Choice) -> Settings:
     from shoal.maelstrom.workloads.workload import Options
 
     count = options["node_count"]
-    # Maelstrom's own names: they begin with n0 only if a number of nodes is given.
+    # As in Maelstrom: names start at n0 if --node-count is given, else at n1.
     nodes = options["nodes"] or tuple(f"n{number}" for number in (range(count) if count else range(1, 6)))
     if len(set(nodes)) != len(nodes) or any(name.startswith("c") for name in nodes):
         raise click.BadParameter("node names must be unique, and must not begin with c", param_hint="--nodes")
@@ -308,7 +305,7 @@ def _play(settings: Settings, choice: Choice, seeds: Sequence[int], options: dic
 
 
 def _watch(options: dict[str, Any]) -> Watch:
-    """Return what shows the user what happens, as the options say."""
+    """Return the callbacks that log stderr and network messages, as the --log options request."""
     from shoal.maelstrom.messages import Message, written
     from shoal.maelstrom.play import Watch
 
@@ -333,7 +330,7 @@ def _watch(options: dict[str, Any]) -> Watch:
 
 
 def _again(words: Sequence[str], seed: int) -> str:
-    """Return the command that plays one run again."""
+    """Return the command line that reproduces the run with this seed."""
     kept: list[str] = []
     rest = iter(words)
     for word in rest:
@@ -343,5 +340,5 @@ def _again(words: Sequence[str], seed: int) -> str:
             next(rest)
         elif not OWN.match(word.partition("=")[0] if "=" in word else ""):
             kept.append(word)
-    # These words have the cluster, if the user has chosen one.
+    # Not suggested(): the kept arguments already have --name, if the user gave it.
     return f"{program()} maelstrom test --seed {seed} {shlex.join(kept)}"

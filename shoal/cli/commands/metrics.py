@@ -1,4 +1,4 @@
-"""shoal metrics"""
+"""shoal metrics: prints a node's metrics, or a Prometheus configuration for the cluster."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def command(node: str | None, prometheus: bool, name: str) -> None:
 
 def configuration(cluster: Cluster) -> str:
     """Return the YAML configuration for Prometheus."""
-    import yaml  # slow, and only for this
+    import yaml  # slow to import, and only needed here
 
     configs = [entry.config for entry in cluster.nodes if entry.config.metrics_port]
     job: dict[str, object] = {

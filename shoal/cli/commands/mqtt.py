@@ -1,4 +1,4 @@
-"""shoal mqtt"""
+"""shoal mqtt: a small client for a cluster's MQTT broker."""
 
 from __future__ import annotations
 

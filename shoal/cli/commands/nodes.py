@@ -1,4 +1,4 @@
-"""shoal kill, pause, resume and restart"""
+"""shoal kill, pause, resume and restart: the lifecycle of a single node."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def _for(lasts: float | None) -> str:
 
 
 def _stays(name: str, node: str, is_so: Callable[[NodeEntry], bool], lasts: float) -> bool:
-    """Let so many seconds pass, virtual ones in a simulated cluster. False: somebody has changed the node."""
+    """Wait ``lasts`` seconds (virtual, if simulated) or until Ctrl-C; False once ``is_so`` stops holding."""
     cluster = existing(name)
 
     def now_after(seconds: float) -> float:

@@ -1,4 +1,4 @@
-"""shoal play"""
+"""shoal play: plays a scenario on a live cluster."""
 
 from __future__ import annotations
 

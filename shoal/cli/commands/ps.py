@@ -1,4 +1,4 @@
-"""shoal ps"""
+"""shoal ps: lists the containers of all nodes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from shoal.suggestions import pointing_docker
 
 COLUMNS = ("NODE", "CONTAINER", "IMAGE", "STATUS", "ADDRESSES", "PORTS")
 
-EVERYWHERE = ("0.0.0.0", "::")  # noqa: S104 - what the engine says, and nothing that is opened
+EVERYWHERE = ("0.0.0.0", "::")  # noqa: S104 - only compared, never bound
 
 
 @click.command()
@@ -66,7 +66,7 @@ def _facts(node: str, container: dict[str, Any]) -> dict[str, Any]:
 
 
 def _port(port: dict[str, Any]) -> str:
-    """Return "8080->80/tcp", with an address in front if the port is open at this address only."""
+    """Format a published port as "8080->80/tcp", prefixed with its address unless that is a wildcard."""
     at = "" if port["IP"] in EVERYWHERE else f"{port['IP']}:"
     return f"{at}{port['PublicPort']}->{port['PrivatePort']}/{port['Type']}"
 

@@ -1,4 +1,4 @@
-"""shoal scenario"""
+"""shoal scenario: validates scenario files, and lists their schema, steps and invariants."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def check(files: tuple[Path, ...]) -> int:
         try:
             try:
                 scenario = load(file, read_model=read_model)
-            except NotHere as error:  # only Compose reads its file, and it can need variables
+            except NotHere as error:  # Compose is missing or fails, for example on an unset variable
                 scenario = load(file)
                 click.echo(f"{file}: its project is not checked: {error}", err=True)
         except ScenarioError as error:

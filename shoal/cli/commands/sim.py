@@ -1,4 +1,4 @@
-"""shoal sim"""
+"""shoal sim: plays a scenario in the simulator, with one seed or many."""
 
 from __future__ import annotations
 
@@ -116,7 +116,7 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
         result = structs.replace(result, versions=_versions(scenario))
     if result.verdict.findings and result.versions and not result.replay_differs:
         result = with_messages(scenario, result)
-    if seeds is None or not result.passed or as_json:  # of many seeds that passed, none needs a report
+    if seeds is None or not result.passed or as_json:  # if all seeds passed, the summary is enough
         print_result(scenario, result, again, as_json=as_json)
     exit_code = result.verdict.exit_code
     if options["shrink"] and result.replay_differs:
@@ -147,7 +147,7 @@ def command_for(file: Path, python: dict[str, str]) -> str:
 
 
 def _versions(scenario: Scenario) -> str:
-    """Return the versions that the programs of a scenario need for the same run; "" if it has none."""
+    """Return the versions needed to reproduce a run of a scenario's programs; "" if it has no programs."""
     from shoal.scenario.validation import all_programs
     from shoal.simulator.versions import versions
 
@@ -207,7 +207,7 @@ def _reconvergence(
 def _shrink(
     scenario: Scenario, result: Result, file: Path, python: dict[str, str]
 ) -> tuple[Scenario, Result, str]:
-    """Write the smallest scenario that fails beside the file. Return it, its result and its command."""
+    """Shrink a failing scenario into FILE.smaller.yaml; return it, its result and its command line."""
     from msgspec.structs import replace
 
     from shoal.report.messages import text

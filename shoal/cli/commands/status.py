@@ -1,4 +1,4 @@
-"""shoal status"""
+"""shoal status: shows the nodes, services and open ports of a cluster."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 TIMEOUT_S = 1.0
 GAP = 2
-"""Blanks between columns, so that the tables fit into a terminal of 80."""
+"""Spaces between columns: few enough that the tables fit in 80 columns."""
 OPEN = "Open on your machine:"
 COLUMNS = (
     "NODE",
@@ -55,7 +55,7 @@ def gather(name: str) -> dict[str, Any]:
 
 
 def _managers(entries: list[NodeEntry], nodes: list[dict[str, Any]]) -> list[Engine]:
-    """The Engine APIs of managers that answered just now."""
+    """Return Engine API clients for the managers that have just responded."""
     return [
         Engine(entry.config.socket_path, TIMEOUT_S)
         for entry, node in zip(entries, nodes, strict=True)
@@ -111,14 +111,14 @@ def _rows(gathered: dict[str, Any]) -> list[tuple[object, ...]]:
 
 
 def _store(node: dict[str, Any]) -> str:
-    """The revision that the node knows, or for how long it has had no connection to the store."""
+    """Format the STORE column: the node's etcd revision, or how long it has been disconnected."""
     if node.get("store") is None:
         return "-"
     return f"r{node['revision']}" if node["store"] == "connected" else f"away {node['store_since_s']:.0f} s"
 
 
 def open_on_this_machine(gathered: dict[str, Any]) -> list[str]:
-    """Ports by which programs of this machine reach containers: "  localhost:8080 -> node-3/web"."""
+    """Return a line for each published port reachable from this machine: "localhost:8080 -> node-3/web"."""
     lines = []
     for port in gathered["open"]:
         host = "localhost" if port["address"] == "127.0.0.1" else port["address"]

@@ -1,4 +1,4 @@
-"""shoal tables"""
+"""shoal tables: shows a node's forwarding, neighbor and load balancer tables."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def command(node: str, network: str, name: str, as_json: bool) -> None:
 
 
 def _containers(entry: NodeEntry) -> dict[str, str]:
-    """Map ids of containers to their names. Without the Engine API the ids stay."""
+    """Map short container ids to names. Containers are left out if the Engine API is unreachable."""
     names = {entry.config.name: "host"}
     if entry.state == "elsewhere":
         return names

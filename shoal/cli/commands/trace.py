@@ -1,4 +1,4 @@
-"""shoal trace"""
+"""shoal trace: shows the path of one ping or TCP connection (shoal/cli/packet_trace.py)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""shoal up"""
+"""shoal up: starts a live or simulated cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""shoal wait, save and rewind"""
+"""shoal wait, save and rewind: control the virtual time of a simulated cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from shoal.suggestions import suggested
 STEP_S = 60.0
 """Virtual seconds between two reports of progress."""
 TIMEOUT_S = 600.0
-"""Real seconds that the simulation may take for a command."""
+"""The timeout of a command to the simulation, in real seconds."""
 
 
 @click.command()

@@ -1,4 +1,4 @@
-"""shoal web"""
+"""shoal web: serves the web page for a cluster or a simulated run."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
         except (ScenarioError, ConfigError, NodeError) as error:
             print_error(str(error))
             return 2
-    address = "0.0.0.0" if options["in_container"] else "127.0.0.1"  # noqa: S104 - it was asked for
+    address = "0.0.0.0" if options["in_container"] else "127.0.0.1"  # noqa: S104 - the user's choice
     listening, token, url = open_port(options["port"], address)
     if options["as_json"]:
         print_json({"address": url})

@@ -33,14 +33,14 @@ READY = Path(tempfile.gettempdir(), "shoal-ready")
 
 
 def main() -> int:
-    """Return the exit code."""
+    """Serve until SIGTERM or SIGINT; return the exit code."""
     try:
         asyncio.run(_serve())
     except (ClusterError, OSError) as error:
         print(f"Error: {error}", file=sys.stderr)
         return 1
     except subprocess.CalledProcessError as error:
-        return error.returncode  # the command has printed why
+        return error.returncode  # the command has printed its error
     return 0
 
 
@@ -52,7 +52,7 @@ async def _serve() -> None:
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))  # each connection takes two file descriptors
     await _open_ports()
-    await _shoal("down", "--all")  # what a container that was killed has left
+    await _shoal("down", "--all")  # clean up after a container that was killed
     try:
         if (nodes := os.environ.get("NODES", "3")) != "0":
             await _shoal("up", "--detach", "--nodes", nodes)

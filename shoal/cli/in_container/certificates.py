@@ -1,7 +1,7 @@
-"""Makes the certificates of the published Engine API.
+"""Creates the TLS certificates of the published Engine API.
 
-They have an authority of their own. That of a cluster ends with `shoal down`, and the copy of the client
-certificate on the user's machine must outlive it.
+They have their own CA, because a cluster's CA is deleted by `shoal down`, and the client certificate that the
+user has copied out must stay valid.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ CLIENT = Subject("client", "client")
 
 
 def create_once(directory: Path, now: float) -> None:
-    """Make the folders server and client in a directory, unless it exists. Raises ClusterError, OSError."""
+    """Issue both certificates into ``directory``, unless it exists. Raises ClusterError, OSError."""
     if directory.exists():
         return
     draft = directory.with_suffix(".new")

@@ -3,8 +3,8 @@
     client --TCP--> relay_port   --> the same port at 127.0.0.1
     client --TLS--> relay_engine --> the unix socket of a node's Engine API
 
-Docker publishes only ports at a container's own address, and Shoal listens only on loopback. Both relays pass
-a half-close on: `docker run -i` ends its input with one, and then reads the output.
+Docker publishes only ports at a container's own address, and Shoal listens only on loopback. Both relays
+forward a half-close: `docker run -i` signals EOF on stdin with one, and then reads the output.
 """
 
 from __future__ import annotations
@@ -24,18 +24,18 @@ from shoal.suggestions import DEFAULT_CLUSTER, suggested
 
 CHUNK_BYTES = 64 * 1024
 CONNECTIONS_MAX = 256
-"""For each port."""
+"""The limit on concurrent connections, per port."""
 HANDSHAKE_S = 10.0
 
 
 class _Stream:
-    """One connection."""
+    """One side of a relayed connection: an asyncio reader and writer."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
 
     async def read(self) -> bytes:
-        """Return the next bytes, or b"" at the end of the input."""
+        """Return the next bytes, or b"" at EOF."""
         return await self._reader.read(CHUNK_BYTES)
 
     async def write(self, data: bytes) -> None:
@@ -79,7 +79,7 @@ async def relay_engine(
     connections: set[TlsTransport] = set()
 
     class Connection(TlsTransport):
-        """Counts against CONNECTIONS_MAX from before its handshake, and ends at the client's FIN."""
+        """A TLS connection that counts toward the limit before its handshake, and closes on FIN."""
 
         def connection_made(self, transport: asyncio.BaseTransport) -> None:
             super().connection_made(transport)
@@ -99,7 +99,7 @@ async def relay_engine(
             engine = await _connect(find_socket())
         except ClusterError as error:
             async with asyncio.timeout(HANDSHAKE_S):
-                await client.read()  # Go's client complains of a response that comes before its request
+                await client.read()  # Go's client rejects a response that comes before its request
             await client.write(_unavailable(str(error)))
         else:
             with contextlib.closing(engine):
@@ -125,7 +125,7 @@ async def _talk(client: _Stream, engine: _Stream) -> None:
     """Copy both ways, until the engine has ended its output or the client is gone."""
 
     async def upload() -> None:
-        with contextlib.suppress(BrokenPipeError):  # the engine reads no more, but its answer still counts
+        with contextlib.suppress(BrokenPipeError):  # the engine stopped reading; still relay its response
             await copy(client, engine)
         await client.wait_closed()
         raise ConnectionResetError("the client is gone")

@@ -1,1 +1,1 @@
-"""The guided tour of `shoal demo`. Begin with scenes.py; guide.py prints and counts checks."""
+"""The guided tour of `shoal demo`. Start reading at scenes.py; guide.py prints and counts checks."""

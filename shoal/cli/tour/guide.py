@@ -42,12 +42,12 @@ class Tour:
         self._part = 0
         self._heading = ""
         self._printed = 0
-        """Lines since the last key."""
+        """Lines printed since the last key press."""
 
-    # -- speaking ---------------------------------------------------------------------------------
+    # -- output -----------------------------------------------------------------------------------
 
     def say(self, text: str) -> None:
-        """Print a sentence."""
+        """Print a message, wrapped to the terminal."""
         self._print(self._wrapped(text, 0))
 
     def title(self, title: str, *commands: str) -> None:
@@ -97,7 +97,7 @@ class Tour:
             self._printed += 1
 
     def _wait(self) -> None:
-        """For a key. Raises Ended."""
+        """Wait for a key press. Raises TourEnded if it is q."""
         click.echo(styled(QUESTION, reverse=True), nl=False)
         key = click.getchar()
         live_line("", err=False)
@@ -106,10 +106,10 @@ class Tour:
             self._step = False
             raise TourEnded
 
-    # -- doing ------------------------------------------------------------------------------------
+    # -- actions ----------------------------------------------------------------------------------
 
     def scene(self, play: Callable[[Tour], None]) -> None:
-        """One part of the tour. Raises Ended."""
+        """Play the next part of the tour. Raises TourEnded."""
         self._part += 1
         self._heading = f"{self._part}/{self._parts}  "
         if self._step:

@@ -1,4 +1,4 @@
-"""A part of the tour: a plugin builds a network, which goes on without the plugin."""
+"""A part of the tour: a plugin creates a network, which keeps working after the plugin stops."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ TIMEOUT_S = 5.0
 
 
 def published_port(tour: Tour) -> None:
-    """Show that published ports are open on this machine, and that hosts hide their containers on the LAN."""
+    """Show that published ports are open on this machine, and that hosts masquerade their containers."""
     assert tour.cluster is not None
     host = tour.cluster.node("node-1").config
     lan = host.lan_address.partition("/")[0]

@@ -68,7 +68,7 @@ def programs(tour: Tour) -> None:
 
 
 def _warn_if_simulated(tour: Tour, image: str) -> None:
-    """Name the package that an image of the tour lacks. The tour downloads none."""
+    """Warn if an image is simulated because a package is missing. The tour downloads none."""
     engine = tour.engine("node-1")
     created = engine.call("POST", "/containers/create", {"Image": image}, timeout_s=None)
     engine.call("DELETE", f"/containers/{created['Id']}")
@@ -119,7 +119,7 @@ def isolation(tour: Tour) -> None:
 
 
 def bridges(tour: Tour) -> None:
-    """Show that containers have names on a bridge of the user, and not on the default one."""
+    """Show that container names resolve on a user-defined bridge, but not on the default one."""
     tour.title(
         "Containers on your own bridge find each other by name",
         "node-2 $ docker network create mine",
@@ -167,7 +167,7 @@ def host_and_none(tour: Tour) -> None:
 
 
 def packet_walk(tour: Tour) -> None:
-    """Show the way of one ping."""
+    """Show the path of one ping."""
     tour.title("The path of one ping", tour.shoal("trace node-1/web-1 web-2"))
     cluster = _cluster(tour)
     walk = trace(cluster, cluster.node("node-1"), "web-1", "web-2")
@@ -185,7 +185,7 @@ def keys(tour: Tour) -> None:
         tour.shoal(f"etcdctl {' '.join(question)}"),
     )
     binary, environment = etcdctl(_cluster(tour))
-    done = subprocess.run(  # noqa: S603 - our own etcd's tool
+    done = subprocess.run(  # noqa: S603 - our own etcdctl
         [str(binary), *question], capture_output=True, text=True, timeout=10, check=False, env=environment
     )
     found = [line for line in done.stdout.splitlines() if line]

@@ -1,4 +1,4 @@
-"""A part of the tour: a service, whose port every host answers."""
+"""A part of the tour: a service whose published port is open on every host."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ TIMEOUT_S = 15.0
 
 
 def service_on_all_hosts(tour: Tour) -> None:
-    """Show that one host leads to the tasks of a service on all hosts."""
+    """Show that the routing mesh balances requests to one host over the tasks on all hosts."""
     assert tour.cluster is not None
     address = tour.cluster.node("node-2").config.underlay_address
     tour.title(

@@ -1,1 +1,1 @@
-"""Captures the packets of a whole cluster into one file for Wireshark. Begin with live.py."""
+"""Captures the packets of a whole cluster into one pcapng file for Wireshark. Start reading at live.py."""

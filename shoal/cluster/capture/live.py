@@ -30,18 +30,18 @@ from shoal.node.interfaces import Unreachable
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
 
 ROUND_S = 0.15
-"""Longer than nodes buffer packets, so that two rounds are enough to sort them."""
+"""The flush interval. It is longer than nodes buffer packets, so two rounds are enough to sort them."""
 AGAIN_S = 0.3
-"""Between two attempts to reach a node."""
+"""The delay before reconnecting to a node."""
 HELD_MAX = 100_000
-"""The most packets that may wait to be written."""
+"""Reading from the nodes pauses while more packets than this are buffered."""
 CHUNK = 1000
 """Packets to write at a time."""
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """When a capture ends by itself: after packets, seconds, or bytes of the file; 0: no limit."""
+    """Stop a capture after this many packets, seconds or bytes written; 0 means no limit."""
 
     packets: int = 0
     seconds: float = 0.0
@@ -50,7 +50,7 @@ class Limits:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """Packets and bytes in the file so far, and packets that are missing."""
+    """The packets and bytes written so far, and the packets that the capture has missed."""
 
     packets: int
     bytes: int
@@ -68,7 +68,7 @@ class CaptureListener(Protocol):
 
 
 class Capture:
-    """Reads packets from nodes, sorts them, and writes them to a sink. ``describe`` describes a fault."""
+    """Reads packets from nodes, sorts them, and writes them to a sink. ``describe`` formats a fault."""
 
     def __init__(
         self, cluster: str, sink: Sink, listener: CaptureListener, describe: Callable[[ActiveFault], str]
@@ -80,20 +80,20 @@ class Capture:
         self._order = PacketSorter()
         self._recording = Recording()
         self._waiting = b""
-        """The header and new interfaces, to be written before the next packets."""
+        """Header and interface blocks that must be written before the next packets."""
         self._capturing: set[str] = set()
-        """Nodes that capture now."""
+        """The nodes that are capturing."""
         self._errors: dict[str, Exception] = {}
-        """Why the other nodes do not."""
+        """The last error of each node that is not."""
         self._room = asyncio.Event()
 
     async def run(self, entries: list[NodeEntry], wanted: CaptureFilter, limits: Limits) -> Progress:
-        """Capture until a limit is reached or the sink is ending. Raises ClusterError if all nodes refuse."""
+        """Capture until a limit is hit or ``sink.ending`` is set. Raises ClusterError if all nodes refuse."""
         readers = [asyncio.create_task(self._follow(entry, wanted)) for entry in entries]
         try:
             self._waiting = self._recording.begin("packets at every place that they passed")
             await self._rounds(readers, limits)
-            await asyncio.sleep(ROUND_S)  # the last packets still arrive
+            await asyncio.sleep(ROUND_S)  # let packets in flight arrive
             for name in sorted({entry.config.name for entry in entries} - self._capturing - {*self._errors}):
                 self._report(name, "has not begun to capture in time. Its packets are missing")
             await _ended(readers)
@@ -112,11 +112,11 @@ class Capture:
                 await asyncio.wait_for(ending.wait(), ROUND_S)
             for reader in readers:
                 if reader.done():
-                    reader.result()  # it only ends by a bug, which is raised here
+                    reader.result()  # a reader only exits on a bug: re-raise it
             refusals = [error for error in self._errors.values() if isinstance(error, NodeError)]
             if refusals and len(self._errors) == len(readers):
                 raise ClusterError(str(refusals[0]))
-            if self._capturing or self._sink.written:  # else all nodes may still refuse
+            if self._capturing or self._sink.written:  # write nothing while all nodes may still refuse
                 await self._write(self._order.round(), limits)
             self._room.set()
             self._listener.show(self._progress())
@@ -124,7 +124,7 @@ class Capture:
                 ending.set()
 
     async def _write(self, packets: list[Packet], limits: Limits) -> None:
-        """Write as many packets as the limits allow; then end the capture."""
+        """Write as many packets as the limits allow, and stop the capture if one is reached."""
         if limits.packets:
             packets = packets[: limits.packets - self._recording.packets]
         for begin in range(0, len(packets) or 1, CHUNK):

@@ -1,11 +1,11 @@
-"""Turns captured frames of a node into packets of the file.
+"""Converts the frames that a node has captured into packets for the capture file.
 
-    caught:   frame, station                          frame, the same place and moment, dropped
+    captured: frame, capture point                    same frame, interface and time, dropped
                 |                                                       |
     packet:   (outer headers +) frame  <--- one packet, with a comment -'
 
-A frame in a tunnel gets its outer headers back. The MAC addresses are computed from the underlay addresses,
-and the source port from the inner flow (RFC 7348).
+The outer headers of tunneled frames are reconstructed: the MAC addresses from the underlay addresses, and the
+source port from a hash of the inner flow (RFC 7348).
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ MEANINGS = {drop.value: text for drop, text in EXPLANATIONS.items()}
 
 @dataclass(frozen=True, slots=True)
 class Packet:
-    """A packet of the file. ``data`` may be truncated; ``length`` is the full length in bytes."""
+    """A packet in the capture file. ``data`` may be truncated; ``length`` is the full length in bytes."""
 
     at_ns: int
-    """Since 1970 UTC."""
+    """Unix time in nanoseconds."""
     interface: str
-    """"node-1 web eth0"."""
+    """Such as "node-1 web eth0"."""
     data: bytes
     length: int
     is_outgoing: bool | None = None
@@ -43,20 +43,20 @@ class Packet:
 
 
 class Packets:
-    """Makes the packets of one node, in the order in which the frames moved."""
+    """Converts one node's captured frames into packets, keeping their order."""
 
     def __init__(self, node: str) -> None:
         self._node = node
         self._wall_offset_ns: int | None = None
-        """From the first answer: so the order stays correct when somebody sets the clock."""
+        """Wall clock minus monotonic clock. Taken once, so that setting the clock cannot reorder packets."""
 
     def of(self, caught: CapturedFrames) -> list[Packet]:
-        """Return the packets of one answer."""
+        """Convert one batch of frames. A frame that was reported twice becomes one packet."""
         if self._wall_offset_ns is None:
             self._wall_offset_ns = round(caught.wall_offset_s * NANOSECONDS)
         packets: list[Packet] = []
         seen: dict[tuple[str, bytes], tuple[int, CapturePoint]] = {}
-        """Frames of this time, and their indexes in ``packets``."""
+        """The frames with the current timestamp, and their indexes in ``packets``."""
         moment = 0.0
         for at, point, length, frame in caught.rows():
             if at != moment:
@@ -71,7 +71,7 @@ class Packets:
         return packets
 
     def wall_ns(self, at: float) -> int:
-        """Convert the node's monotonic clock to nanoseconds since 1970 UTC. Needs a first answer."""
+        """Convert the node's monotonic time to Unix time in nanoseconds. Call ``of`` first."""
         assert self._wall_offset_ns is not None
         return round(at * NANOSECONDS) + self._wall_offset_ns
 
@@ -88,7 +88,7 @@ class Packets:
 
 
 def is_same(before: CapturePoint, point: CapturePoint) -> bool:
-    """Return whether this is the same frame again, with its result, and not another copy."""
+    """Return whether ``point`` reports the fate of the frame seen at ``before``, rather than a duplicate."""
     is_dropped_or_delivered = bool(point.verdict) or before.stage == "answer"
     is_copied_by_the_switch = point.stage == "encapsulate" and point.outer is None
     return is_dropped_or_delivered or is_copied_by_the_switch
@@ -106,7 +106,7 @@ def _comments(point: CapturePoint) -> tuple[str, ...]:
 
 
 def outer_headers(outer: Outer, frame: bytes, length: int, *, is_vxlan: bool = True) -> bytes:
-    """Make the Ethernet, IPv4, UDP and VXLAN headers for a frame; ``length`` is its full length in bytes.
+    """Build the Ethernet, IPv4, UDP and VXLAN headers for a frame; ``length`` is its full length in bytes.
 
     If the datagram was not VXLAN, there is no VXLAN header.
     """
@@ -114,7 +114,7 @@ def outer_headers(outer: Outer, frame: bytes, length: int, *, is_vxlan: bool = T
     tunnel = vxlan.header(outer.vni) if is_vxlan else b""
     udp_bytes = udp.HEADER_BYTES + len(tunnel) + length
     source_port = SOURCE_PORT_MIN + flow_hash(frame) % SOURCE_PORTS
-    # No UDP checksum: RFC 7348 section 5 wants none over IPv4.
+    # RFC 7348 section 5: over IPv4, the UDP checksum should be zero.
     datagram = struct.pack("!HHHH", source_port, outer.udp_port, udp_bytes, 0) + tunnel
     packet = ipv4.Packet(source, destination, ipv4.PROTOCOL_UDP, datagram + bytes(length))
     headers = packet.emit()[: ipv4.HEADER_BYTES + len(datagram)]
@@ -122,10 +122,10 @@ def outer_headers(outer: Outer, frame: bytes, length: int, *, is_vxlan: bool = T
 
 
 class PacketSorter:
-    """Sorts the packets of several nodes by time. Packets of the same time keep their order.
+    """Merges the packets of several nodes with a stable sort by timestamp.
 
-    A packet is held back until it is not newer than the newest packet of two rounds ago. Then all nodes have
-    sent their older packets.
+    A packet is buffered until it is no newer than the newest packet of two rounds ago. By then, every node
+    has sent its older packets.
     """
 
     def __init__(self) -> None:
@@ -137,11 +137,11 @@ class PacketSorter:
         return len(self._held)
 
     def add(self, packets: list[Packet]) -> None:
-        """Add packets."""
+        """Buffer packets, in any order."""
         self._held += packets
 
     def round(self) -> list[Packet]:
-        """Return the packets that are sorted for sure. Call it less often than nodes send packets."""
+        """Pop the packets whose order is final. Call it less often than nodes send their batches."""
         last, before = self._newest
         self._held.sort(key=attrgetter("at_ns"))
         self._newest = (self._held[-1].at_ns if self._held else last), last
@@ -150,6 +150,6 @@ class PacketSorter:
         return ready
 
     def rest(self) -> list[Packet]:
-        """Return all remaining packets, at the end."""
+        """Pop all remaining packets, sorted, at the end of the capture."""
         rest, self._held = sorted(self._held, key=attrgetter("at_ns")), []
         return rest

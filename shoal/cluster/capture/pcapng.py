@@ -1,11 +1,12 @@
-"""Writes the pcapng format of capture files (draft-ietf-opsawg-pcapng).
+"""Serializes the blocks of a pcapng capture file (draft-ietf-opsawg-pcapng).
 
     +--------+--------+---------------------------+---------+--------+
     | type   | length | body, in words of 4 bytes | options | length |     each block
     +--------+--------+---------------------------+---------+--------+
-    section header, then in any order: interfaces, packets, statistics of interfaces
 
-We do not use the library python-pcapng: it is not maintained since 2022, and a hundred times slower.
+    section header, then in any order: interfaces, packets, interface statistics
+
+We do not use python-pcapng: it has been unmaintained since 2022, and is a hundred times slower.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from collections.abc import Iterable
 ETHERNET = 1
 """A link type (LINKTYPE_ETHERNET)."""
 UPPER_PDU = 252
-"""LINKTYPE_WIRESHARK_UPPER_PDU: data for a dissector of Wireshark that is named in it."""
+"""LINKTYPE_WIRESHARK_UPPER_PDU: the packet names the Wireshark dissector for its payload."""
 
 _SECTION, _INTERFACE, _STATISTICS, _PACKET = 0x0A0D0D0A, 1, 5, 6
 _BYTE_ORDER = 0x1A2B3C4D
@@ -30,13 +31,13 @@ Option = tuple[int, bytes]
 
 
 def section(application: str, comment: str = "") -> bytes:
-    """Return the begin of a file, with the name of the application and a comment."""
+    """Return the Section Header Block, which starts a file."""
     body = struct.pack("<IHHq", _BYTE_ORDER, 1, 0, _LENGTH_UNKNOWN)
     return _block(_SECTION, body, [(4, application.encode()), *_comments([comment] if comment else [])])
 
 
 def interface(name: str, description: str, link_type: int = ETHERNET) -> bytes:
-    """Return the next interface. Interfaces are numbered from 0."""
+    """Return an Interface Description Block. Interfaces are numbered from 0, in file order."""
     options = [(2, name.encode()), (3, description.encode()), (9, _NANOSECONDS)]
     return _block(_INTERFACE, struct.pack("<HHI", link_type, 0, 0), options)
 
@@ -50,9 +51,9 @@ def packet(
     is_outgoing: bool | None = None,
     comments: Iterable[str] = (),
 ) -> bytes:
-    """Return a packet of ``length`` bytes, of which ``data`` was captured; ``at_ns`` since 1970 UTC.
+    """Return an Enhanced Packet Block; ``data`` is the captured part of a packet of ``length`` bytes.
 
-    ``is_outgoing`` None: it has no direction.
+    ``at_ns`` is Unix time. If ``is_outgoing`` is None, no direction is recorded.
     """
     head = struct.pack("<IIIII", interface_number, at_ns >> 32, at_ns & 0xFFFFFFFF, len(data), length)
     options = _comments(comments)
@@ -62,7 +63,7 @@ def packet(
 
 
 def statistics(interface_number: int, at_ns: int, received: int, left_out: int) -> bytes:
-    """Return how many packets an interface has received, and how many of them are not in the file."""
+    """Return an Interface Statistics Block: packets received, and how many of them the capture missed."""
     body = struct.pack("<III", interface_number, at_ns >> 32, at_ns & 0xFFFFFFFF)
     return _block(_STATISTICS, body, [(4, struct.pack("<Q", received)), (5, struct.pack("<Q", left_out))])
 

@@ -1,10 +1,10 @@
-"""Explains each step of a packet by the tables of the node.
+"""Explains each step of a packet's path from the tables of the node where it happened.
 
-sent            route of the container; translation by its host; the choice of a balancer
-answered        neighbour row
-into a tunnel   forwarding row: which node the hardware address is on
-delivered       forwarding row: which port it is behind
-dropped         the reason, such as a rule of the firewall
+sent            the container's route; NAT by its host; the task that a load balancer chose
+answered        the neighbor (ARP) entry
+into a tunnel   the forwarding entry: which node has the MAC address
+delivered       the forwarding entry: which bridge port has it
+dropped         the drop reason, such as a firewall rule
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ RULES = {
         Drop.PORT_ISOLATED,
     )
 }
-"""Names of drops by the firewall of a host."""
+"""The drop reasons that come from a host's firewall."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,7 @@ class ClusterTables:
     tables: Mapping[str, Sequence[SegmentTables]]
     """By node."""
     nodes: Mapping[str, str]
-    """Names by underlay address."""
+    """Node names by underlay address."""
     route: str = ""
 
 
@@ -99,7 +99,7 @@ def _row(tables: Sequence[SegmentTables], mac: str) -> tuple[str, ForwardingRow 
 
 
 def _choice(came: ipv4.Packet, goes: ipv4.Packet, tables: Sequence[SegmentTables]) -> str:
-    """Say why a balancer sends a packet to this task; "" if it does not begin a connection to a service."""
+    """Explain why a load balancer chose this task; "" unless the packet is a TCP SYN to a service."""
     if goes.protocol != ipv4.PROTOCOL_TCP or goes.payload[13] & (tcp.SYN | tcp.ACK) != tcp.SYN:
         return ""
     task, port = format_ipv4(goes.destination), int.from_bytes(came.payload[2:4], "big")
@@ -117,7 +117,7 @@ def _choice(came: ipv4.Packet, goes: ipv4.Packet, tables: Sequence[SegmentTables
 
 
 def _translation(came: ipv4.Packet, goes: ipv4.Packet) -> str:
-    """Describe how a host changed the addresses of a packet."""
+    """Describe the NAT or routing that a host applied to a packet; "" if it did neither."""
     if {came.source, came.destination} == {goes.source, goes.destination}:
         return "routed by the host" if came.source == goes.source and goes.ttl < came.ttl else ""
     if goes.ttl >= came.ttl:

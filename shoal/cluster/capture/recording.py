@@ -1,7 +1,7 @@
-"""Makes the bytes of a capture file: interfaces, packets, and statistics at the end.
+"""Serializes a capture file: interfaces, packets, and statistics at the end.
 
-Each interface is written as soon as a node reports it. Events of a node, such as faults, are packets of an
-interface "node-1 events".
+Each interface is written as soon as a node reports it. Node events, such as faults, are written as packets on
+a pseudo-interface, "node-1 events".
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class _Interface:
 
 
 class Recording:
-    """Makes the parts of a capture file. Every method returns the bytes to write next."""
+    """Serializes a capture file incrementally. Every method returns the bytes to append."""
 
     def __init__(self) -> None:
         self.packets = 0
@@ -36,11 +36,11 @@ class Recording:
 
     @property
     def left_out(self) -> int:
-        """Packets that are missing, because a node or the file was too slow."""
+        """How many packets were missed because a node or the file was too slow."""
         return sum(interface.left_out for interface in self._interfaces.values())
 
     def begin(self, comment: str) -> bytes:
-        """Begin the file."""
+        """Return the file header."""
         return pcapng.section("shoal capture", comment)
 
     def declare(self, name: str, description: str, link_type: int = pcapng.ETHERNET) -> bytes:
@@ -55,7 +55,7 @@ class Recording:
         return b"".join(map(self._packet, packets))
 
     def miss(self, interface: str, count: int) -> bytes:
-        """Count more missing packets of an interface."""
+        """Add ``count`` to the packets missed on an interface."""
         declared = self.declare(interface, "")
         self._interfaces[interface].left_out += count
         return declared
@@ -84,7 +84,7 @@ class Recording:
 
 
 def event(node: str, at_ns: int, text: str) -> Packet:
-    """Make a packet that shows an event of a node as a line in Wireshark."""
+    """Return a syslog packet, so that Wireshark shows a node's event as a line of text."""
     name = b"syslog\0\0"
     tags = struct.pack("!HH", _DISSECTOR, len(name)) + name + struct.pack("!HH", _END, 0)
     data = tags + f"{_NOTICE}{node}: {text}".encode()

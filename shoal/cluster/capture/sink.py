@@ -1,4 +1,4 @@
-"""Writes a capture to a file, or to a pipe whose reader may be slow or end."""
+"""Writes a capture to a file, or to a pipe whose reader may be slow or exit."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ TIMEOUT_S = 2.0
 
 
 class Sink:
-    """Writes to an open file without blocking. ``written`` counts bytes.
+    """Writes to a file descriptor without blocking the event loop. ``written`` counts bytes.
 
-    Raises BrokenPipeError if the reader has ended, or is too slow after ``ending`` was set. With
-    ``replaces``, the first write deletes the old content of a file.
+    Raises BrokenPipeError if the reader has closed the pipe, or stalls after ``ending`` is set. With
+    ``replaces``, the first write truncates a regular file.
     """
 
     def __init__(self, descriptor: int, *, replaces: bool = False) -> None:
@@ -42,11 +42,11 @@ class Sink:
                 rest = rest[count:]
 
     def close(self) -> None:
-        """Restore the mode of the descriptor. Its owner closes it."""
+        """Restore the descriptor's blocking mode. The caller still has to close it."""
         os.set_blocking(self._descriptor, self._was_blocking)
 
     async def _room(self) -> None:
-        """Wait until something can be written."""
+        """Wait until the descriptor is writable."""
         loop = asyncio.get_running_loop()
         ready = asyncio.Event()
         loop.add_writer(self._descriptor, ready.set)

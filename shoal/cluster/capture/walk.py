@@ -1,8 +1,8 @@
-"""Finds all steps of one packet and its answers among the packets of a cluster.
+"""Extracts the path of one packet and its replies from the capture of a whole cluster.
 
-All steps of a node with the same time have the same cause. So the walk contains every time at which the first
-packet moves, and every packet between addresses that were seen at such a time. This also finds packets after
-address translation.
+Steps on one node with the same timestamp have the same cause. So the walk includes every instant at which the
+first packet moves, and every packet between a pair of addresses seen at such an instant. That follows packets
+through NAT.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from shoal.node.wire import ethernet, ipv4, tcp
 from shoal.node.wire.malformed import Malformed
 
 PASSES = 3
-"""How often to search again with the new addresses. A packet is translated only a few times."""
+"""How often to repeat the search with newly found addresses. A packet passes NAT only a few times."""
 HOST = "host "
 """Prefix of the interfaces of a host."""
 Ends = frozenset[bytes]
-"""The two addresses of a packet, in any order."""
+"""A packet's source and destination addresses, unordered."""
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A frame at one place of a node, and what happened to it."""
+    """A frame at one capture point of a node, and what happened to it."""
 
     node: str
     at_ns: int
@@ -36,11 +36,11 @@ class Step:
     point: CapturePoint
     frame: bytes
     verdict: str = ""
-    """Name of the drop, if it was dropped."""
+    """The drop reason, if it was dropped."""
 
 
 def steps_of(node: str, caught: CapturedFrames) -> list[Step]:
-    """Return the steps of a node. A drop is not a step of its own, but the verdict of the step before."""
+    """Convert a node's captured frames to steps. A drop becomes the verdict of the preceding step."""
     steps: list[Step] = []
     for at, point, _, frame in caught.rows():
         at_ns = round(at * NANOSECONDS)
@@ -57,7 +57,7 @@ def steps_of(node: str, caught: CapturedFrames) -> list[Step]:
 
 
 def walk_of(steps: Iterable[Step], node: str, container: str, target: bytes) -> list[Step]:
-    """Return the steps of packets from a container to an address of four bytes, and of all their answers."""
+    """Return the steps of a container's packets to ``target``, a packed IPv4 address, and of the replies."""
     moments = [
         list(group)
         for _, group in groupby(
@@ -83,7 +83,7 @@ def walk_of(steps: Iterable[Step], node: str, container: str, target: bytes) -> 
 
 
 def before_close(steps: list[Step]) -> list[Step]:
-    """Return the steps before a TCP connection begins to close."""
+    """Return the steps before the first TCP FIN."""
     for number, step in enumerate(steps):
         packet = packet_of(step.frame)
         is_tcp = packet is not None and packet.protocol == ipv4.PROTOCOL_TCP
@@ -93,15 +93,15 @@ def before_close(steps: list[Step]) -> list[Step]:
 
 
 def places_of(steps: Iterable[Step], container: str, target: bytes) -> list[str]:
-    """Return the places that the first packets passed: "probe", "node-1", "tunnel", "node-2", "far"."""
+    """Return the path of the request, such as "probe", "node-1", "tunnel", "node-2", "far"."""
     places, caller = [container], b""
     for step in steps:
         packet = packet_of(step.frame)
         if packet is None:
-            continue  # ARP questions go everywhere
+            continue  # ARP requests are flooded
         caller = caller or packet.source
         if packet.source == target != caller:
-            break  # this is the answer
+            break  # this is the reply
         here = [step.node]
         if step.point.stage == "encapsulate":
             here.append("LAN" if step.point.outer is None else "tunnel")
@@ -115,7 +115,7 @@ def places_of(steps: Iterable[Step], container: str, target: bytes) -> list[str]
 
 
 def is_balancer(step: Step) -> bool:
-    """Return whether this is at a balancer, which sends packets on to a task of a service."""
+    """Return whether the step is at a load balancer, which forwards packets to a service's tasks."""
     return step.point.interface.startswith((f"{INGRESS_SANDBOX} ", BALANCER_PREFIX))
 
 

@@ -1,8 +1,8 @@
 """Runs the MQTT broker of a cluster (amqtt) in its own process.
 
-`python -m shoal.cluster.live.broker ADDRESS` serves until a signal ends it. ADDRESS is host:port, or the path
-of a socket that only its owner can open. The broker keeps nothing on disk. It has a low priority, because it
-only carries telemetry.
+`python -m shoal.cluster.live.broker ADDRESS` serves until SIGTERM. ADDRESS is host:port, or the path of a
+unix socket that only its owner can open. The broker keeps nothing on disk. It runs at low priority, because
+it only carries telemetry.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from shoal.cluster.record import Cluster
 from shoal.node.edge.sockets import unix_socket
 
 KINDNESS = 10
-"""Its priority is this much lower than that of nodes and etcd (nice(1))."""
+"""The broker's niceness, relative to that of the nodes and etcd (nice(1))."""
 
 
 class BrokerProcess:
-    """Starts and ends the broker as a child of the supervisor, and writes it into the cluster's record."""
+    """Runs the broker as a child of the supervisor, and keeps its PID in the cluster's record."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -46,7 +46,7 @@ class BrokerProcess:
         self._cluster.save()
 
     def revive(self) -> None:
-        """Start the broker again if it was killed. If it ended by itself, broker.log has the reason."""
+        """Restart the broker if a signal killed it. If it exited by itself, broker.log has the reason."""
         if self._process is not None and (self._process.poll() or 0) < 0:
             self.start()
 
@@ -67,7 +67,7 @@ async def serve(address: str) -> None:
     from amqtt.session import Session
 
     class OwnRetained(Broker):  # type: ignore[misc]  # amqtt has no types
-        """Sends a client retained messages of its own subscriptions only. amqtt also sends others."""
+        """Works around amqtt, which also sends a client retained messages that only others asked for."""
 
         async def _publish_retained_messages_for_subscription(
             self, subscription: tuple[str, int], session: Session
@@ -76,7 +76,7 @@ async def serve(address: str) -> None:
                 await super()._publish_retained_messages_for_subscription(subscription, session)
 
     class SocketWriter(StreamWriterAdapter):  # type: ignore[misc]
-        """Gives clients of the socket an address, because amqtt needs one."""
+        """Fakes a peer address for clients of the unix socket, because amqtt needs one."""
 
         def get_peer_info(self) -> tuple[str, int]:
             return address, 0
@@ -84,7 +84,7 @@ async def serve(address: str) -> None:
     async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await broker.external_connected(StreamReaderAdapter(reader), SocketWriter(writer), "default")
 
-    # Who can connect may use the broker: only its owner can open the socket, and a port is the user's choice.
+    # No authentication: only the owner can open the socket, and a TCP port is the user's explicit choice.
     anonymous = {"amqtt.plugins.authentication.AnonymousAuthPlugin": {"allow_anonymous": True}}
     is_socket = address.startswith("/")
     listener = {"type": "external" if is_socket else "tcp", "bind": address}
@@ -98,12 +98,12 @@ async def serve(address: str) -> None:
 
 
 def _is_error(record: logging.LogRecord) -> bool:
-    """Leave out clients that connect and send nothing: they only check whether the broker is there."""
+    """Filter out log records about clients that connect and send nothing: those are liveness probes."""
     return "No data from" not in record.getMessage()
 
 
 def main() -> None:
-    """python -m shoal.cluster.live.broker ADDRESS"""
+    """Run the broker at low priority: python -m shoal.cluster.live.broker ADDRESS"""
     os.nice(KINDNESS)
     logging.basicConfig(level=logging.ERROR, format="%(asctime)s %(message)s")
     logging.getLogger("amqtt.broker").addFilter(_is_error)

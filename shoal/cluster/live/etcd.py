@@ -2,7 +2,7 @@
 
 EtcdProcess.start ---> wait_ready ---> (pause, resume) ---> stop | kill
                           |
-                          `- it has ended: report the end of its log
+                          `- it has exited: report the tail of its log
 """
 
 from __future__ import annotations
@@ -27,17 +27,17 @@ READY_TIMEOUT_S = 15.0
 STOP_TIMEOUT_S = 5.0
 POLL_S = 0.01
 STOP_S = 5.0
-"""How long the threads of a frozen process may take to stop."""
+"""The timeout for all threads to stop after SIGSTOP."""
 LOG_LINES_SHOWN = 5
 HEALTH_BYTES_MAX = 4096
 
 HISTORY_REVISIONS = 10_000
-"""Revisions that etcd keeps for watches that reconnect. Every five minutes it deletes older ones."""
+"""Revisions that etcd keeps for watches that reconnect. It compacts older ones every five minutes."""
 
 
 @dataclass(frozen=True, slots=True)
 class EtcdMember:
-    """The name, directory and addresses of one member. Its data and log remain when its process ends."""
+    """The name, directory and addresses of an etcd member. Its data and log outlive its process."""
 
     name: str
     directory: Path
@@ -45,7 +45,7 @@ class EtcdMember:
     peer_port: int
     address: str = "127.0.0.1"
     certificates: Path | None = None
-    """A directory with ca.pem, cert.pem and key.pem. With it, clients and members need certificates."""
+    """A directory with ca.pem, cert.pem and key.pem. If set, clients and peers must use mutual TLS."""
 
     @property
     def endpoint(self) -> str:
@@ -69,11 +69,10 @@ class EtcdMember:
 
 
 def command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMember]) -> list[str]:
-    """Return the command line that starts this member, for the first time or again.
+    """Return the command line that starts or restarts an etcd member.
 
-    Nothing is synced to disk: the data must survive a crash of etcd, but not of the machine. Elections are
-    quick, because all members are on this machine. Leases need this, too: in etcd, the shortest lease is one
-    and a half election timeouts.
+    fsync is off: the data must survive a crash of etcd, but not of the machine. The election timeout is short
+    because all members are local, and because etcd's minimum lease TTL is one and a half election timeouts.
     """
     heartbeat_ms, election_ms = (20, 100) if len(cluster) == 1 else (50, 250)
     client_url = f"{member.scheme}://{member.endpoint}"
@@ -103,7 +102,7 @@ def command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMember]
 
 
 def _tls(member: EtcdMember) -> dict[str, str]:
-    """Return settings that refuse clients and members without a certificate of the same authority."""
+    """Return the etcd flags that require clients and peers to have a certificate from the same CA."""
     if member.certificates is None:
         return {}
     settings: dict[str, str] = {}
@@ -118,7 +117,7 @@ def _tls(member: EtcdMember) -> dict[str, str]:
 
 
 class EtcdProcess:
-    """Starts and ends the process of one member, as often as needed."""
+    """The process of one etcd member. It can be stopped and restarted any number of times."""
 
     def __init__(self, member: EtcdMember, cluster: Sequence[EtcdMember] = ()) -> None:
         """``cluster`` has all members, including this one. By default there is no other."""
@@ -128,11 +127,11 @@ class EtcdProcess:
 
     @property
     def pid(self) -> int | None:
-        """The id of the process while it runs."""
+        """The PID, or None if it is not running."""
         return self._process.pid if self._process is not None and self._process.poll() is None else None
 
     def start(self) -> None:
-        """Start the process in its own session, so that closing a terminal does not end it.
+        """Start the process in its own session, so that it survives when the terminal closes.
 
         Raises EtcdFailed if there is no etcd or one of its ports is taken.
         """
@@ -144,7 +143,7 @@ class EtcdProcess:
         # etcd also reads settings from ETCD_*. The user may have set them for another etcd.
         environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD_")}
         with self.member.log.open("ab") as log:
-            self._process = subprocess.Popen(  # noqa: S603 - no shell, and no words of the user's
+            self._process = subprocess.Popen(  # noqa: S603 - no shell, and no user input
                 command_line(binary, self.member, self._cluster),
                 env=environment,
                 stdin=subprocess.DEVNULL,
@@ -154,7 +153,7 @@ class EtcdProcess:
             )
 
     async def wait_ready(self, timeout_s: float = READY_TIMEOUT_S) -> None:
-        """Wait until it can commit. Raises EtcdFailed if it ends or takes too long."""
+        """Wait until the member can commit. Raises EtcdFailed if it exits or the timeout expires."""
         deadline = time.monotonic() + timeout_s
         while not await answers(self.member):
             self._check_running()
@@ -164,11 +163,11 @@ class EtcdProcess:
         self._check_running()
 
     async def stop(self, timeout_s: float = STOP_TIMEOUT_S) -> None:
-        """Ask it to end; kill it if this takes longer than ``timeout_s``."""
+        """Send SIGTERM, then SIGKILL if it is still running after ``timeout_s``."""
         self._signal(signal.SIGCONT)
         self._signal(signal.SIGTERM)
         deadline = time.monotonic() + timeout_s
-        while self.pid is not None and time.monotonic() < deadline:  # noqa: ASYNC110 - no event tells
+        while self.pid is not None and time.monotonic() < deadline:  # noqa: ASYNC110 - no event for it
             await asyncio.sleep(POLL_S)
         self.kill()
 
@@ -179,7 +178,7 @@ class EtcdProcess:
             self._process.wait()
 
     def pause(self) -> None:
-        """Freeze it. Its connections stay open, but it answers nothing after this returns."""
+        """Freeze it with SIGSTOP, and wait until all threads have stopped. Its connections stay open."""
         self._signal(signal.SIGSTOP)
         deadline = time.monotonic() + STOP_S
         while self.pid is not None and not _is_stopped(self.pid) and time.monotonic() < deadline:
@@ -245,5 +244,5 @@ def _is_stopped(pid: int) -> bool:
     try:
         threads = [path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/stat")]
     except OSError:
-        return True  # a thread, or all of it, has ended
+        return True  # a thread or the whole process has exited
     return all(thread.rpartition(")")[2].split()[0] in "TtZX" for thread in threads)

@@ -1,4 +1,4 @@
-"""Starts the process of the fast path (node/edge/fast_path), and speaks to it for a node that is frozen."""
+"""Starts the fast path's process (node/edge/fast_path), and notifies it when a node is frozen."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ANSWER_S = 2.0
 
 
 def fork(directory: Path, in_child: Callable[[], None]) -> int:
-    """Start the fast path of a cluster; return its process id. It calls ``in_child`` first."""
+    """Fork the cluster's fast path process and return its PID. The child calls ``in_child`` first."""
     listening = listen(directory)
 
     def work() -> None:
@@ -33,7 +33,7 @@ def fork(directory: Path, in_child: Callable[[], None]) -> int:
 
 
 def try_out(folder: Path) -> str:
-    """Start a fast path in an empty folder, and end it; return what this machine lacks for it, or ""."""
+    """Start and kill a fast path in an empty directory; return why this machine cannot run it, or ""."""
     pid = fork(folder, lambda: None)
     try:
         asyncio.run(FastPathConnection.open(folder, "doctor")).close()
@@ -46,7 +46,7 @@ def try_out(folder: Path) -> str:
 
 
 def set_frozen(cluster: Path, node: str, *, is_frozen: bool) -> None:
-    """End or allow direct traffic of a node: the kernel would answer pings for frozen containers."""
+    """Turn the fast path off while a node is frozen: the kernel would answer pings for its containers."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as connection, suppress(OSError):
         connection.settimeout(ANSWER_S)
         connection.connect(str(cluster / SOCKET))

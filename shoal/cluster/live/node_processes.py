@@ -1,10 +1,10 @@
-"""Freezes, resumes and kills a node with all real programs of its containers.
+"""Freezes, resumes and kills a node together with the real processes of its containers.
 
     agent <--socket--> keeper
                          |--- program of a container --- its children
                          '--- program of another one
 
-The keeper ends by itself when its agent has ended. While it is frozen it cannot notice that.
+The keeper exits when its agent does, but cannot notice that while it is frozen.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from shoal.cluster.record import NodeEntry
 from shoal.node.edge.keeper_client.start import is_keeper_of
 
 GONE_S = 5.0
-"""How long killed processes may take to end."""
+"""The timeout for killed processes to exit."""
 
 
 def freeze(node: NodeEntry) -> bool:
-    """Stop all processes of a node, as SIGSTOP does; return False if the node does not run."""
+    """Send SIGSTOP to all processes of a node; return False if the node is not running."""
     fast_path.set_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
     if not send_signal(node.process, signal.SIGSTOP):
         return False
@@ -32,18 +32,18 @@ def freeze(node: NodeEntry) -> bool:
 
 
 def freeze_programs(node: NodeEntry) -> None:
-    """Stop the real programs of a node and their keeper, but not its agent. ``resume`` undoes it."""
+    """Send SIGSTOP to a node's keeper and container processes, but not its agent. ``resume`` undoes it."""
     for keeper in _keepers(node):
         send_signal(keeper, signal.SIGSTOP)
         stopped: set[int] = set()
-        while new := _descendants(keeper.pid) - stopped:  # those that still run may have new children
+        while new := _descendants(keeper.pid) - stopped:  # running processes may have forked meanwhile
             for process in new:
                 send_signal(identify(process), signal.SIGSTOP)
             stopped |= new
 
 
 def resume(node: NodeEntry) -> bool:
-    """Let a frozen node go on; return False if it does not run. Its keeper resumes the programs."""
+    """Send SIGCONT to a node; return False if it is not running. Its keeper resumes the containers."""
     for keeper in _keepers(node):
         send_signal(keeper, signal.SIGCONT)
     fast_path.set_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=False)
@@ -51,8 +51,8 @@ def resume(node: NodeEntry) -> bool:
 
 
 def kill(node: NodeEntry) -> bool:
-    """Kill a node, as a power failure does, and wait for its end; return False if it does not run."""
-    # A host without power says no goodbye: the kernel must not close the connections of its containers.
+    """Kill a node as a power failure would, and wait for it to exit; return False if it is not running."""
+    # A host without power sends no FIN or RST, so cut the fast path before the kernel closes its sockets.
     fast_path.set_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
     if not send_signal(node.process, signal.SIGKILL):
         return False
@@ -75,7 +75,7 @@ def _keepers(node: NodeEntry) -> Iterator[ProcessIdentity]:
 
 
 def _descendants(ancestor: int) -> set[int]:
-    """All processes that a process has started, and those that they have started."""
+    """Return the PIDs of all descendants of a process."""
     children: dict[int, list[int]] = {}
     for entry in Path("/proc").glob("[0-9]*/stat"):
         try:

@@ -1,8 +1,8 @@
-"""Runs the store of a cluster: one or more etcd members. It can kill a member, and start it again later.
+"""Runs the store of a cluster: one or more etcd members, each of which can be killed and restarted.
 
-lose(2, 10 s) --> SIGKILL --> ... --> restore_due --> started again on its own data
+lose(2, 10 s) --> SIGKILL --> ... --> restore_due --> restarted with its old data
                      |
-the others elect a leader within half a second, if they are more than half
+the others elect a leader within half a second, if they have a quorum
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class StoreMembers:
         ]
         self._processes = [EtcdProcess(member, members) for member in members]
         self._due: dict[int, float] = {}
-        """When each killed member starts again, by time.monotonic()."""
+        """When to restart each killed member, in time.monotonic() seconds."""
 
     def start(self) -> None:
         """Start all members. Raises EtcdFailed."""
@@ -51,7 +51,7 @@ class StoreMembers:
         await asyncio.gather(*(process.wait_ready() for process in self._processes))
 
     def lose(self, number: int, duration_s: float) -> None:
-        """Kill a member, and start it again after this time. Raises ClusterError."""
+        """Kill a member, and schedule its restart after ``duration_s``. Raises ClusterError."""
         count = len(self._processes)
         if count < 2:
             raise ClusterError("the store of this cluster has only one member")
@@ -70,7 +70,7 @@ class StoreMembers:
         self.restore_due()
 
     def restore_due(self) -> None:
-        """Start the killed members whose time has come. If one cannot start, try again later."""
+        """Restart the killed members that are due. If one fails to start, retry later."""
         now = time.monotonic()
         for number in [number for number, at in self._due.items() if at <= now]:
             try:
@@ -92,7 +92,7 @@ class StoreMembers:
             process.kill()
 
     def _note(self) -> None:
-        """Write the processes into the record of the cluster."""
+        """Save the members' PIDs and restart times in the cluster's record."""
         pids = [process.pid for process in self._processes]
         self._cluster.etcd = [identify(pid) if pid is not None else None for pid in pids]
         ahead = time.time() - time.monotonic()

@@ -2,11 +2,12 @@
 
     certificates --> imports (once) ---+
               '----> etcd -------------+--> fork node-1, node-2, ... --> ready: the broker --> wait: commands,
-                                                                                          children that end
+                                                                                               SIGCHLD
 
-Nodes are forked after the imports: so each starts in milliseconds, and they share memory. They are forked
-before anything starts threads: this process never opens a gRPC channel, nor an event loop for long.
-When this process dies, the nodes go on; `shoal down` finds them by their records or by their environment.
+Nodes are forked after the imports, so each starts in milliseconds and they share memory. Forking is safe
+because there are no threads: this process never opens a gRPC channel or keeps an event loop running.
+
+If this process dies, the nodes keep running; `shoal down` finds them by the record or by their environment.
 """
 
 from __future__ import annotations
@@ -41,22 +42,22 @@ class ChangePipe:
         self._descriptor: int | None = descriptor
 
     def notify(self, cluster: Cluster) -> None:
-        """The record of the cluster has changed."""
+        """Signal that the cluster's record has changed. Close the pipe once all nodes are ready."""
         if self._descriptor is not None:
-            with contextlib.suppress(OSError):  # `shoal up` has ended
+            with contextlib.suppress(OSError):  # `shoal up` has exited
                 os.write(self._descriptor, b".")
             if all(entry.state == "ready" for entry in cluster.nodes):
                 self.close()
 
     def close(self) -> None:
-        """Let `shoal up` go on; also every child must do so, or it would wait for the child's end."""
+        """Close the pipe. Every forked child must too, or `shoal up` sees no EOF until the child exits."""
         if self._descriptor is not None:
             os.close(self._descriptor)
             self._descriptor = None
 
 
 class Supervisor:
-    """Starts the processes of a cluster, starts them again when asked, and ends them."""
+    """Starts the processes of a live cluster, restarts them on request, and stops them."""
 
     def __init__(self, cluster: Cluster, changes: int) -> None:
         """``changes`` is the pipe on which `shoal up` waits, see lifecycle.py."""
@@ -72,9 +73,9 @@ class Supervisor:
     # -- starting ---------------------------------------------------------------------------------
 
     def run(self) -> int:
-        """Start everything, and watch it until a command or signal ends the cluster. Return the exit code."""
+        """Start all processes and supervise them until a stop command or signal. Return the exit code."""
         self.cluster.supervisor = identify(os.getpid())
-        gc.disable()  # imports make hardly any garbage, and looking for it takes a tenth of the start
+        gc.disable()  # imports create little garbage, and collecting it takes a tenth of the startup time
         self.log_rotation = bound_logs(self.cluster.directory, self.changes.close)
         os.umask(0o077)  # only the cluster's user can read its files
         self._listen()
@@ -86,13 +87,13 @@ class Supervisor:
             if self.store is not None:
                 self.store.start()
                 self.changes.notify(self.cluster)
-            import shoal.node.edge.process  # noqa: F401 - once for all nodes, which are copies of this process
+            import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
 
             self.cluster.fabric_process = identify(fast_path.fork(self.cluster.directory, self._leave))
 
             if self.store is not None:
                 asyncio.run(self.store.wait_ready())
-            gc.freeze()  # what was imported stays shared: the collector never touches it
+            gc.freeze()  # keeps imported objects shared after fork: the collector never writes to them
             gc.enable()
             for entry in self.cluster.nodes:
                 self._fork(entry)
@@ -106,7 +107,7 @@ class Supervisor:
         return 0
 
     def _listen(self) -> None:
-        """Take commands on a unix socket, and learn of signals through a pipe."""
+        """Open the command socket, and route signals to the selector through a wakeup pipe."""
         self.commands = CommandServer(
             self.cluster.command_socket, self.selector, self._execute, self._is_done
         )
@@ -120,7 +121,7 @@ class Supervisor:
         self.selector.register(reader, selectors.EVENT_READ, self._take_signals)
 
     def _fork(self, entry: NodeEntry) -> None:
-        """Start an agent as a copy of this process."""
+        """Fork a node's agent, with a pipe that it closes when it is ready."""
         entry.config.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         reader, writer = os.pipe()
         pid = fork(lambda: self._be_agent(entry, reader, writer))
@@ -144,13 +145,13 @@ class Supervisor:
         return run(entry.config, ready=lambda: os.close(ready))
 
     def _leave(self) -> None:
-        """Close in a child what belongs to this process."""
+        """Close the supervisor's file descriptors in a forked child."""
         self.commands.close()
         self.selector.close()
         self.changes.close()
 
     def _ready(self, entry: NodeEntry, pid: int, reader: int) -> None:
-        """Handle the end of an agent's pipe: it is ready or has ended. Its successor may be starting."""
+        """Handle EOF on an agent's pipe: it is ready, or has exited and may already have been replaced."""
         self.selector.unregister(reader)
         os.close(reader)
         self._reap()
@@ -178,7 +179,7 @@ class Supervisor:
             self.broker.revive()
 
     def _reap(self) -> None:
-        """Update the record after children have ended."""
+        """Reap agents that have exited, and mark them dead in the record."""
         for pid, entry in list(self.children.items()):
             ended, _ = os.waitpid(pid, os.WNOHANG)
             if ended:
@@ -188,13 +189,13 @@ class Supervisor:
                 self._save()
 
     def _save(self) -> None:
-        """Write the record, and tell those who wait for a change of it."""
+        """Save the record, answer the commands that are now done, and wake `shoal up`."""
         self.cluster.save()
         self.commands.answer_done()
         self.changes.notify(self.cluster)
 
     def _execute(self, command: Command) -> str:
-        """Return the address of a new store, or "". Raises ClusterError, EtcdFailed, OSError."""
+        """Run a command; return a new store's address, or "". Raises ClusterError, EtcdFailed, OSError."""
         match command.command:
             case "start-swarm-store":
                 return self.swarm_stores.start()
@@ -215,7 +216,7 @@ class Supervisor:
         return ""
 
     def _is_done(self, command: Command) -> bool:
-        """A node that is started again is ready, or has ended; all other commands are done at once."""
+        """Return whether a command is done. Only "restart" takes time: until the node is ready or dead."""
         return command.command != "restart" or self.cluster.node(command.node).state != "starting"
 
     def _restart(self, entry: NodeEntry) -> None:
@@ -232,7 +233,7 @@ class Supervisor:
     # -- stopping ---------------------------------------------------------------------------------
 
     def _end(self, processes: list[ProcessIdentity]) -> list[ProcessIdentity]:
-        """Wait for agents to end, and kill those that do not. Return those that are still there."""
+        """Wait for agents to exit, and SIGKILL them after STOP_S. Return those that survive even that."""
         for process in wait_gone(processes, STOP_S):
             send_signal(process, signal.SIGKILL)
         left = wait_gone(processes, STOP_S)
@@ -259,7 +260,7 @@ class Supervisor:
 
 
 def main() -> int:
-    """python -m shoal.cluster.live.supervisor NAME PIPE"""
+    """Run the supervisor: python -m shoal.cluster.live.supervisor NAME PIPE"""
     cluster = load(sys.argv[1])
     if cluster is None:
         print(f'there is no record of cluster "{sys.argv[1]}"', file=sys.stderr)

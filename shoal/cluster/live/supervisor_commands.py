@@ -1,10 +1,9 @@
-"""Takes the commands of users to a supervisor: one JSON object a connection, answered when it is done.
+"""The supervisor's command socket: one JSON request per connection, answered when the command is done.
 
-    {"command": "restart", "node": "node-2"}, end  -->  {}, or {"error": "..."}
-    {"command": "start-swarm-store"}, end          -->  {"store": "127.0.5.201:2379"}
+    {"command": "restart", "node": "node-2"}, EOF  -->  {}, or {"error": "..."}
+    {"command": "start-swarm-store"}, EOF          -->  {"store": "127.0.5.201:2379"}
 
-Each connection is read as its bytes come, so that a slow one holds up nobody, and nothing that is sent can
-end the supervisor.
+Reads are non-blocking, so a slow client delays nobody else. No input can crash the supervisor.
 """
 
 from __future__ import annotations
@@ -25,11 +24,11 @@ from shoal.cluster.record import ClusterError
 from shoal.node.edge.sockets import unix_socket
 
 UNFINISHED_MAX = 64
-"""Connections that have not sent their whole command. If there are more, the oldest is closed."""
+"""The limit on connections with an incomplete command. Beyond it, the oldest is closed."""
 
 
 class CommandServer:
-    """Reads commands from a unix socket and answers them. The caller's selector says when there is work."""
+    """Reads commands from a unix socket and answers them, driven by the caller's selector."""
 
     def __init__(
         self,
@@ -53,12 +52,12 @@ class CommandServer:
         selector.register(self._listening, selectors.EVENT_READ, self._accept)
 
     def close(self) -> None:
-        """Close all sockets; the file stays."""
+        """Close all sockets, without unlinking the socket file."""
         for connection in (self._listening, *self._unfinished, *self._unanswered):
             connection.close()
 
     def answer_done(self) -> None:
-        """Answer those whose commands are done by now."""
+        """Send the responses to pending commands that are now done."""
         for connection, command in list(self._unanswered.items()):
             if self._is_done(command):
                 del self._unanswered[connection]
@@ -68,7 +67,7 @@ class CommandServer:
         try:
             connection, _ = self._listening.accept()
         except OSError:
-            return  # the caller has gone again
+            return  # the client has already disconnected
         connection.setblocking(False)
         if len(self._unfinished) >= UNFINISHED_MAX:
             self._drop(next(iter(self._unfinished)))
@@ -82,7 +81,7 @@ class CommandServer:
             data = connection.recv(COMMAND_BYTES_MAX)
         except BlockingIOError:
             return
-        except OSError:  # the caller has gone
+        except OSError:  # the client has disconnected
             self._drop(connection)
             return
         self._unfinished[connection] += data
@@ -102,7 +101,7 @@ class CommandServer:
         connection.close()
 
     def _handle(self, sent: bytes) -> Command | dict[str, str]:
-        """Execute a command; return it, or else the answer: a new store, or what went wrong."""
+        """Parse and run a command. Return the response if it is an error or a store, else the command."""
         try:
             command = parse_command(sent)
             store = self._execute(command)
@@ -115,5 +114,5 @@ class CommandServer:
 
 
 def _answer(connection: socket.socket, answer: dict[str, str]) -> None:
-    with connection, contextlib.suppress(OSError):  # the caller may have gone
+    with connection, contextlib.suppress(OSError):  # the client may have disconnected
         connection.sendall(msgspec.json.encode(answer))

@@ -1,6 +1,6 @@
-"""Starts an etcd for each swarm that users form with `docker swarm init`, and ends it with the swarm.
+"""Runs one etcd for each swarm created with `docker swarm init`, for as long as the swarm exists.
 
-It is a child of the supervisor, so it outlives the node that asked for it.
+Each etcd is a child of the supervisor, so it outlives the node that requested it.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from shoal.kvstore.etcd_connection import SERVER_NAME
 
 SWARMS_MAX = 40
 FIRST = 201
-"""The last octet of the first store's address. Nodes are below, further members of one store behind."""
+"""The last octet of the first store's address. Nodes use lower ones, extra etcd members higher ones."""
 
 
 class SwarmStores:
@@ -47,14 +47,14 @@ class SwarmStores:
         return member.endpoint
 
     def remove(self, address: str) -> None:
-        """End a store, and delete its data. It is no error if there is none."""
+        """Kill a store and delete its data. An unknown address is ignored."""
         if (process := self._running.pop(address, None)) is not None:
             process.kill()
             shutil.rmtree(process.member.directory, ignore_errors=True)
             self._note()
 
     def kill(self) -> None:
-        """End all stores. Their data is deleted with the cluster."""
+        """Kill all stores. Their data is deleted with the cluster."""
         for process in self._running.values():
             process.kill()
 

@@ -1,4 +1,4 @@
-"""Asks an installed program for its version."""
+"""Finds the version of an installed program by running it with --version."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SETTINGS = ("ETCD_", "NODE_OPTIONS")
 
 
 class NoVersion(Exception):
-    """A program does not tell its version. The message names the program and the reason."""
+    """A program's version cannot be determined. The message names the program and the reason."""
 
 
 def version_of(program: Path | str) -> Version:

@@ -1,7 +1,7 @@
 """A simulated world that the real docker command talks to: `shoal up --simulated`.
 
-    docker --unix socket--> engines.py --inputs--> simulation.py --> World, on virtual time
-    shoal  --unix socket--> controls.py ---'  '--> recording.py: the same inputs give the same world again
+    docker --unix socket--> engine_sockets.py --inputs--> simulation.py --> World, on virtual time
+    shoal  --unix socket--> grpc_services.py ---'  '--> recording.py: replaying the inputs restores the world
 
-Begin with simulation.py. driver.py lets its time pass, and supervisor.py is the process around it all.
+Start reading at simulation.py. driver.py advances its time, and supervisor.py is the process around it all.
 """

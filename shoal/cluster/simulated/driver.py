@@ -1,14 +1,14 @@
-"""Lets the time of a simulation pass while a real client waits for it, and at no other moment.
+"""Advances a simulation's virtual time, but only while a real client is waiting for it.
 
-| the most urgent client     | for a person      | for a script                |
-|----------------------------|-------------------|-----------------------------|
-| waits for an answer        | as fast as can be | as fast as can be           |
-| waits for a program        | as real time      | as fast as can be           |
-| looks on, or can type      | as real time      | as real time, after a pause |
-| has opened a stream ahead  | as real time, after a pause                     |
+| the most urgent client     | for a person        | for a script                |
+|----------------------------|---------------------|-----------------------------|
+| waits for a response       | as fast as possible | as fast as possible         |
+| waits for a program's exit | in real time        | as fast as possible         |
+| watches, or can type       | in real time        | in real time, after a pause |
+| has opened a stream early  | in real time, after a pause                       |
 
-Time stops at the very moment at which a client has what it waits for. So commands that follow each other see
-the same virtual times, however fast or busy the machine is.
+Time stops at the instant a client gets what it was waiting for. So consecutive commands see the same virtual
+times, however fast or busy the machine is.
 """
 
 from __future__ import annotations
@@ -26,29 +26,29 @@ from shoal.cluster.simulated.recording import Beginning, Input, Leave, Mark, Tim
 from shoal.cluster.simulated.simulation import Simulation
 
 TICK_S = 0.02
-"""One step of time that passes as real time."""
+"""The step size while virtual time follows real time."""
 STRIDE_S = 1.0
-"""One step of time that passes as fast as can be. Other clients are heard between two steps."""
+"""The step size at full speed. Other clients are served between steps."""
 PAUSE_S = 5.0
-"""Real seconds without an input, after which a client that might ask again is taken to wait."""
+"""Real seconds without input after which a client that could send another request counts as waiting."""
 Result = TypeVar("Result")
 
 
 class Driver:
-    """Connects a simulation with the real event loop.
+    """Drives a simulation from the real event loop.
 
-    The simulation has a thread of its own, because a thread has only one event loop. The two never run at the
-    same time: so the real loop can read the world whenever it likes.
+    The simulation runs in its own thread, because a thread can run only one event loop. The two loops never
+    run concurrently, so the real one can read the world without locks.
     """
 
     def __init__(
         self, beginning: Beginning, inputs: Iterable[Timed], record: Callable[[Timed], None], *, hurries: bool
     ) -> None:
-        """``record`` gets each new input. ``hurries``: the client is a script. Raises as Simulation."""
+        """``record`` is called with each new input; ``hurries`` is for scripts. Raises as Simulation."""
         self._thread = ThreadPoolExecutor(1, "simulation")
         self.simulation = self._thread.submit(Simulation, beginning, inputs).result()
         self.clients: dict[int, Callable[[Output], None]] = {}
-        """What takes the output for each client."""
+        """The output callback of each client."""
         self.after_step: Callable[[], None] = lambda: None
         self._record = record
         self._fast, self._slow = (
@@ -56,11 +56,11 @@ class Driver:
         )
         self._wake_up = asyncio.Event()
         self._last_input_at = time.monotonic()
-        for client in list(self.simulation.conversations):  # those of the earlier inputs
+        for client in list(self.simulation.conversations):  # clients left over from the replay
             self.apply(Leave(client))
 
     def inside(self, work: Callable[..., Result], *arguments: Any) -> Result:
-        """Call a method of the simulation, and give clients their output."""
+        """Call ``work`` in the simulation's thread, then deliver its output to the clients."""
         try:
             return self._thread.submit(work, *arguments).result()
         finally:
@@ -71,7 +71,7 @@ class Driver:
             self.after_step()
 
     def apply(self, given: Input) -> Any:
-        """See Simulation.apply. What is refused has changed nothing, and is not recorded."""
+        """Apply an input to the simulation and record it. One that raises has no effect or record."""
         at = self.simulation.now
         result = self.inside(self.simulation.apply, given)
         self._record((at, given))
@@ -80,7 +80,7 @@ class Driver:
         return result
 
     async def wait(self, seconds: float) -> None:
-        """Let so many virtual seconds pass."""
+        """Advance virtual time by ``seconds``."""
         while seconds > 0:
             self.inside(self.simulation.advance, min(seconds, STRIDE_S))
             seconds -= STRIDE_S
@@ -88,7 +88,7 @@ class Driver:
         self.apply(Mark())
 
     async def run(self, until: float = math.inf) -> None:
-        """Let time pass as clients need it, up to this virtual time."""
+        """Advance virtual time as clients need it, up to ``until``."""
         while self.simulation.now < until:
             self._wake_up.clear()
             demand = self.simulation.demand
@@ -110,7 +110,7 @@ class Driver:
         self.inside(self.simulation.advance, seconds, lambda: self.simulation.demand < demand)
 
     def hang_up(self) -> None:
-        """Tell all clients that nothing more comes."""
+        """Send the end-of-output notice to all clients, and forget them."""
         while self.clients:
             self.clients.popitem()[1](Notice.END)
 

@@ -1,4 +1,4 @@
-"""Passes the requests of real clients to the Engine API of a simulated node, and its answers back."""
+"""Proxies the requests of real clients to the Engine API of a simulated node."""
 
 from __future__ import annotations
 
@@ -12,22 +12,21 @@ from shoal.cluster.simulated.recording import Ask, Leave, Read, Send
 from shoal.node.api.http import Answer, Connection, Hijack, Request, Response, Stream, json_response
 
 SECRET_HEADERS = ("x-registry-auth", "x-registry-config")
-"""The passwords of `docker login`. No simulated node needs them, and no recording is to have them."""
+"""Headers with `docker login` credentials. Simulated nodes need none, and they must not be recorded."""
 
 
 class SimulatedEngine:
-    """See Application (node/edge/http/engine_server.py)."""
+    """An Application (node/edge/http/engine_server.py) that forwards requests to a simulated node."""
 
     def __init__(self, driver: Driver, node: str) -> None:
         self._driver = driver
         self._node = node
 
     def streams(self, request: Request) -> bool:
-        """See Application. Each body comes as a whole, because it is recorded."""
+        """Return False: request bodies are read in full, because they are recorded."""
         return False
 
     async def handle(self, request: Request) -> Answer:
-        """See Application."""
         client = _Client(self._driver)
         headers = {name: value for name, value in request.headers.items() if name not in SECRET_HEADERS}
         self._driver.apply(
@@ -43,7 +42,7 @@ class SimulatedEngine:
 
 
 class _Client:
-    """The real end of a Conversation."""
+    """The real event loop's side of a Conversation (exchange.py): relays input and output."""
 
     def __init__(self, driver: Driver) -> None:
         self._driver = driver
@@ -63,7 +62,7 @@ class _Client:
             self._driver.apply(given)
 
     async def pieces(self) -> AsyncGenerator[bytes, None]:
-        """Yield the output."""
+        """Yield the chunks of the response body, acknowledging each full window."""
         while (output := await self.outputs.get()) is not Notice.END:
             if isinstance(output, bytes):
                 yield output
@@ -71,7 +70,7 @@ class _Client:
                 self._send(Read(self.number))
 
     async def talk(self, connection: Connection) -> None:
-        """Carry input and output, until the output ends or the client is gone."""
+        """Relay a hijacked connection in both directions, until the output ends or the client leaves."""
         work = (self._pass_input(connection), self._pass_output(connection), connection.gone())
         tasks = [asyncio.create_task(one) for one in work]
         try:
@@ -94,6 +93,6 @@ class _Client:
             await connection.write(piece)
 
     def close(self) -> None:
-        """The client is gone."""
+        """Notify the simulation that the client has disconnected."""
         self._send(Leave(self.number))
         self._driver.clients.pop(self.number, None)

@@ -1,4 +1,4 @@
-"""Carries out one request of a real client inside a simulated node, and says whether it needs time."""
+"""Serves a real client's request inside a simulated node, and reports whether virtual time must advance."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from shoal.node.api.http import Answer, Hijack, Request, Response, Stream
 from shoal.node.errors import NodeError
 
 WINDOW_BYTES = 256 << 10
-"""After so much output, a program waits until its client has read it."""
+"""The flow-control window: after this much unread output, a program blocks until its client reads."""
 COMMAND_S = 0.1
-"""Virtual time after each change. So the next command finds it on the other hosts, as a person's would."""
+"""Virtual time added after each write, so that the next command sees its effect on the other hosts."""
 POLL_S = 1.0
-"""Virtual time after a look at services that are still changing. The docker command waits for them so."""
+"""Virtual time added after a read of services that are still converging, which the docker command polls."""
 _ATTACH = re.compile(r"/containers/([^/]+)/attach")
 _UPDATING = re.compile(rb'"State":"(updating|rollback_started)"')
 _AT_REST = {"running": ("running",), "complete": ("complete",)}
@@ -27,21 +27,21 @@ _ENDED = ("complete", "shutdown", "failed", "rejected", "orphaned")
 
 
 class Demand(IntEnum):
-    """How much a client needs time to pass."""
+    """How urgently a client needs virtual time to advance."""
 
     NONE = 0
     STANDBY = 1
     """It has opened a stream ahead of its next request, as `docker run` does before it starts a container."""
     WATCH = 2
-    """It looks on, or can still type: `docker logs -f`, `docker exec -it`."""
+    """It follows output, or can still type: `docker logs -f`, `docker exec -it`."""
     PROGRAM = 3
-    """It waits for the end of a program."""
+    """It waits for a program to exit."""
     ANSWER = 4
-    """It waits for an answer."""
+    """It waits for a response."""
 
 
 class Notice(Enum):
-    """What a client hears besides its answer and its data."""
+    """A flow-control or end-of-stream signal to a client, sent between its response and its data."""
 
     FULL = "the window is full: send Read"
     TAKEN = "the program has taken the input: send more"
@@ -49,11 +49,11 @@ class Notice(Enum):
 
 
 Output = Answer | bytes | Notice
-"""Of a Stream or Hijack, only the head is for the client. Its data follow as bytes."""
+"""A Stream or Hijack only carries the response head; the data follows as bytes."""
 
 
 class Conversation:
-    """One request and its answer. It is the Connection (node/api/http.py) of a hijacked one."""
+    """One request and its response. For a hijacked request it is also the Connection (node/api/http.py)."""
 
     def __init__(self, agent: Agent, request: Request, on_output: Callable[[Output], None]) -> None:
         self.agent = agent
@@ -67,7 +67,7 @@ class Conversation:
         self._has_room = asyncio.Event()
 
     async def run(self) -> float:
-        """Answer to the end. Return how many virtual seconds pass before the client can ask again."""
+        """Serve the request to its end. Return the virtual seconds to skip before the next request."""
         self.answer = answer = await self.agent.app.handle(self._request)
         self._on_output(answer)
         if isinstance(answer, Response):
@@ -87,7 +87,7 @@ class Conversation:
 
     @property
     def demand(self) -> Demand:
-        """How much its client needs time to pass now."""
+        """How urgently this client needs virtual time to advance."""
         request = self._request
         if self.has_left or self._unread_bytes >= WINDOW_BYTES:
             return Demand.NONE
@@ -103,26 +103,25 @@ class Conversation:
         return Demand.ANSWER
 
     def _is_early(self) -> bool:
-        """Whether it is attached to a container that does not run yet."""
+        """Return whether the client is attached to a container that is not running yet."""
         if (found := _ATTACH.search(self._request.path)) is None:
             return False
         try:
             return self.agent.container_records.find(found[1]).state.status != "running"
         except NodeError:
-            return False  # it is removed, and its last output is on the way
+            return False  # it was removed, and its last output is in flight
 
     def give(self, data: bytes) -> None:
-        """The client has sent input; b"" after the last."""
+        """Queue input from the client; b"" is EOF."""
         self._can_type = bool(data)
         self._input.put_nowait(data)
 
     def make_room(self) -> None:
-        """The client has read all output."""
+        """Reopen the flow-control window, after the client has read all output."""
         self._unread_bytes = 0
         self._has_room.set()
 
     async def read(self) -> bytes:
-        """See Connection."""
         if not self._can_type and self._input.empty():
             return b""
         data = await self._input.get()
@@ -130,7 +129,6 @@ class Conversation:
         return data
 
     async def write(self, data: bytes) -> None:
-        """See Connection."""
         self._on_output(data)
         self._unread_bytes += len(data)
         if self._unread_bytes >= WINDOW_BYTES:
@@ -139,7 +137,7 @@ class Conversation:
             await self._has_room.wait()
 
     async def gone(self) -> None:
-        """See Connection. When the client leaves, the whole conversation is cancelled."""
+        """Wait forever: when the client disconnects, the whole conversation is cancelled instead."""
         await asyncio.Event().wait()
 
 

@@ -26,7 +26,7 @@ from shoal.simulator.loop import VirtualClock
 
 
 class RecordedFaults:
-    """Changes the faults of a node by inputs. See Faults (node/edge/grpc/chaos.py)."""
+    """Implements Faults (node/edge/grpc/chaos.py) with simulation inputs, so that changes are recorded."""
 
     is_bypassed = False
 
@@ -35,31 +35,27 @@ class RecordedFaults:
         self._agent = agent
 
     def inject(self, injection: Injection, now: float) -> Fault:
-        """See FaultTable."""
         request = injection_message(injection).SerializeToString()
         fault: Fault = self._driver.apply(Inject(self._agent.config.name, request))
         return fault
 
     def heal(self, ids: Sequence[str], now: float) -> tuple[str, ...]:
-        """See FaultTable."""
         return tuple(self._driver.apply(Heal(self._agent.config.name, tuple(ids))))
 
     def list(self, now: float) -> tuple[ActiveFault, ...]:
-        """See FaultTable."""
         return self._agent.faults.list(now)
 
     def counts(self, now: float) -> tuple[FaultCount, ...]:
-        """See FaultTable."""
         return self._agent.faults.counts(now)
 
 
 async def serve(driver: Driver, agent: Agent, log: LogTelemetry, path: Path) -> Any:
-    """Answer calls at ``path``; return the grpc.aio.Server."""
+    """Serve a node's gRPC services on the unix socket ``path``; return the grpc.aio.Server."""
 
     async def checker_state() -> CheckerState:
         return agent.checker_state.read()
 
-    # It tells virtual time, but who sleeps by it here sleeps in real time: looking on lets no time pass.
+    # now() is virtual, but sleep() runs on the real event loop, so that watching does not advance time.
     clock = VirtualClock(driver.simulation.world.loop)
     faults = ChaosService(RecordedFaults(driver, agent), clock, agent.telemetry, agent.container_records.all)
     inspection = InspectionService(
@@ -69,6 +65,6 @@ async def serve(driver: Driver, agent: Agent, log: LogTelemetry, path: Path) -> 
     add_ChaosServiceServicer_to_server(faults, server)
     add_InspectionServiceServicer_to_server(inspection, server)
     add_LogServiceServicer_to_server(LogService(log, agent.telemetry), server)
-    server.add_insecure_port(f"unix:{path}")  # only its user can enter the folder
+    server.add_insecure_port(f"unix:{path}")  # only the owner can enter the directory
     await server.start()
     return server

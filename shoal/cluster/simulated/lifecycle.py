@@ -1,4 +1,4 @@
-"""Starts a simulated cluster, and finds the moments that it has saved. This runs in the `shoal` command."""
+"""Starts a simulated cluster, and finds its checkpoints ("moments"). This runs in the `shoal` command."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from shoal.cluster.simulated import recording
 from shoal.suggestions import suggested
 
 START = "start"
-"""The moment that each cluster saves by itself."""
+"""The checkpoint that every cluster saves automatically when it starts."""
 SAVED_MAX = 20
 NO_BLOCK = -1
-"""It uses no addresses of this machine."""
+"""The address block of a simulated cluster, which uses no addresses on this machine."""
 
 
 def start(name: str, beginning: recording.Beginning) -> Cluster:
@@ -40,7 +40,7 @@ def simulated(name: str) -> Cluster:
 
 
 def saved_path(cluster: Cluster, moment: str) -> Path:
-    """Return the file of a saved moment. Raises ClusterError if the name is not allowed."""
+    """Return the path of a checkpoint from `shoal save`. Raises ClusterError if the name is invalid."""
     if not NAME.fullmatch(moment):
         raise ClusterError(
             f'"{moment}" cannot name a moment: use at most 32 lower-case letters, digits, - and _'
@@ -49,6 +49,6 @@ def saved_path(cluster: Cluster, moment: str) -> Path:
 
 
 def saved_names(cluster: Cluster) -> list[str]:
-    """Return the names of all saved moments, the one that was saved last at the end."""
+    """Return the names of all checkpoints from `shoal save`, oldest first."""
     paths = (cluster.directory / "saved").glob("*.jsonl")
     return [path.stem for path in sorted(paths, key=lambda path: path.stat().st_mtime_ns)]

@@ -1,7 +1,7 @@
-"""Defines all that can happen to a simulated cluster from outside, and keeps it in a file.
+"""Defines the external inputs of a simulated cluster, and logs them to a file for replay.
 
-The file has a line of JSON for the beginning, and one for each input with its virtual time. A simulation is
-deterministic, so these lines are its whole state.
+The file has one JSON line for the initial configuration, and one for each input with its virtual time. The
+simulation is deterministic, so these lines determine its whole state.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ RECORDING_BYTES_MAX = 64 << 20
 
 
 class Beginning(msgspec.Struct, frozen=True, kw_only=True):
-    """What a simulated cluster is like before the first input."""
+    """The initial configuration of a simulated cluster, before the first input."""
 
     seed: int = 0
     nodes: int = 3
@@ -27,13 +27,13 @@ class Beginning(msgspec.Struct, frozen=True, kw_only=True):
     swarm: bool = True
     settings: Mapping[str, str] = {}
     set_up: str = ""
-    """The text of a scenario. The cluster begins with what is there after its last step."""
+    """The text of a scenario. The cluster starts in the state that its last step leaves."""
     is_sealed: bool = False
     """Containers run only simulated programs, and so cannot mount files of this machine."""
 
 
 class Ask(msgspec.Struct, frozen=True, tag=True):
-    """A client sends a request to the Engine API. Each request has a new number ``client``."""
+    """A client sends a request to the Engine API. ``client`` is a new number for each request."""
 
     client: int
     node: str
@@ -45,7 +45,7 @@ class Ask(msgspec.Struct, frozen=True, tag=True):
 
 
 class Send(msgspec.Struct, frozen=True, tag=True):
-    """A client sends input for a program; b"" after the last."""
+    """A client sends standard input to a program; b"" is EOF."""
 
     client: int
     data: bytes
@@ -71,26 +71,26 @@ class Change(msgspec.Struct, frozen=True, tag=True):
 
 
 class Inject(msgspec.Struct, frozen=True, tag=True):
-    """A node gets a fault. ``request`` is an InjectRequest of chaos.proto."""
+    """A fault is injected into a node. ``request`` is a serialized InjectRequest (chaos.proto)."""
 
     node: str
     request: bytes
 
 
 class Heal(msgspec.Struct, frozen=True, tag=True):
-    """Faults of a node end."""
+    """Faults are removed from a node."""
 
     node: str
     ids: tuple[str, ...]
 
 
 class Mark(msgspec.Struct, frozen=True, tag=True):
-    """Nothing happens: the line only says what time it is."""
+    """A no-op input, which only records the current virtual time."""
 
 
 Input = Ask | Send | Read | Leave | Change | Inject | Heal | Mark
 Timed = tuple[float, Input]
-"""Virtual seconds, and what happened then."""
+"""An input with its virtual time in seconds."""
 
 
 def begin(path: Path, beginning: Beginning) -> None:
@@ -115,7 +115,7 @@ def check_version(path: Path) -> None:
 
 
 def read(path: Path) -> tuple[Beginning, list[Timed]]:
-    """Read a recording. Raises ClusterError if it cannot be played whole, and OSError."""
+    """Read a recording. Raises ClusterError if it cannot be replayed in full, and OSError."""
     check_version(path)
     content = path.read_bytes()
     if len(content) >= RECORDING_BYTES_MAX:

@@ -1,9 +1,9 @@
-"""A simulated world that takes inputs from outside, and stands still between them.
+"""A simulated world that is driven by external inputs, and is paused between them.
 
-    apply(input) --> all that follows at this moment --> outputs
+    apply(input) --> all its effects at this instant --> outputs
     advance(seconds) --> time passes, until a client has what it waits for --> outputs
 
-It does no I/O. Its methods need a thread in which no other event loop runs.
+It does no I/O. Call its methods from a thread in which no other event loop runs.
 """
 
 from __future__ import annotations
@@ -30,20 +30,19 @@ from shoal.simulator.testbed import open_world
 from shoal.simulator.world import World
 
 HURRY_S_MAX = 120.0
-"""A request that has no answer after so many virtual seconds may never get one."""
+"""After this many virtual seconds, stop fast-forwarding for a request: it may never get a response."""
 Result = TypeVar("Result")
 NO_BROWSER = "this cluster is simulated, so your browser does not reach"
-"""How the warning about a published port begins. A grade leaves it out."""
+"""The prefix of the warning about a published port. Grading filters that warning out."""
 
 
 class Unpublished(NoOutside):
-    """Tells users that published ports exist only inside the simulation. See Outside (node/interfaces.py)."""
+    """An Outside (node/interfaces.py) that warns that published ports exist only inside the simulation."""
 
     def __init__(self, lan_address: str) -> None:
         self._address = lan_address.partition("/")[0]
 
     def unavailable_reason(self, port: HostPort) -> str:
-        """See Outside."""
         address = self._address if port.address in ("0.0.0.0", "::") else port.address  # noqa: S104
         ask = f"wget -qO- {address}:" if port.protocol == "tcp" else f"nc -u {address} "
         return (
@@ -53,13 +52,13 @@ class Unpublished(NoOutside):
 
 
 class Simulation:
-    """Applies inputs to a world. ``outputs`` has what clients get, each with the number of its client."""
+    """Applies inputs to a world. ``outputs`` collects (client number, output) pairs."""
 
     def __init__(self, beginning: recording.Beginning, inputs: Iterable[recording.Timed] = ()) -> None:
-        """Begin, and play earlier inputs again. Raises ConfigError, ScenarioError, Failed."""
+        """Create the world and replay ``inputs``. Raises ConfigError, ScenarioError, Failed."""
         self.outputs: list[tuple[int, Output]] = []
         self.conversations: dict[int, tuple[Conversation, asyncio.Task[float], float]] = {}
-        """By client: also its task, and when it began."""
+        """By client number: the conversation, its task, and its virtual start time."""
         self.last_client = 0
         self._loop = SteppedLoop()
         self._runner = asyncio.Runner(loop_factory=lambda: self._loop)
@@ -102,7 +101,7 @@ class Simulation:
 
     @property
     def demand(self) -> Demand:
-        """How much the most urgent client needs time to pass."""
+        """How urgently the most demanding client needs virtual time to advance."""
         most = Demand.NONE
         for conversation, _, begun in self.conversations.values():
             if not self.world.is_frozen(conversation.agent.config.name):
@@ -118,12 +117,12 @@ class Simulation:
         return task.result()
 
     def advance(self, seconds: float, is_enough: Callable[[], bool] = lambda: False) -> None:
-        """Let so many virtual seconds pass, or fewer if that is enough."""
+        """Advance virtual time by ``seconds``, or until ``is_enough`` returns true."""
         self._loop.run_until(self.now + seconds, is_enough)
         self._settle()
 
     def apply(self, given: recording.Input) -> Any:
-        """Take an input. Return the Fault of an Inject, or the ids of a Heal. Raises NodeError."""
+        """Apply an input. Return the Fault of an Inject, or the ids of a Heal. Raises NodeError."""
         result = self.run(self._apply(given))
         self._settle()
         return result
@@ -148,7 +147,7 @@ class Simulation:
             case recording.Leave() if given.client in self.conversations:
                 conversation, task, _ = self.conversations[given.client]
                 conversation.has_left = True
-                if conversation.answer is not None:  # otherwise its work goes on, as in a real engine
+                if conversation.answer is not None:  # otherwise the handler runs on, as in a real engine
                     task.cancel()
             case recording.Change():
                 await self._change(given)

@@ -45,7 +45,7 @@ from shoal.node.errors import NodeError
 
 
 class Supervisor:
-    """Keeps sockets open for the nodes that run, and takes commands."""
+    """Serves the sockets of a simulated cluster's running nodes, and executes supervisor commands."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -69,7 +69,7 @@ class Supervisor:
         await self._end()
 
     async def _begin(self) -> None:
-        """Play the recording, and open the sockets of the world that comes of it."""
+        """Replay the recording, and open the sockets of the resulting world."""
         record = partial(recording.append, self._recording)
         self._driver = driver = Driver(*recording.read(self._recording), record, hurries=False)
         world = driver.simulation.world
@@ -96,7 +96,7 @@ class Supervisor:
 
     async def _end(self) -> None:
         if not self._driving.cancel():
-            self._driving.result()  # a bug has ended it
+            self._driving.result()  # it crashed: re-raise the bug
         self._driver.hang_up()
         for sockets in (*self._engines.values(), *self._controls.values()):
             await sockets.aclose()
@@ -150,7 +150,7 @@ class Supervisor:
                 self._save(command.moment)
             case "rewind":
                 path = saved_path(self._cluster, command.moment)
-                recording.read(path)  # a moment that cannot be played must not cost the present one
+                recording.read(path)  # validate it before the current state is discarded
                 saved = path.read_bytes()
                 await self._end()
                 self._recording.write_bytes(saved)
@@ -168,7 +168,7 @@ class Supervisor:
         path = saved_path(self._cluster, moment)
         if len(saved_names(self._cluster)) >= SAVED_MAX and not path.exists():
             raise ClusterError(f"{SAVED_MAX} moments are saved already: use one of their names again")
-        recording.read(self._recording)  # it says if inputs are missing
+        recording.read(self._recording)  # raises if the recording is full, and so lacks inputs
         if path.exists():
             recording.check_version(path)
         path.parent.mkdir(exist_ok=True)

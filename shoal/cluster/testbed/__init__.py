@@ -1,1 +1,1 @@
-"""Plays scenarios on a live cluster, in real time. Begin with play.py."""
+"""Plays scenarios on a live cluster, in real time. Start reading at play.py."""

@@ -22,9 +22,9 @@ from shoal.scenario.project import NAME, Project
 from shoal.scenario.testbed import NotHere
 
 READY_S = 600.0
-"""How long a service may take to become healthy, or to do its one job."""
+"""The timeout for a service to become healthy, or for a one-shot service to exit."""
 RESTARTS_MAX, RESTARTING_S = 5, 20.0
-"""A service is given up after both. Many programs end again and again until their database is ready."""
+"""Give up on a crash loop only after both limits: many programs crash until their database is ready."""
 STEADY_S = 2.0
 """How long a container must run after a restart, to count as running."""
 OUTPUT_LINES = 30
@@ -43,7 +43,7 @@ Log = Callable[[str], None]
 
 
 class ComposeWarning(UserWarning):
-    """Docker Compose has warned of something, such as a variable that is not set."""
+    """A warning from Docker Compose, for example about an unset variable."""
 
 
 class ComposeOutput:
@@ -55,7 +55,7 @@ class ComposeOutput:
         self._warned: set[str] = set()
 
     def warn(self, warning: str) -> None:
-        """Pass a warning once. Compose repeats it in each command."""
+        """Report a warning only once, although Compose repeats it in each command."""
         if warning not in self._warned:
             self._warned.add(warning)
             text = f"Compose warns: {warning}"
@@ -66,7 +66,7 @@ class ComposeOutput:
 
 @functools.cache
 def _compose() -> tuple[str, ...]:
-    """The command. Raises NotHere."""
+    """Return the command that runs Docker Compose. Raises NotHere if it is not installed."""
     for command in (("docker", "compose"), ("docker-compose",)):
         if shutil.which(command[0]) and not _run(*command, "version").returncode:
             return command
@@ -84,12 +84,12 @@ def warnings_in(output: str) -> list[str]:
 
 
 def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapping[str, Any]:
-    """Let Compose read its file, with variables, profiles and includes. Raises NotHere."""
+    """Parse a file with `docker compose config`, resolving variables, profiles, includes. Raises NotHere."""
     done = _run(*_compose(), "--file", str(file), "config", "--format", "json")
     if done.returncode:
         raise NotHere(f"Compose cannot read {file}: {last_line(done.stderr)}")
     for warning in warnings_in(done.stderr):
-        if ": deploy." not in warning:  # Shoal obeys some of these keys, and names the others itself
+        if ": deploy." not in warning:  # Shoal honors some of these keys, and warns of the rest itself
             warn(warning)
     model: Mapping[str, Any] = json.loads(done.stdout)
     return model
@@ -114,7 +114,7 @@ def variables_of(file: Path) -> list[str]:
 
 
 def _dockerfile(build: Mapping[str, Any]) -> str:
-    """The text of a Dockerfile; "" if it is not on this machine."""
+    """Return the text of a Dockerfile; "" if it is not on this machine."""
     file = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))
     try:
         return file.read_text(errors="replace")
@@ -127,7 +127,7 @@ def _status(state: Mapping[str, Any]) -> str:
 
 
 def _fatal_reason(state: Mapping[str, Any], restarts: int, waited_s: float) -> str:
-    """Say why it is useless to wait longer for a container; "" if it is not."""
+    """Return why to give up waiting for a container, or "" to keep waiting."""
     status = _status(state)
     code = f" with exit code {state['ExitCode']}" if state["ExitCode"] else ""
     if status == "restarting" and restarts >= RESTARTS_MAX and waited_s > RESTARTING_S:
@@ -136,11 +136,11 @@ def _fatal_reason(state: Mapping[str, Any], restarts: int, waited_s: float) -> s
 
 
 class _Failed(Exception):
-    """The project does not come up. The text says why."""
+    """The Compose project failed to start. The message has the reason."""
 
 
 class RunningProject:
-    """Starts a project, and removes it with its volumes. Its images stay.
+    """Starts a Compose project, and removes it with its volumes. Its images are kept.
 
     ``log`` gets the progress, and ``warn`` the warnings of Compose.
     """
@@ -167,7 +167,7 @@ class RunningProject:
         }
 
     async def up(self, docker: DockerClient) -> str:
-        """Build and start all services, and wait until they are healthy. Return what went wrong, or ""."""
+        """Build and start all services, and wait until they are healthy. Return an error message, or ""."""
         project = self._project
         for warning in project.warnings():
             self._warn(warning)
@@ -256,7 +256,7 @@ class RunningProject:
                 await asyncio.sleep(POLL_S)
 
     async def down(self) -> list[str]:
-        """Remove all that `up` has made. Return a sentence for each host where that has failed."""
+        """Remove everything that `up` created. Return an error message for each host where that failed."""
         problems = []
         for node in self._used:
             command = (*self._command, "down", "--volumes", "--timeout", "0")

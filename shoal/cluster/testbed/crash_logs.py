@@ -1,4 +1,4 @@
-"""Finds the crashes in the nodes of a live cluster. Their logs have them, also after a node was killed."""
+"""Detects crashes in the nodes of a live cluster from their logs, which survive when a node is killed."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class CrashLogs:
         offset = time.monotonic() - time.time()
         for node, log in self._logs.items():
             for fields in map(read, log.lines()):
-                if fields["timestamp"]:  # without it, a program has printed the line
+                if fields["timestamp"]:  # otherwise it is plain output, not a log record
                     at = datetime.fromisoformat(fields["timestamp"]).timestamp() + offset
                     self._crashes.note(at, node, fields["event"], fields)
 

@@ -1,4 +1,4 @@
-"""Injects faults into one live node, and remembers them until they have ended."""
+"""Injects faults into one live node, and tracks them until they expire or are healed."""
 
 from __future__ import annotations
 
@@ -11,24 +11,24 @@ from shoal.node.errors import NodeError, Unavailable
 from shoal.node.interfaces import Unreachable
 
 ARRIVAL_S = 10.0
-"""How late an injection can arrive whose answer was lost."""
+"""The allowance for an injection whose response was lost to still reach the node."""
 
 
 class InjectedFaults:
-    """The faults that this process has given to one process of a node. Other users' faults are left alone."""
+    """The faults that this process has injected into one run of a node. Other users' faults are ignored."""
 
     def __init__(self, node: str, client: NodeClient, is_alive: Callable[[], bool]) -> None:
         self._node, self._client, self._is_alive = node, client, is_alive
         self._ends: dict[str, float] = {}
-        """The time.monotonic() at which each fault ends by itself."""
+        """When each fault expires, in time.monotonic() seconds."""
         self._healed: set[str] = set()
-        """The faults that must end, but that the node has not been told of."""
+        """Faults that are marked as healed here, but not yet on the node."""
 
     async def inject(self, injection: Injection) -> str:
-        """Inject a fault, and return what it does not reach. Raises NodeError."""
+        """Inject a fault; return the node's warning about what it cannot affect, or "". Raises NodeError."""
         self._expire()
         is_new = injection.id not in self._ends
-        if injection.id and is_new:  # before the call: if the scenario ends now, the answer gets lost
+        if injection.id and is_new:  # before the call: if it is cancelled, the response is lost
             self._ends[injection.id] = time.monotonic() + ARRIVAL_S + injection.duration_s
         try:
             injected = await self._client.inject(injection)
@@ -42,11 +42,11 @@ class InjectedFaults:
         return injected.warning
 
     def mark_healed(self, ids: tuple[str, ...] = ()) -> None:
-        """Let the next `send_heals` end these faults; without ids, all."""
+        """Mark faults for the next `send_heals` to remove; without ids, all of them."""
         self._healed |= {identity for identity in self._ends if not ids or identity in ids}
 
     async def send_heals(self) -> None:
-        """End the marked faults. Raises NodeError if one stays in force; the next call tries again."""
+        """Heal the marked faults on the node. Raises NodeError if one remains; the next call retries."""
         self._expire()
         if not (ids := sorted(self._healed)):
             return

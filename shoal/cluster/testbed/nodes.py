@@ -27,14 +27,14 @@ from shoal.suggestions import suggested
 
 DISK = f'the disk of this machine cannot be made slow or full: "{suggested("sim")}" simulates one'
 ANSWER_S = 10.0
-"""How long a node may take to answer calls after its start."""
+"""The timeout for a node to answer gRPC calls after it has started."""
 POLL_S = 0.05
 
 Result = TypeVar("Result")
 
 
 class LiveNodes:
-    """The nodes of a live cluster. It is Hosts of shoal/scenario/testbed.py."""
+    """Controls the nodes of a live cluster. Implements Hosts (shoal/scenario/testbed.py)."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster.name
@@ -48,7 +48,6 @@ class LiveNodes:
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
 
     def nodes(self) -> tuple[str, ...]:
-        """See Hosts: all of the cluster's."""
         return tuple(self.configs)
 
     def reachable(self) -> Iterator[tuple[str, NodeClient]]:
@@ -58,19 +57,18 @@ class LiveNodes:
                 yield node, client
 
     def entry(self, node: str) -> NodeEntry:
-        """Return the present record of a node."""
+        """Return a node's entry, freshly read from the cluster's record."""
         return existing(self._cluster).node(node)
 
-    # -- lives ------------------------------------------------------------------------------------
+    # -- lifecycle --------------------------------------------------------------------------------
 
     async def kill(self, node: str) -> None:
-        """See Hosts."""
         self._killed[node] = None
         self._paused.pop(node, None)
         await self._signal(lambda: node_processes.kill(self.entry(node)))
 
     async def start(self, node: str) -> None:
-        """See Hosts. Raises Unavailable."""
+        """Start or restart a node, and wait until it answers. Raises Unavailable."""
         try:
             await self._signal(lambda: lifecycle.restart(self._cluster, node))
         except ClusterError as error:
@@ -83,38 +81,36 @@ class LiveNodes:
         await _answering(node, self._clients[node])
 
     async def restart(self, node: str) -> None:
-        """See Hosts."""
         await self.start(node)
 
     async def pause(self, node: str) -> None:
-        """See Hosts."""
         self._paused[node] = None
         await self._signal(lambda: node_processes.freeze(self.entry(node)))
 
     async def resume(self, node: str) -> None:
-        """See Hosts. Raises as `heal` does."""
+        """Resume a frozen node, and send the heals that it missed. Raises NodeError if a fault remains."""
         self._paused.pop(node, None)
         await self._signal(lambda: node_processes.resume(self.entry(node)))
         await self._faults[node].send_heals()
 
     async def _signal(self, work: Callable[[], Result]) -> Result:
-        """Do this after all that has begun, also if nobody waits for that any more.
+        """Run ``work`` in a thread, after all earlier work has finished, even if that was cancelled.
 
-        A scenario can be interrupted while a node is being frozen. If the node were resumed at the same time,
-        some of its processes would stay frozen.
+        A scenario can be interrupted while a node is being frozen. If resuming raced with that, some of the
+        node's processes would stay frozen.
         """
         return await asyncio.get_running_loop().run_in_executor(self._one_by_one, work)
 
     # -- faults -----------------------------------------------------------------------------------
 
     async def inject(self, node: str, injection: Injection) -> str:
-        """See Hosts. Raises NodeError."""
+        """Inject a fault unless the node is killed; return its warning, or "". Raises NodeError."""
         return "" if node in self._killed else await self._faults[node].inject(injection)
 
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
-        """See Hosts. Only faults from here end; on a frozen node, when it is resumed.
+        """Heal faults that this object injected; on a frozen node, as soon as it is resumed.
 
-        Raises NodeError if a fault stays in force. The next call tries it again.
+        Raises NodeError if a fault remains. The next call retries.
         """
         for faults in self._faults.values():
             faults.mark_healed(ids)
@@ -125,7 +121,6 @@ class LiveNodes:
                 raise error
 
     async def fault_counts(self, node: str) -> Sequence[FaultCount]:
-        """See Hosts."""
         if node in self._killed or node in self._paused:
             return ()
         try:
@@ -134,7 +129,6 @@ class LiveNodes:
             return ()
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
-        """See Hosts."""
         try:
             await asyncio.to_thread(
                 lifecycle.send_command,
@@ -147,10 +141,10 @@ class LiveNodes:
             raise NotHere(str(error)) from None
         self._lost_members = True
 
-    # -- leaving ----------------------------------------------------------------------------------
+    # -- cleanup ----------------------------------------------------------------------------------
 
     async def restore(self) -> list[str]:
-        """Undo everything; return a sentence for each thing that could not be undone."""
+        """Undo all faults, freezes and kills; return an error message for each that could not be undone."""
         problems = []
         for undo in (*(partial(self.resume, node) for node in self._paused), partial(self.heal)):
             try:

@@ -1,8 +1,8 @@
-"""Follows what the containers of a live cluster print, through a journal on each node.
+"""Collects the output of a live cluster's containers, through a journal file on each node.
 
-node/edge/telemetry/output_journal.py writes the journals. Output that still waits in a pipe would end with
-its node. So before a node is killed or frozen, its programs are stopped, and it empties their pipes. If a
-node ends in any other way, the logs of its running containers have a gap.
+node/edge/telemetry/output_journal.py writes the journals. Output that is still in a pipe would be lost with
+its node. So before a node is killed or frozen, its containers are stopped and it drains their pipes. If a
+node dies in any other way, the logs of its running containers have a gap.
 """
 
 from __future__ import annotations
@@ -39,13 +39,13 @@ from shoal.scenario.commands import STARTING_S
 from shoal.scenario.transcript import Gap, Printed, Transcript
 
 SYNC_S = 20.0
-"""How long a node may take to empty the pipes of its containers."""
+"""The timeout for a node to drain the pipes of its containers."""
 
 _decode = msgspec.json.Decoder(Record).decode
 
 
 class _Journal:
-    """The journal of one node. Raises OSError if it cannot be created."""
+    """Creates and reads the output journal of one node. Raises OSError if it cannot be created."""
 
     def __init__(self, node: str, directory: Path, transcript: Transcript) -> None:
         self._node, self._transcript = node, transcript
@@ -62,15 +62,15 @@ class _Journal:
         self.is_held = False
         """The programs of the node are stopped, and all their output is in the journal."""
         self.earlier: set[str] = set()
-        """The containers that the node had before."""
+        """The ids of the containers that existed before the journal was opened."""
 
     @property
     def is_deleted(self) -> bool:
-        """Whether the node has given up writing it."""
+        """Whether the node has deleted the journal, because it could not write any more."""
         return os.fstat(self._descriptor).st_nlink == 0
 
     def note(self, record: Closed | Resumed) -> None:
-        """Add what the node cannot write itself."""
+        """Append a record on behalf of a node that is frozen or dead."""
         with suppress(OSError):  # without the note, the log counts as incomplete, or its lines as late
             append(self._descriptor, record)
 
@@ -113,14 +113,14 @@ class _Journal:
         self._transcript.lose(self._transcript.running(self._node), reason)
 
     def close(self) -> None:
-        """Delete it. The node notices that."""
+        """Delete the journal, which makes the node stop writing it."""
         self._path.unlink(missing_ok=True)
         self._file.close()
         os.close(self._descriptor)
 
 
 class OutputFollower:
-    """Follows the containers of all nodes. ``entry`` returns the present record of a node."""
+    """Collects the container output of all nodes. ``entry`` looks up a node in the cluster's record."""
 
     def __init__(self, configs: Mapping[str, NodeConfig], entry: Callable[[str], NodeEntry]) -> None:
         self._configs, self._entry = configs, entry
@@ -129,7 +129,7 @@ class OutputFollower:
         self._unfollowed: list[Gap] = []
 
     async def start(self) -> None:
-        """Begin to follow. A node that is down begins when it starts."""
+        """Create a journal on each node. A node that is down opens its journal when it starts."""
         for node, config in self._configs.items():
             try:
                 self._journals[node] = _Journal(node, config.directory, self._transcript)
@@ -143,21 +143,21 @@ class OutputFollower:
             self._journals.popitem()[1].close()
 
     def must_hold(self, node: str) -> bool:
-        """Return whether output can be on its way to the journal of a node."""
+        """Return whether a node may have container output that is not in its journal yet."""
         return node in self._journals and not self._journals[node].is_held
 
     async def hold(self, node: str) -> None:
-        """Let a node empty the pipes of its programs, which the caller has stopped."""
+        """Make a node drain the pipes of its containers, which the caller has stopped."""
         self._journals[node].is_held = not await self._sync(node)
 
     def resuming(self, node: str) -> None:
-        """The programs of a node are about to continue."""
+        """Record that the containers of a node are about to be resumed."""
         if (journal := self._journals.get(node)) is not None and journal.is_held:
             journal.is_held = False
             journal.note(Resumed(time.monotonic()))
 
     def killed(self, node: str) -> None:
-        """A node has been killed."""
+        """Record that a node was killed; if its pipes were drained, its logs have no gap."""
         if (journal := self._journals.get(node)) is not None and journal.is_held:
             journal.is_held = False
             journal.note(Closed(time.monotonic()))
@@ -165,7 +165,7 @@ class OutputFollower:
     async def read(
         self, start: float, is_own: Callable[[Named], bool], *, project: str, others: bool
     ) -> Printed:
-        """Return the output of own containers, and of the new ones of a project, or of all ``others``."""
+        """Return the output of own containers, plus new ones in ``project``; with ``others``, any new."""
         problems = await asyncio.gather(*map(self._sync, self._journals))
         for journal in self._journals.values():
             journal.read()
@@ -184,7 +184,7 @@ class OutputFollower:
         return replace(printed, gaps=(*printed.gaps, *gaps, *self._unfollowed))
 
     def _gaps(self, node: str, problem: str, counts: Callable[[Named], bool]) -> Iterator[Gap]:
-        """Yield what is missing now. ``problem`` is why the node has not emptied its pipes."""
+        """Yield the gaps in a node's container output. ``problem`` is the error from draining its pipes."""
         journal = self._journals[node]
         if journal.is_deleted:
             yield Gap(
@@ -201,7 +201,7 @@ class OutputFollower:
         return process is not None and alive(process) and not is_stopped(process)
 
     async def _sync(self, node: str) -> str:
-        """Let a node write all that was printed so far. Return why it has not, or ""."""
+        """Make a node flush all container output to its journal. Return an error message, or ""."""
         if not self._is_awake(node):
             return f"{node} ended or was frozen before it had read all of it"
         try:

@@ -21,7 +21,7 @@ from shoal.node.model.capture import CaptureFilter
 from shoal.scenario.testbed import RunObserver
 
 AGAIN_S = 0.5
-"""Between two attempts to observe a node that does not answer."""
+"""The delay before reconnecting to a node."""
 FRAME_BYTES = 128
 
 
@@ -39,7 +39,7 @@ class ReachableNodes(Protocol):
 
 
 class PacketObservers:
-    """Reports the packets of every node to a witness, until it is closed."""
+    """Forwards the captured packets of every node to a RunObserver, until it is closed."""
 
     def __init__(self, hosts: ReachableNodes) -> None:
         self._hosts = hosts
@@ -68,7 +68,7 @@ class PacketObservers:
 
 
 def hop_of(at: float, point: capture.CapturePoint, frame: bytes) -> Hop:
-    """Make a Hop of a captured frame. Its interface has the name that users know."""
+    """Convert a captured frame to a Hop, whose segment is the user-visible interface name."""
     outer = point.outer
     peer = "" if outer is None else outer.destination if point.is_outgoing else outer.source
     place = ObservationPoint(

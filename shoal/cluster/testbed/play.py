@@ -23,7 +23,7 @@ from shoal.scenario.runner import Emit, ScenarioRunner, ignore
 from shoal.scenario.testbed import NotHere
 
 Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
-"""Gets the name of the cluster. The scenario is played within its context."""
+"""A hook that takes the cluster's name and testbed, and returns a context to play the scenario in."""
 
 
 def play(
@@ -36,16 +36,16 @@ def play(
     log: Log | None = None,
     beside: Beside = lambda _name, _testbed: nullcontext(),
 ) -> Result:
-    """Play a scenario on the cluster of this name. Without a name, start a cluster, and stop it afterwards.
+    """Play a scenario on the named cluster or, without a name, on a temporary one.
 
-    ``seed`` draws the faults of `chaos`. ``progress`` is called while the cluster starts, and ``log`` while
-    a Compose project does. Without ``log``, warnings of Compose are Python warnings. In any case, the
-    cluster is as before at the end. Raises NotHere before the start if the cluster cannot play this scenario,
+    ``seed`` determines the random faults of `chaos`. ``progress`` is called while the cluster starts, and
+    ``log`` while a Compose project starts. Without ``log``, Compose's warnings become Python warnings. The
+    cluster is always restored at the end. Raises NotHere up front if the cluster cannot play this scenario,
     and ClusterError.
     """
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
         raise NotHere(f"this scenario cannot be played here: {reason}")
-    scenario = drawn(scenario, seed)  # only now: what a cluster lacks is refused for every seed
+    scenario = drawn(scenario, seed)  # after the check, so that a refusal does not depend on the seed
     if name:
         return _run(scenario, seed, name, emit, log, beside)
     with own_cluster(scenario, progress) as started:
@@ -90,7 +90,7 @@ async def _play(
     assert playing is not None
     for number in (signal.SIGTERM, signal.SIGHUP):
         if callable(signal.getsignal(number)):
-            # As asyncio does for Ctrl-C: an exception from a signal handler could end another task.
+            # Cancel, as asyncio does for Ctrl-C: an exception from a signal handler could hit another task.
             asyncio.get_running_loop().add_signal_handler(number, playing.cancel)
     measures = any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
     async with (

@@ -1,10 +1,10 @@
-"""Takes snapshots of a live cluster for checkers, over gRPC and from etcd.
+"""Takes snapshots of a live cluster over gRPC and from etcd, for checking invariants.
 
     etcd: all records --> every node: state, tables, drops, faults --> etcd: still the same revision?
             ^                                                              |  yes: the snapshot is consistent
-            `---------------- no: once more, a few times ------------------'
+            `---------------- no: retry, a few times ----------------------'
 
-A live cluster cannot be stopped while it is read. If it has changed meanwhile, it is read again.
+A live cluster cannot be paused while it is read, so the read is retried if etcd has changed meanwhile.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class ClusterStateReader:
         return self._snapshot(at, before, [one for one in answers if one is not None], is_consistent)
 
     async def _listing(self) -> tuple[Listing, bool]:
-        """Read the swarm's store. If it does not answer, return its last state, and False."""
+        """Return the store's keys and True; if etcd is unreachable, the last listing and False."""
         if self._store is None:
             return EMPTY, True
         try:
@@ -111,7 +111,7 @@ class ClusterStateReader:
 
 
 Answer = tuple[NodeSnapshot, tuple[StoredItem, ...], tuple[FaultSnapshot, ...]]
-"""What a node answered: its state, the records of its own store, and its faults."""
+"""One node's part of a snapshot: its state, the records of its local store, and its faults."""
 
 
 def _tables_snapshot(segment: SegmentTables) -> TablesSnapshot:

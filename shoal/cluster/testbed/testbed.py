@@ -36,13 +36,13 @@ from shoal.scenario.transcript import Printed
 from shoal.suggestions import suggested
 
 SPREAD_TRIES = 40
-"""Checks whether all nodes know of the removal. A fault of another user may prevent it."""
+"""How often to poll until all nodes have seen the cleanup. Another user's fault may prevent that."""
 
 ANSWER_TIMEOUT_S = 60.0
-"""How long a user waits for a node that says nothing."""
+"""The timeout of an Engine API request."""
 
 REQUESTS_MAX = 200
-"""Requests that may wait for their answers at the same time; each takes a thread."""
+"""The limit on concurrent requests; each takes a thread."""
 
 
 class _FollowedNodes(LiveNodes):
@@ -53,23 +53,19 @@ class _FollowedNodes(LiveNodes):
         self._output = OutputFollower(self.configs, self.entry)
 
     async def kill(self, node: str) -> None:
-        """See Hosts."""
         await self._hold(node)
         await super().kill(node)
         self._output.killed(node)
 
     async def start(self, node: str) -> None:
-        """See Hosts."""
-        self._output.resuming(node)  # a frozen node continues, to stop gracefully
+        self._output.resuming(node)  # a frozen node is resumed, to shut down gracefully
         await super().start(node)
 
     async def pause(self, node: str) -> None:
-        """See Hosts."""
         await self._hold(node)
         await super().pause(node)
 
     async def resume(self, node: str) -> None:
-        """See Hosts."""
         self._output.resuming(node)
         await super().resume(node)
 
@@ -85,7 +81,7 @@ class _FollowedNodes(LiveNodes):
 
 
 class LiveTestbed(_FollowedNodes):
-    """A live cluster on which a scenario plays. It is an async context manager, which cleans up at the end.
+    """The Testbed for a live cluster. It is an async context manager, which cleans up on exit.
 
     Raises ClusterError.
     """
@@ -124,7 +120,7 @@ class LiveTestbed(_FollowedNodes):
         self.project = ""
         """The Compose project whose new containers belong to this run."""
         self.undo_first: list[Callable[[], Awaitable[list[str]]]] = []
-        """They undo what others have made, once all nodes run again, and return their problems."""
+        """Extra cleanup callbacks, run once all nodes are up again. Each returns its error messages."""
 
     async def __aenter__(self) -> LiveTestbed:
         if self._follows:
@@ -137,18 +133,16 @@ class LiveTestbed(_FollowedNodes):
         with ignore_interrupts():
             tidying = asyncio.create_task(self._tidy_up())
             while not tidying.done():
-                with suppress(asyncio.CancelledError):  # by a signal that had come already
+                with suppress(asyncio.CancelledError):  # from a signal that was already pending
                     await asyncio.shield(tidying)
             problems = tidying.result()
         if problems:
             raise ClusterError(f"the cluster is not as it was before: {problems[0]}")
 
     def begin(self) -> None:
-        """See Testbed."""
         self._start = time.monotonic()
 
     def now(self) -> float:
-        """See Testbed."""
         return time.monotonic() - self._start
 
     def since_start(self, monotonic: float) -> float:
@@ -156,13 +150,11 @@ class LiveTestbed(_FollowedNodes):
         return monotonic - self._start
 
     async def sleep_until(self, at: float) -> None:
-        """See Testbed."""
         await asyncio.sleep(max(0.0, at - self.now()))
 
     # -- what a user does -------------------------------------------------------------------------
 
     async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        """See Testbed."""
         return await self._changes.send(node, method, path, body)
 
     async def _send(self, node: str, method: str, path: str, body: object) -> Outcome:
@@ -171,11 +163,9 @@ class LiveTestbed(_FollowedNodes):
     async def execute(
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = COMMAND_S
     ) -> Outcome:
-        """See Testbed."""
         return await self._answer(lambda: self._engines[node].execute(container, command, timeout_s))
 
     async def output(self, *, others: bool = False) -> Printed:
-        """See Testbed."""
         assert self._follows, "this testbed does not follow containers"
         made = self._changes.made()
 
@@ -185,7 +175,7 @@ class LiveTestbed(_FollowedNodes):
         return await self._output.read(self._start, is_own, others=others, project=self.project)
 
     async def _answer(self, ask: Callable[[], tuple[int, bytes | str]]) -> Outcome:
-        """Wait in a thread for the answer of an Engine API; without one, the outcome is -1 and why."""
+        """Run a blocking Engine API call in a thread. An EngineError becomes code -1 and its message."""
         try:
             code, said = await asyncio.get_running_loop().run_in_executor(self._threads, ask)
         except EngineError as error:
@@ -193,29 +183,27 @@ class LiveTestbed(_FollowedNodes):
         return Outcome(code, said if isinstance(said, str) else said.decode(errors="replace"))
 
     async def disturb_disk(self, node: str, step: model.DiskStep) -> Callable[[], int]:
-        """See Testbed."""
+        """Raise NotHere: disk faults exist only in the simulator."""
         raise NotHere(DISK)
 
-    # -- looking ----------------------------------------------------------------------------------
+    # -- observing --------------------------------------------------------------------------------
 
     async def snapshot(self) -> SwarmSnapshot:
-        """See Testbed."""
         self._crashes.follow()
         return await self._state.read(self.now(), dict(self.reachable()))
 
     def take_crashes(self) -> Verdict:
-        """See Testbed."""
         return self._crashes.take(self._start)
 
     def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
-        """See Testbed. A live cluster reports packets only. For its state, take snapshots."""
+        """Report packets to the observer. A live cluster reports no state changes: take snapshots."""
         if closely and self._observes:
             self._observers.start(observer)
 
-    # -- leaving ----------------------------------------------------------------------------------
+    # -- cleanup ----------------------------------------------------------------------------------
 
     async def _tidy_up(self) -> list[str]:
-        """Undo all changes of the cluster; return a sentence for each that could not be undone."""
+        """Undo all changes to the cluster; return an error message for each that could not be undone."""
         try:
             self._output.close()
             await self._observers.close()
@@ -234,7 +222,7 @@ class LiveTestbed(_FollowedNodes):
 
 
 async def _spread(testbed: LiveTestbed) -> None:
-    """Wait until all nodes know what was removed."""
+    """Wait, for a limited time, until every node has caught up with the store's revision."""
     for _ in range(SPREAD_TRIES):
         snapshot = await testbed.snapshot()
         if all(node.revision >= snapshot.revision for node in snapshot.nodes.values()):

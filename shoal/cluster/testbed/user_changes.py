@@ -24,18 +24,18 @@ CREATING = {
 _NODE_UPDATE = re.compile(r"(/nodes/[^/]+)/update")
 
 Request = Callable[[str, str, str, object], Awaitable[Outcome]]
-"""Sends a request to a node: its name, the method, path and body."""
+"""Sends an Engine API request; the arguments are node name, method, path and body."""
 
 
 class UserChanges:
-    """Sends the requests of a scenario's user, and can undo what they did."""
+    """Sends a scenario's Engine API requests, and can undo their effects."""
 
     def __init__(self, request: Request) -> None:
         self._request = request
         self._made: dict[tuple[str, str, str], None] = {}
-        """Node, one of CREATING, id."""
+        """The node, resource kind (a value of CREATING) and id of each created object."""
         self._specs: dict[str, tuple[str, object]] = {}
-        """By the path of a swarm's node: who was asked to change it, and its spec before."""
+        """By API path of each updated swarm node: the manager that got the request, and the old spec."""
 
     async def send(self, node: str, method: str, path: str, body: object) -> Outcome:
         """Send a request, and remember what it changes."""
@@ -51,11 +51,11 @@ class UserChanges:
         return outcome
 
     def made(self) -> set[str]:
-        """Return the ids of all that was created."""
+        """Return the ids of all created objects."""
         return {identity for _, _, identity in self._made}
 
     async def undo(self) -> list[str]:
-        """Return a sentence for each thing that could not be undone."""
+        """Restore node specs and remove created objects; return an error message for each failure."""
         problems = [problem for path in self._specs if (problem := await self._restore(path))]
         problems += await self._remove_all("services")
         await self._services_stopped()
