@@ -23,12 +23,12 @@ __all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "
 
 
 def __dir__() -> list[str]:
-    """Return all names, also of what is not loaded yet, so that editors and shells can complete them."""
+    """Return all names, including those loaded lazily, so that editors and shells can complete them."""
     return sorted({*globals(), *__all__})
 
 
 def __getattr__(name: str) -> object:
-    """Load the interface when somebody uses it. Nodes import this package, too, and do not need it."""
+    """Import the public API on first use. Nodes import this package too, and do not need it."""
     if name not in __all__:
         raise AttributeError(f"module 'shoal' has no attribute {name!r}")
     from shoal import descriptor_limit, scripting

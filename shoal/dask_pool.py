@@ -1,6 +1,6 @@
-"""Spreads work over the machines of a Dask cluster. If one of them dies, Dask gives its work to another.
+"""Distributes work over a Dask cluster. If a worker dies, Dask reschedules its tasks on another.
 
-Dask sends pickles: whoever can talk to its scheduler can run any code on all its machines, and on this one.
+Dask sends pickles: anyone who can reach its scheduler can run code on all its workers, and on this machine.
 """
 
 from __future__ import annotations
@@ -15,14 +15,14 @@ from shoal.node.errors import Failed, InvalidParameter
 
 CONNECT_S = 10
 WORKER_S = 600
-"""How long the first worker may take to come, as from the queue of Slurm."""
+"""Timeout for the first worker to connect. It may be waiting in a Slurm queue."""
 
 
 @contextmanager
 def machines_at(address: str, *, insecure: bool) -> Iterator[Executor | None]:
-    """Connect to a scheduler; None without an address. Raises InvalidParameter, Failed.
+    """Yield an executor for the scheduler at ``address``, or None if empty. Raises InvalidParameter, Failed.
 
-    The certificates for tls:// are those of Dask's own settings (distributed.comm.tls).
+    The certificates for tls:// come from Dask's configuration (distributed.comm.tls).
     """
     if not address:
         yield None

@@ -9,7 +9,7 @@ FILES_MAX = 65_536
 
 
 def raise_limit() -> None:
-    """Raise the soft limit to FILES_MAX, or to the hard limit. A higher one stays.
+    """Raise the soft RLIMIT_NOFILE to FILES_MAX, capped by the hard limit. Never lower it.
 
     The usual 1,024 is too few: each program, jail and published connection takes file descriptors.
     """

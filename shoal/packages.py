@@ -20,7 +20,7 @@ ON_FEDORA: Mapping[str, str] = {
     "redis-tools": "valkey-compat-redis",
     "uidmap": "shadow-utils",
 }
-"""The packages that have another name there."""
+"""Debian package -> Fedora package, where the names differ."""
 PROGRAMS: Mapping[str, str] = {
     "busybox-static": "busybox",
     "docker-cli": "docker",
@@ -42,9 +42,9 @@ class System:
     """A Linux distribution, and whether it runs under Windows."""
 
     family: Literal["debian", "ubuntu", "fedora", ""]
-    """Whose packages it uses; "" if that is not known."""
+    """The distribution whose packages it uses; "" if unknown."""
     codename: str = ""
-    """Of the release of Debian or Ubuntu, such as "jammy"."""
+    """The codename of the Debian or Ubuntu release, such as "jammy"."""
     name: str = "Linux"
     is_wsl: bool = False
 
@@ -79,9 +79,9 @@ class System:
 
 
 def install_command(*packages: str, again: bool = False, system: System | None = None) -> str:
-    """Return what installs these packages, such as "sudo apt install crun"; with ``again``, reinstalls them.
+    """Return the command that installs (``again``: reinstalls) packages, such as "sudo apt install crun".
 
-    For an unknown distribution, it returns a sentence that names the programs.
+    For an unknown distribution, return a hint that names the programs.
     """
     system = system or System.current()
     if system.family == "fedora":

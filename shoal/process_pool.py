@@ -1,7 +1,7 @@
-"""Plays many seeds on all processors.
+"""Plays many seeds in parallel, with one worker process for each CPU.
 
-Each processor has a process of its own. A world and the programs of its containers take turns, so they stay
-together on one processor: free to move, they would wait for each other's caches.
+A world and the programs of its containers run in turns, so they are pinned to the same CPU. If the scheduler
+could spread them, they would lose time on cache misses.
 """
 
 from __future__ import annotations
@@ -23,20 +23,19 @@ from shoal.node.errors import Failed
 
 Outcome = TypeVar("Outcome")
 AHEAD = 16
-"""How many seeds each processor can be ahead of the one that is yielded next."""
+"""How many seeds per worker may be submitted ahead of the one that is yielded next."""
 AHEAD_ELSEWHERE = 1024
-"""The same for all machines of a cluster together."""
+"""How many seeds may be submitted ahead to a whole Dask cluster."""
 SAFE_PATH = "PYTHONSAFEPATH"
 _playing = threading.Lock()
 _starting = threading.Lock()
 
 
 def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: int = 0) -> Iterator[Outcome]:
-    """Play each seed, and yield the outcomes in the order of the seeds: the first failure is always the same.
+    """Play each seed, and yield the outcomes in seed order, so that the first failure is deterministic.
 
-    ``play`` goes to other processes: it is a function of a module, or a functools.partial of one.
-    Without ``processes``, each processor has one. Who needs no more outcomes closes the iterator.
-    Raises Failed if one of them is killed.
+    ``play`` must be picklable: a module-level function, or a functools.partial of one. ``processes`` defaults
+    to one for each CPU. Close the iterator to stop early. Raises Failed if a worker is killed.
     """
     later = iter(seeds)
     first = list(islice(later, processes or len(processors_for())))
@@ -47,9 +46,9 @@ def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: 
         pool = ProcessPoolExecutor(workers, context, initializer=_start_worker, initargs=(free,))
         try:
             for _ in range(workers):
-                pool.submit(int)  # a pool starts a process only for work
+                pool.submit(int)  # the pool spawns workers only on demand
         finally:
-            for processor in processors_for(workers):  # only now can they become idle
+            for processor in processors_for(workers):  # blocked until now, so no submit reused an idle worker
                 free.put(processor)
     try:
         yield from _in_order(pool, play, chain(first, later), workers * AHEAD)
@@ -65,12 +64,12 @@ def play_seeds(play: Callable[[int], Outcome], seeds: Iterable[int], processes: 
 def play_seeds_on(
     machines: Executor, play: Callable[[int], Outcome], seeds: Iterable[int]
 ) -> Iterator[Outcome]:
-    """Do the same on other machines (dask_pool.py)."""
+    """Play seeds on a Dask cluster (dask_pool.py), and yield the outcomes in seed order."""
     return _in_order(machines, partial(_alone, play), seeds, AHEAD_ELSEWHERE)
 
 
 def processors_for(workers: int = 0) -> list[int]:
-    """Return the processor of each worker, round robin. By default there is one worker for each."""
+    """Assign a CPU to each worker, round robin. By default there is one worker for each allowed CPU."""
     allowed = sorted(os.sched_getaffinity(0))
     return list(islice(cycle(allowed), workers or len(allowed)))
 
@@ -87,22 +86,22 @@ def _in_order(
 
 
 def _alone(play: Callable[[int], Outcome], seed: int) -> Outcome:
-    """Play one seed at a time in a worker with several threads: its worlds share their fork server."""
+    """Play a seed under a lock: the threads of a Dask worker would share one fork server."""
     with _playing:
         return play(seed)
 
 
 def _start_worker(free: SimpleQueue[int]) -> None:
-    """Pin this process, and those that it starts, to one processor."""
+    """Pin this process and its children to one CPU."""
     end_with_parent()
     os.sched_setaffinity(0, {free.get()})
 
 
 @contextmanager
 def safe_imports() -> Iterator[None]:
-    """Let children of multiprocessing that start here import nothing from the current folder.
+    """Keep the current directory off sys.path in multiprocessing children that start in this block.
 
-    They start with `python -c`, which would take a student's random.py for Python's own.
+    They start with `python -c`, where a student's random.py would shadow the standard library's.
     """
     with _starting:
         is_set = SAFE_PATH in os.environ
@@ -115,7 +114,7 @@ def safe_imports() -> Iterator[None]:
 
 
 def end_with_parent() -> None:
-    """End this child of multiprocessing when its parent ends, also if that is killed."""
+    """Make this multiprocessing child exit when its parent exits, even if the parent is killed."""
     os.environ.pop(SAFE_PATH, None)  # users' programs do import the files beside them
     parent = multiprocessing.parent_process()
     assert parent is not None, "multiprocessing has started this process"

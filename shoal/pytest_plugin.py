@@ -2,8 +2,8 @@
 
     def test_one_leader(swarm): ...           pytest --seeds 0-99
 
-Everybody who has Shoal and pytest loads this module. So it imports the rest of Shoal only when a test asks
-for a swarm, and options and fixtures of the same name in a project's own conftest.py take precedence.
+pytest loads this plugin wherever Shoal is installed. So it imports the rest of Shoal only when a test uses a
+swarm, and options and fixtures of the same name in a project's own conftest.py take precedence.
 """
 
 from __future__ import annotations
@@ -24,19 +24,19 @@ if TYPE_CHECKING:
     from shoal.judge.verdict import Line
 
 SEEDS_MAX = 100_000
-"""In one run of pytest, which makes a test of each before it begins."""
+"""The limit for one pytest run, which creates a test item for every seed during collection."""
 FIXTURE, SEED_FIXTURE = "swarm", "swarm_seed"
 SWARM = pytest.StashKey["Swarm"]()
-"""The swarm of a test that runs."""
+"""The swarm of the running test."""
 HAS_PASSED = pytest.StashKey[bool]()
 PRINTED = pytest.StashKey["list[Line]"]()
-"""What the containers of a failed test had printed, if it can be played again."""
+"""The output of a simulated test's containers, for comparison with a second run if it fails."""
 UNDECIDED = "verdict"
 """The phase of an undecided test. In any phase but "call", pytest and its JUnit report count an error."""
 UNDECIDED_EXIT_CODE = 13
-"""Of a session whose only problems are undecided tests. The 3 of the shoal command is taken in pytest."""
+"""The exit code if undecided tests are the only problem. The shoal command uses 3, which pytest has taken."""
 ASSERTS_UNDECIDED = re.compile(r"^assert \(?(.* and )?not decided: ", re.MULTILINE)
-"""How pytest explains a failed assertion of a Verdict without findings."""
+"""Matches pytest's message for a failed assertion of an undecided Verdict."""
 
 
 # -- options --------------------------------------------------------------------------------------
@@ -49,7 +49,7 @@ def pytest_load_initial_conftests(
     """Add the options after those of the project's conftest.py, which may have the same names."""
     paths = early_config.known_args_namespace.file_or_dir
     for option, value in pairwise(args):
-        if option == "--seeds" and value in paths:  # pytest does not know yet that this is no path
+        if option == "--seeds" and value in paths:  # pytest took the unknown option's value for a path
             paths.remove(value)
     yield
     group = parser.getgroup("shoal", "simulated swarms (the fixture swarm)")
@@ -67,7 +67,7 @@ def _is_free(parser: pytest.Parser, option: str) -> bool:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the exit code, and the marker, which --strict-markers wants."""
+    """Register the exit code plugin, and the marker, as --strict-markers requires."""
     config.pluginmanager.register(_ExitCode())
     config.addinivalue_line("markers", "swarm(nodes=3): how many hosts the fixture swarm has")
 
@@ -76,7 +76,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Make a test for each seed. A test with a fixture ``swarm`` of its own does not ask for one."""
+    """Parametrize a test by seed. A test that overrides the fixture ``swarm`` is left alone."""
     if SEED_FIXTURE in metafunc.fixturenames:
         from shoal.cli.seed_ranges import parse_seeds
 
@@ -106,7 +106,7 @@ def swarm(request: pytest.FixtureRequest, swarm_seed: int) -> Iterator[Swarm]:
         request.node.stash[SWARM] = swarm
         yield swarm
         del request.node.stash[SWARM]
-        if not request.node.stash.get(HAS_PASSED, False):  # the end of the swarm would repeat its verdict
+        if not request.node.stash.get(HAS_PASSED, False):  # teardown would raise the verdict again
             opened.enter_context(suppress(AssertionError, shoal.Undecided, UserWarning))
 
 
@@ -157,7 +157,7 @@ class _ExitCode:
             self._undecided += 1
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        """Replace pytest's 1 if no test has failed for another reason."""
+        """Replace exit code 1 with UNDECIDED_EXIT_CODE if all failures are undecided tests."""
         if session.exitstatus == pytest.ExitCode.TESTS_FAILED and 0 < self._undecided == session.testsfailed:
             session.exitstatus = UNDECIDED_EXIT_CODE
 
@@ -169,7 +169,7 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
-    """Let a test pass only if the verdict of its swarm does."""
+    """Fail a test unless the verdict of its swarm passes."""
     __tracebackhide__ = True
     yield
     if (swarm := item.stash.get(SWARM, None)) is not None:
@@ -181,7 +181,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add to a failure what happened before it, and how to play it again."""
+    """Mark undecided tests. Add the last log lines and a replay command to a failure report."""
     report = yield
     error = call.excinfo.value if call.excinfo else None
     verdicts = sys.modules.get("shoal.judge.verdict")
@@ -194,7 +194,7 @@ def pytest_runtest_makereport(
     swarm = item.stash.get(SWARM, None)
     if swarm is None:
         return report
-    # pytest-timeout ends a test with a BaseException, and would not end a second run.
+    # pytest-timeout aborts a test with a BaseException, and would not abort a second run.
     if call.when == "call" and swarm.is_simulated and isinstance(error, Exception | None):
         item.stash[PRINTED] = _printed(swarm, report.outcome)
     if report.failed:

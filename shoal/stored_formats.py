@@ -3,8 +3,8 @@
     JSON    {"format_version":1, ...}
     text    a line "format_version: 1"
 
-Data without a mark has version 1. Count a version up when an older Shoal would misread the data, or lose a
-part of it by writing it again. Its reader must then still take all older versions (tests/promises).
+Data without a mark has version 1. Increment a version when an older Shoal would misread the data, or lose
+part of it on rewriting. The reader must still accept all older versions (tests/promises).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SHOWN_CHARACTERS_MAX = 20
 
 
 class UnknownFormat(Exception):
-    """Data has a format version that this Shoal cannot read. It is not damaged, and must stay as it is."""
+    """Data has a format version that this Shoal cannot read. It is not corrupt, and must not be modified."""
 
 
 class _Marked(msgspec.Struct):
@@ -32,7 +32,7 @@ _marked = msgspec.json.Decoder(_Marked)
 
 @dataclass(frozen=True, slots=True)
 class Format:
-    """One kind of stored data."""
+    """The versioned format of one kind of stored data."""
 
     version: int
     """The version that this Shoal writes, and the newest one that it reads."""
@@ -41,16 +41,16 @@ class Format:
 
     @property
     def line(self) -> str:
-        """The mark for a text file."""
+        """The version line for a text file."""
         return f"{MARK}: {self.version}\n"
 
     def marked(self, document: bytes) -> bytes:
-        """Put the mark into a compact JSON object."""
+        """Insert the format_version field into a compact JSON object."""
         assert document.startswith(b"{"), "only an object has a place for the mark"
         return b'{"%b":%d%b%b' % (MARK.encode(), self.version, b"," * (document != b"{}"), document[1:])
 
     def check(self, found: object, subject: object) -> None:
-        """Refuse an unknown version, given as a number or its text. Raises UnknownFormat."""
+        """Raise UnknownFormat unless this Shoal can read version ``found``, an int or a string."""
         text = str(found)[:SHOWN_CHARACTERS_MAX]
         number = int(text) if text.isascii() and text.isdecimal() else 0
         if number > self.version:
@@ -68,7 +68,7 @@ class Format:
         try:
             found = _marked.decode(document).format_version
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            return document  # it has no mark; the caller's decoder says what is wrong with it
+            return document  # malformed; the caller's decoder reports the error
         self.check(found, subject)
         return document
 
@@ -76,7 +76,7 @@ class Format:
 _SAME_SHOAL = "use the Shoal that wrote it"
 
 STORE = Format(1, "move the file away to start empty")
-"""state.db, as SQLite's user_version. It also stands for the files and logs of the node's containers."""
+"""state.db, as SQLite's user_version. It also covers the files and logs of the node's containers."""
 RECORD = Format(1, _SAME_SHOAL)
 """Each JSON value in etcd and in state.db."""
 CLUSTER = Format(1, "stop the cluster with the Shoal that started it")
@@ -84,12 +84,12 @@ CLUSTER = Format(1, "stop the cluster with the Shoal that started it")
 RECORDING = Format(1, _SAME_SHOAL)
 """The first line of a recording, and of a saved moment."""
 JOINED_SWARM = Format(1, _SAME_SHOAL)
-"""swarm.json. It also stands for the certificates beside it."""
+"""swarm.json. It also covers the certificates beside it."""
 LAYERS = Format(1, "set layer_store to another folder")
 """layer.json, the caches of steps and names, and each host's list of its layers."""
 GRADE = Format(1, "choose another folder with --out")
-"""grade.json. It also stands for the other files of its student."""
+"""grade.json. It also covers the student's other files."""
 WORKPLACE = Format(1, _SAME_SHOAL)
-"""student.yaml. It also stands for answers.yaml."""
+"""student.yaml. It also covers answers.yaml."""
 USER_FILE = Format(1, "get a file for this version")
 """Scenarios, lab.yaml, wrong.yaml and the settings of a node. People write them, so the mark is optional."""

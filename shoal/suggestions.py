@@ -1,6 +1,6 @@
-"""Makes the commands that Shoal suggests to the user. They work as they are, and name the right cluster.
+"""Builds the shell commands that Shoal suggests to the user: ready to paste, and for the right cluster.
 
-Use it only in processes that the user has started, because path and options depend on the user's terminal.
+Use it only in processes that the user has started, because path and options depend on the user's shell.
 """
 
 from __future__ import annotations
@@ -13,17 +13,17 @@ from pathlib import Path
 
 DEFAULT_CLUSTER = "default"
 CLUSTER_VARIABLE = "SHOAL_CLUSTER"
-"""The environment variable with the cluster of all commands without --name."""
+"""The environment variable that sets the default for --name."""
 DEFAULT_CERTIFICATES = "certificates"
 CERTIFICATES_VARIABLE = "SHOAL_CERTIFICATES"
-"""The environment variable with the directory of all `shoal certs` commands without --directory."""
+"""The environment variable that sets the default for --directory of `shoal certs`."""
 
 SCRIPT = Path(sys.executable).with_name("shoal")
 """The path of the `shoal` command that pip installs."""
 
 
 def suggested(words: str, cluster: str | None = None) -> str:
-    """Return `shoal WORDS` for this cluster; None is for verbs without a cluster."""
+    """Return the command line `shoal WORDS` for a cluster. Pass None for subcommands that take no cluster."""
     option = "" if cluster is None else _option("--name", cluster, CLUSTER_VARIABLE, DEFAULT_CLUSTER)
     return f"{program()} {words}{option}"
 
@@ -35,12 +35,12 @@ def suggested_certs(words: str, directory: Path) -> str:
 
 
 def pointing_docker(node: str, cluster: str) -> str:
-    """Return the command that points the docker command of a terminal at a node."""
+    """Return the shell command that points the docker CLI at a node."""
     return f'eval "$({suggested(f"env {node}", cluster)})"'
 
 
 def program() -> str:
-    """Return the name or path with which this terminal finds the running `shoal`."""
+    """Return the name or path by which the user's shell can run this `shoal`."""
     if is_on_path():
         return "shoal"
     here = Path.cwd()
@@ -48,13 +48,13 @@ def program() -> str:
 
 
 def is_on_path() -> bool:
-    """Return whether this terminal finds `shoal` without a path."""
+    """Return whether this `shoal` is the one on PATH. Assume so if there is no installed script."""
     found = shutil.which("shoal")
     return not SCRIPT.exists() or (found is not None and os.path.samefile(found, SCRIPT))
 
 
 def extending_path() -> str:
-    """Return the command after which a terminal finds `shoal` without a path."""
+    """Return the shell command that puts this `shoal` on PATH."""
     return f'export PATH={shlex.quote(str(SCRIPT.parent))}:"$PATH"'
 
 

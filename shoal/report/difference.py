@@ -10,7 +10,7 @@ from shoal.judge.verdict import Line
 LENGTH_MAX = 200
 """How many characters of a line are shown."""
 LEAD = 40
-"""How many of them stand before the first character that differs."""
+"""How many characters are shown before the first one that differs."""
 
 
 def first_difference(first: Sequence[Line], second: Sequence[Line]) -> str:

@@ -15,25 +15,25 @@ Outcome = Literal["", "failure", "error", "skipped"]
 _UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd]")
 """Characters that XML 1.0 does not allow, even escaped."""
 UNDECIDED = "the evidence is complete"
-"""The name of the case that has the error of an undecided run."""
+"""The name of the test case that carries the error of an undecided run."""
 PARTS = {"invariant": "invariants", "recovery": "recovery", "crash": "nothing crashes"}
-"""The cases that every run has, by the kind of their findings."""
+"""Kind of finding -> name of its test case. Every run has these cases."""
 
 
 @dataclass(slots=True)
 class Case:
-    """A test case. Without an ``element`` it has passed."""
+    """A JUnit test case. ``element`` is the tag of its result; empty means passed."""
 
     name: str
     took_s: float | None = 0.0
     element: Outcome = ""
     lines: list[str] = field(default_factory=list)
     message: str | None = None
-    """By default the first line."""
+    """The message attribute; by default the first line of ``lines``."""
 
 
 def junit(results: Sequence[Result]) -> str:
-    """Return XML with a suite for each run. Each finding is a failure, and what is undecided an error."""
+    """Return XML with a test suite for each run. Findings are failures; an undecided run has an error."""
     root = ElementTree.Element("testsuites")
     for result in results:
         name = f"{result.title} ({result.world}, seed {result.seed})"
@@ -83,7 +83,7 @@ def suite(name: str, classname: str, cases: Sequence[Case], took_s: float | None
 
 
 def as_xml(root: ElementTree.Element) -> str:
-    """Return the text of a whole file."""
+    """Serialize an element as an indented XML document."""
     ElementTree.indent(root)
     return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"
 

@@ -13,7 +13,7 @@ from typing import TypeAlias
 VOID = frozenset({"meta", "link", "br", "hr", "line", "rect", "circle", "path"})
 """Elements without an end tag; those of SVG close themselves."""
 STATIC = "default-src 'none'; style-src 'unsafe-inline'"
-"""The policy of a page that runs no script and loads nothing."""
+"""The Content-Security-Policy of a page that runs no script and loads nothing."""
 
 
 class Markup(str):
@@ -39,7 +39,7 @@ def tag(name: str, /, *content: Content, **attributes: str | float | None) -> Ma
 
 
 def svg(width: float, height: float, label: str, *content: Content, style: str | None = None) -> Markup:
-    """Make a drawing. ``label`` says what it shows, for people who do not see it."""
+    """Make an SVG element. ``label`` describes it for screen readers."""
     return tag("svg", content, viewBox=f"0 0 {width:g} {height:g}", style=style, role="img", aria_label=label)
 
 

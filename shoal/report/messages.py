@@ -1,4 +1,4 @@
-"""Draws the messages between containers before a failure, each container as a line from top to bottom.
+"""Draws the messages between containers before a failure as a sequence diagram, with a lane for each.
 
 seconds  n1          n2          n3
  1.2042  |---------->|           |       vote for me
@@ -16,7 +16,7 @@ from shoal.scenario.result import Message, Result
 
 LANES_MAX = 12
 LANE_CHARACTERS = 12
-"""The distance of two containers in a text."""
+"""The width of a lane in the text diagram."""
 
 
 @dataclass(slots=True)
@@ -32,7 +32,7 @@ class Row:
 
 
 class MessageLog:
-    """Keeps the last messages of a run, and whether each has arrived. A key tells messages apart."""
+    """Keeps the last messages of a run, and whether each has arrived. The caller gives each a key."""
 
     def __init__(self, kept: int) -> None:
         self.sent: deque[Row] = deque(maxlen=kept)
@@ -71,7 +71,7 @@ def _message(message: Message) -> Row:
 
 
 def _to_nobody(row: Row) -> Row:
-    """Return a message without its target: a container that has ended, or an address of its past."""
+    """Return the row without an arrow, for a target with no lane: an exited container or a stale address."""
     return replace(row, target="", text=f"sends to {row.target}: {row.text}")
 
 
@@ -82,7 +82,7 @@ def text(result: Result) -> Iterator[str]:
 
 
 def text_of(names: list[str], events: list[Row]) -> Iterator[str]:
-    """The same for any lanes and rows."""
+    """Yield the lines of a text diagram with these lanes and rows."""
     yield "  seconds  " + "".join(f"{name[: LANE_CHARACTERS - 1]:<{LANE_CHARACTERS}}" for name in names)
     for event in events:
         yield f"{event.at:9.4f}  {_lanes(names, event)}  {event.text}".rstrip()

@@ -23,7 +23,7 @@ Run = TypeVar("Run", bound=Judged)
 
 
 class Seeds(Generic[Run]):
-    """Counts runs by their verdict, and keeps the one that stands for all."""
+    """Counts runs by their verdict, and keeps the worst one."""
 
     def __init__(self, runs: Iterable[Run] = ()) -> None:
         self.counts: Counter[Word] = Counter()

@@ -60,7 +60,7 @@ def _first_line(text: str) -> str:
 
 
 def _swarm(scenario: Scenario, result: Result) -> Iterator[str]:
-    """Yield lines about Shoal's nodes. Beside a user's system, they would be read as lines about it."""
+    """Yield lines about Shoal's swarm: only problems if a user's system is under test, to avoid mix-ups."""
     is_subject = not (scenario.judge or scenario.compose or scenario.watch)
     for recovered in result.recoveries:
         after = f"Shoal's swarm, after: {recovered.what}"
@@ -78,7 +78,7 @@ def _swarm(scenario: Scenario, result: Result) -> Iterator[str]:
 
 
 def traffic_text(samples: list[Sample]) -> str:
-    """Count requests by their outcome. An HTTP error is an answer, but no success."""
+    """Summarize traffic samples by outcome. An HTTP error counts as a response, but not as a success."""
     good, longest = f"{sum(one.ok for one in samples)} of {len(samples)}", longest_silence(samples)
     failed = Counter(one.status for one in samples if not one.ok)
     if not any(failed):
@@ -92,7 +92,7 @@ def traffic_text(samples: list[Sample]) -> str:
 
 
 def service_text(service: ServiceResult) -> str:
-    """Say where a container of a project ran, when it was down, and how it ended."""
+    """Describe where a Compose project's container ran, when it was down, and its final state."""
     times = [
         f"down since {one.began:.1f} s ({one.why})"
         if one.ended is None
@@ -106,7 +106,7 @@ def service_text(service: ServiceResult) -> str:
 
 
 def _answers(result: Result) -> Iterator[str]:
-    """Yield a line for each container with a watched command: its answers, and since when it gave each."""
+    """Yield a line for each container with a watched command: each result, and when it first appeared."""
     by_subject: dict[str, list[str]] = {}
     for answer in result.answers:
         if answer.container:
@@ -160,7 +160,7 @@ def _line(line: Line) -> str:
 
 
 def longest_silence(samples: list[Sample]) -> float:
-    """Return the longest time in seconds during which no question was answered."""
+    """Return the longest time in seconds during which no request succeeded."""
     longest, since = 0.0, None
     for sample in sorted(samples, key=lambda one: one.at):
         if sample.ok:

@@ -1,9 +1,9 @@
-"""Draws the random faults of a scenario from a seed, and makes ordinary steps of them.
+"""Generates a scenario's random faults from a seed, as ordinary timeline steps.
 
-So a run shows them like all others, and what fails can be made smaller.
+So they are reported like any other step, and a failing run can be shrunk.
 
-Each seed has a rhythm of its own: some runs have a fault every moment, others few; some have all kinds, and
-others only one or two. A bug that hides from a mixture often shows when some kinds are absent (Groce et al.,
+Each seed draws its own fault rate and mix: some runs have many faults, others few; some have all kinds,
+others only one or two. A bug that the full mix masks often shows when some kinds are absent (Groce et al.,
 "Swarm testing", 2012).
 """
 
@@ -25,15 +25,15 @@ from shoal.scenario.model import Scenario
 from shoal.scenario.variant import Variant
 
 ALL_KINDS_RATE = 0.5
-"""How many of the runs have all kinds of faults."""
+"""The probability that a run uses all kinds of faults, and not a random subset."""
 DELAY_S_MAX = 0.5
 SKEW_S_MAX = 30.0
 RATE_MIN, RATE_MAX = 0.02, 0.5
-"""The fraction of packets that are lost, duplicated or reordered."""
+"""Bounds for the fraction of packets that are lost, duplicated or reordered."""
 
 
 def drawn(scenario: Scenario, seed: int) -> Scenario:
-    """Return the scenario with the faults of its `chaos` in the timeline."""
+    """Return the scenario with its `chaos` entries expanded into timeline steps for this seed."""
     if not scenario.chaos:
         return scenario
     steps: list[model.AnyStep] = []
@@ -44,14 +44,14 @@ def drawn(scenario: Scenario, seed: int) -> Scenario:
 
 
 class _Drawing:
-    """Draws the steps of one entry."""
+    """Generates the random fault steps of one `chaos` entry."""
 
     def __init__(self, chaos: ScenarioChaos, rng: random.Random) -> None:
         self._chaos = chaos
         self._rng = rng
         self._targets = chaos.nodes or chaos.containers
         self._busy_until = dict.fromkeys(self._targets, 0.0)
-        """Until when each is down or frozen."""
+        """Target -> the time until which it is down or frozen."""
 
     def steps(self) -> Iterator[model.AnyStep]:
         """Yield the steps in the order of their times."""
@@ -92,7 +92,7 @@ class _Drawing:
         return row(at=at, lasts=lasts, on=on, containers=containers, **own)
 
     def _cut(self, at: Seconds, lasts: Seconds, *, one_way: bool) -> model.AnyStep | None:
-        """Cut some off from the others: often a single one, and never more than half."""
+        """Partition a random subset of the targets, at most half, from the rest; None with one target."""
         if len(self._targets) < 2:
             return None
         some = set(self._rng.sample(self._targets, self._rng.randint(1, len(self._targets) // 2)))
@@ -104,7 +104,7 @@ class _Drawing:
         return PartitionStep(at=at, lasts=lasts, containers=cut, to=rest, direction=direction)
 
     def _life(self, kind: ChaosKind, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
-        """End or freeze one that runs at that time; None if there is none."""
+        """Return a step that kills, restarts or pauses a random running target; None if none runs."""
         running = [name for name in self._targets if self._busy_until[name] < at]
         if not running:
             return None

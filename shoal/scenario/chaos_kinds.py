@@ -18,17 +18,17 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     """Faults at random times. The seed decides when, which, where and how long."""
 
     nodes: tuple[str, ...] = ()
-    """The nodes that it breaks, or ..."""
+    """The target nodes. Give either these or `containers`."""
     containers: tuple[str, ...] = ()
-    """... the containers."""
+    """The target containers."""
     kinds: tuple[ChaosKind, ...] = msgspec.field(name="do")
-    """partition: some of them do not reach the others. one-way: what they send to the others is lost. kill:
-    one ends at once and starts again. lose-files: a new container without files takes its place. slow-disk
-    and full-disk are the step disk. The others have the names of steps."""
+    """partition: some targets are cut off from the others. one-way: only what they send is lost. kill: a
+    target is killed and starts again later. lose-files: a container is replaced by a new one, without its
+    files. slow-disk and full-disk are `disk` steps. The others are named after their steps."""
     every: tuple[Seconds, Seconds]
     """The shortest and the longest time from one fault to the next."""
     lasts: tuple[Seconds, Seconds] = msgspec.field(name="for")
     """The shortest and the longest duration of a fault."""
     begins: Seconds = msgspec.field(name="from", default_factory=lambda: Seconds(0.0))
     until: Seconds
-    """All of them have ended by this time."""
+    """All these faults have ended by this time."""

@@ -12,48 +12,48 @@ from shoal.scenario.containers import ScenarioContainer
 from shoal.scenario.testbed import Outcome, Testbed
 
 COMMAND_S = 60.0
-"""How long a command may take, if nothing else is said."""
+"""The default timeout of a command."""
 TIMEOUT_S = 1.0
-"""How much longer than its own time limit a command may take."""
+"""The grace period beyond a command's own timeout."""
 STARTING_S = 10.0
 """How long a real program may need to start on a busy machine."""
 THROUGHPUT_S = 0.5
 THROUGHPUT_BYTES_MAX = 1 << 22
 THROUGHPUT_PORT = 5201
 CLOCK_S = 0.001
-"""The shortest time that counts."""
+"""The lower bound of a measured duration, which avoids a division by zero."""
 LISTENING_S = 0.05
-"""How long a server needs to start. If it needs longer, the client is refused and tries again."""
+"""How long to wait for the server to listen. If it needs longer, the client is refused and retries."""
 TIMED_OUT = (124, 128 + signal.SIGTERM)
 """The exit codes of `timeout`, from coreutils and from BusyBox, if the command took too long."""
 NOT_EXECUTABLE = 126
-"""From this exit code on, a command could not be started, or a signal has ended it."""
+"""Exit codes from here up mean that a command could not be started, or was killed by a signal."""
 NO_ANSWER = "no answer within"
 REFUSED = "Connection refused"
 
 
 @dataclass(slots=True)
 class PlacedContainer:
-    """A container that the user has started."""
+    """A container that the scenario has started: its node, its spec, and whether it should be running."""
 
     node: str
     spec: ScenarioContainer
     networks: list[str] = field(default_factory=list)
     expected: bool = True
-    """It should run now: nobody has stopped it, and it starts again with its node."""
+    """Whether it should be running: it was not stopped or killed, nor lost with its node."""
     service: str = ""
     """Its service, if it belongs to a Compose project."""
 
 
 class Commands:
-    """Runs commands, and knows on which node each container is."""
+    """Runs commands in containers by name, and tracks the node of each container."""
 
     def __init__(self, testbed: Testbed) -> None:
         self.containers: dict[str, PlacedContainer] = {}
         self._testbed = testbed
 
     async def execute(self, name: str, command: tuple[str, ...], limit_s: float = COMMAND_S) -> Outcome:
-        """`docker exec`. After the time limit it gives up."""
+        """Run a command as `docker exec` does. The code is -1 after ``limit_s``, or if output was lost."""
         placed = self.containers.get(name)
         if placed is None:
             return Outcome(-1, f"container {name} does not run")
@@ -65,22 +65,22 @@ class Commands:
         return Outcome(-1, outcome.text) if outcome.text.endswith(LOST) else outcome
 
     async def has_run(self, name: str, outcome: Outcome) -> bool:
-        """Return whether a command has really run. If not, its failure says nothing about the network."""
+        """Return whether a command really ran. If not, its failure says nothing about the network."""
         if outcome.code < 0 and outcome.text.startswith(NO_ANSWER):  # it hangs, or its host does
             return (await self.execute(name, ("true",), self._timeout_s)).code >= 0
         return 0 <= outcome.code < NOT_EXECUTABLE
 
     async def ping(self, source: str, to: str, timeout_s: float = 1.0) -> Outcome:
-        """One echo request, by name or address."""
+        """Send one ICMP echo request from container ``source`` to a name or address."""
         command = ("ping", "-c", "1", "-W", self._limit(timeout_s), to)
         return await self.execute(source, command, timeout_s + self._timeout_s)
 
     async def resolve(self, source: str, name: str, timeout_s: float = 5.0) -> Outcome:
-        """Ask the container's name server."""
+        """Resolve a name with nslookup in container ``source``."""
         return await self.execute(source, ("nslookup", name), timeout_s + TIMEOUT_S)
 
     async def fetch(self, source: str, address: str, timeout_s: float = 2.0) -> Outcome:
-        """Download a page."""
+        """Fetch a URL with wget in container ``source``. The scheme defaults to http."""
         url = address if "://" in address else f"http://{address}"
         # BusyBox 1.35, of Debian 12, crashes with `wget -T`.
         command = ("timeout", self._limit(timeout_s), "wget", "-q", "-O", "-", url)
@@ -91,19 +91,19 @@ class Commands:
 
     @property
     def _timeout_s(self) -> float:
-        """The time that a command gets beyond its own limit. What it needs to start is nobody's fault."""
+        """The grace period beyond a command's own timeout. Slow process startup is not a failure."""
         return TIMEOUT_S if self._testbed.world == "simulated" else STARTING_S
 
     def _limit(self, timeout_s: float) -> str:
-        """Write a time limit for a program. Real BusyBox takes whole seconds only."""
+        """Format a timeout as a command argument. Real BusyBox accepts only whole seconds."""
         return f"{timeout_s if self._testbed.world == 'simulated' else math.ceil(timeout_s):g}"
 
     async def bits_per_second(self, source: str, to: str, wanted: float) -> tuple[float, str]:
         """Measure the TCP throughput between two containers. If it is 0, also return the reason.
 
-        It sends as much as a connection with the wanted rate transfers in half a second. A simulated link can
-        be much faster, but that is of no interest. The time that a program needs to start does not count.
-        It asks for BusyBox's nc, because that one ends when the other end does.
+        It sends what the ``wanted`` rate would transfer in half a second; a simulated link can be much
+        faster, which does not matter. Process startup time is subtracted. It uses BusyBox's nc, which exits
+        when the peer closes the connection.
         """
         size = min(int(wanted / 8 * THROUGHPUT_S) + 1, THROUGHPUT_BYTES_MAX)
         limit_s = 10 * THROUGHPUT_S + TIMEOUT_S
@@ -125,7 +125,7 @@ class Commands:
         return size * 8 / max(took_s - start_s, CLOCK_S), ""
 
     async def _timed(self, name: str, text: str, limit_s: float) -> tuple[Outcome, float]:
-        """Run a text in a shell; also return the seconds that it took."""
+        """Run a shell command line. Return its outcome and its duration in seconds."""
         begun = self._testbed.now()
         outcome = await self.execute(name, ("sh", "-c", text), limit_s)
         return outcome, self._testbed.now() - begun

@@ -1,4 +1,4 @@
-"""Writes containers as the Engine API wants them: what `docker run` sends."""
+"""Builds the Engine API request body for a scenario's container, as `docker run` does."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 from shoal.scenario.containers import Program, ScenarioContainer
 
 FOREVER = ("sleep", "infinity")
-"""The command of a container with a shell, if the scenario does not give one."""
+"""The default command for the images in SHELLS, whose own shell would exit at once."""
 FILES_AT = "/app"
 """Where a container sees the folder in `files`."""
 SHELLS = ("host", "python", "alpine", "busybox", "debian", "ubuntu", "nicolaka/netshoot")
@@ -46,12 +46,12 @@ def container_body(spec: ScenarioContainer) -> dict[str, Any]:
 
 
 def command_of(spec: Program) -> tuple[str, ...]:
-    """Return the command after the image. A shell that has none waits for ever."""
+    """Return the command to run. For an image in SHELLS, it defaults to `sleep infinity`."""
     return spec.command or (FOREVER if spec.image.partition(":")[0] in SHELLS else ())
 
 
 def ports_of(spec: Program) -> Iterator[tuple[str, str, str]]:
-    """Yield the published ports: on the host, in the container, and the protocol."""
+    """Yield (host port, container port, protocol) for each published port."""
     for text in spec.publish:
         rest, _, protocol = text.partition("/")
         published, _, port = rest.rpartition(":")

@@ -12,7 +12,7 @@ class Seconds(float):
 
 
 def seconds(default: float) -> Seconds:
-    """Return the default of a field with a time."""
+    """Return a msgspec field with this duration as its default."""
     return msgspec.field(default_factory=lambda: Seconds(default))
 
 
@@ -29,25 +29,25 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     gateway: str = ""
     internal: bool = False
     ingress: bool = False
-    """It replaces the network `ingress`, through which published ports of services are reached."""
+    """Whether it replaces the network `ingress`, which carries the published ports of services."""
     options: dict[str, str] = {}
     on: tuple[str, ...] = ()
 
 
 class Program(Struct, frozen=True, kw_only=True):
-    """What runs in a container, and how others reach it."""
+    """The fields that containers and services share: image, command, networks and published ports."""
 
     network: str = ""
     networks: tuple[str, ...] = ()
     image: str = "alpine"
     command: tuple[str, ...] = ()
     files: str = ""
-    """A folder beside the scenario file. The programs see it at /app, start there, and cannot change it."""
+    """A folder beside the scenario file. It is mounted read-only at /app, the working directory."""
     environment: dict[str, str] = {}
     user: str = ""
-    """The user of its programs, as for `-u`: "www-data" or "1000:1000"."""
+    """The user to run as, as for `-u`: "www-data" or "1000:1000"."""
     cap_add: tuple[str, ...] = ()
-    """More capabilities, such as NET_ADMIN: with this one, a container can change its own network."""
+    """Added capabilities, such as NET_ADMIN, which lets a container configure its own network."""
     publish: tuple[str, ...] = ()
     """Ports as for `-p`: "8080:80", "53:53/udp"."""
 
@@ -67,7 +67,7 @@ class ScenarioContainer(Program, frozen=True, kw_only=True):
 
 
 class ScenarioTraffic(Struct, frozen=True, kw_only=True):
-    """A request that is sent at a regular interval. Every answer is recorded."""
+    """A request that is sent at a regular interval. Every outcome is recorded."""
 
     source: str = msgspec.field(name="from")
     to: str
@@ -76,13 +76,13 @@ class ScenarioTraffic(Struct, frozen=True, kw_only=True):
     kind: Literal["ping", "resolve", "fetch"] = "ping"
     timeout: Seconds = seconds(1.0)
     may_lose: int | None = None
-    """The run fails if more requests than this get no answer. Without this, any number may."""
+    """The run fails if more requests than this fail. By default there is no limit."""
 
 
 class ScenarioWatch(Struct, frozen=True, kw_only=True):
-    """A command that runs again and again in some containers. The report shows when its answer changed."""
+    """A command that runs periodically in some containers. The report shows when its output changed."""
 
     containers: tuple[str, ...]
     command: tuple[str, ...]
-    """The last line that it prints is its answer."""
+    """Only the last line of its output is compared."""
     every: Seconds = seconds(1.0)

@@ -11,18 +11,18 @@ from shoal.judge.verdict import Finding, Verdict
 FRAME = re.compile(r'([^/"]+)", line (\d+)')
 """A file and a line in a traceback."""
 CRASHES_MAX = 20
-"""Further ones add nothing to the verdict."""
+"""Crashes beyond this number are not recorded."""
 
 
 class Crashes:
-    """Keeps crashes until they are taken."""
+    """Accumulates the crashes of nodes as a verdict, which ``take`` returns and resets."""
 
     def __init__(self) -> None:
         self._verdict = Verdict()
         self._count = 0
 
     def note(self, at: float, node: str, event: str, fields: Mapping[str, object]) -> None:
-        """Look at one event of a node."""
+        """Record a node's telemetry event if it reports a crash or lost log output."""
         if event == "node.bug":
             task = str(fields.get("task", "a task"))
             frames = FRAME.findall(str(fields.get("where", "")))
@@ -43,7 +43,7 @@ class Crashes:
             self._verdict += Verdict((finding,))
 
     def take(self, start: float = 0.0) -> Verdict:
-        """Return what has happened since the last call, with times that count from ``start``."""
+        """Return the crashes since the last call, with times relative to ``start``."""
         verdict, self._verdict = self._verdict, Verdict()
         findings = tuple(replace(one, at=round(one.at - start, 9) + 0.0) for one in verdict.findings)
         return Verdict(findings, verdict.undecided)

@@ -1,4 +1,4 @@
-"""Reads the key `deploy` of a Compose service. Each part is obeyed, refused, or named in a warning.
+"""Interprets the `deploy` key of a Compose service. Each subkey is honored, rejected, or warned about.
 
 All containers of a service run on one host, so a placement that spreads them is refused.
 """
@@ -19,10 +19,10 @@ Service: TypeAlias = Mapping[str, Any]
 _HOST = re.compile(r"node-[1-9]\d{0,3}", re.IGNORECASE)
 _PLATFORM = {"node.platform.os": SYSTEM, "node.platform.arch": ARCHITECTURE}
 _OF_COMPOSE = ("replicas", "resources", "restart_policy")
-"""The keys that Compose obeys."""
+"""The subkeys that Compose itself honors."""
 _OF_SHOAL = ("placement", "mode")
 _RETRIES = ("condition", "max_attempts")
-"""The keys of `restart_policy` that a container has."""
+"""The keys of `restart_policy` that also apply to a plain container."""
 _POLICIES = {"any": "always", "none": "no"}
 
 
@@ -49,12 +49,12 @@ def first_host(service: Service) -> str:
 
 
 def foreign_constraints(service: Service) -> list[str]:
-    """Return the constraints about another swarm: labels, roles, addresses, or the names of its hosts."""
+    """Return the constraints that only fit another swarm: labels, roles, addresses, or unknown hostnames."""
     return [text for text in _placement(service).get("constraints", ()) if _known(text) is None]
 
 
 def without_effect(service: Service) -> list[str]:
-    """Return the keys under `deploy` that only a swarm service has."""
+    """Return the keys under `deploy` that have no effect here, because they need a swarm service."""
     deploy = service.get("deploy", {})
     keys = [key for key, value in deploy.items() if value and key not in (*_OF_COMPOSE, *_OF_SHOAL)]
     keys += [f"restart_policy.{key}" for key in deploy.get("restart_policy", ()) if key not in _RETRIES]
@@ -73,7 +73,7 @@ def for_compose(service: Service) -> dict[str, Any]:
 
 
 def problems(name: str, service: Service, placed: str, hosts: Sequence[str]) -> Iterator[str]:
-    """Yield why the placement of a service cannot be obeyed. ``placed`` is its host in `place`, or ""."""
+    """Yield an error for each placement rule that cannot be met. ``placed`` is the host in `place`, or ""."""
     placement, count = _placement(service), replicas(service)
     for text in placement.get("constraints", ()):
         try:
@@ -112,7 +112,7 @@ def _known_constraints(service: Service) -> list[Constraint]:
 
 
 def _known(text: str) -> Constraint | None:
-    """Return a constraint if a host's name decides whether it is met; else None."""
+    """Parse a constraint. Return None unless it is about the platform or a hostname such as node-2."""
     try:
         constraint = parse(text)
     except ValueError:

@@ -13,12 +13,12 @@ from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork
 from shoal.scenario.testbed import Outcome, Testbed
 
 Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
-"""What can be done to a container. "crash" is a restart without a grace period."""
+"""A lifecycle operation on a container. "crash" is a restart without a grace period."""
 PATHS = {"stop": "stop?t=0", "crash": "restart?t=0"}
 
 
 class DockerClient(Commands):
-    """Acts as the docker command, and remembers where each container is and whether it should run."""
+    """Sends the requests of the docker CLI, and tracks where each container is and whether it should run."""
 
     def __init__(self, testbed: Testbed) -> None:
         super().__init__(testbed)
@@ -28,7 +28,7 @@ class DockerClient(Commands):
     # -- networks ---------------------------------------------------------------------------------
 
     async def create_network(self, node: str, name: str, spec: ScenarioNetwork) -> Outcome:
-        """`docker network create`."""
+        """Create a network on a node, as `docker network create` does."""
         block = {"Subnet": spec.subnet, "IPRange": spec.range, "Gateway": spec.gateway}
         block = {key: value for key, value in block.items() if value}
         body: dict[str, Any] = {
@@ -47,13 +47,13 @@ class DockerClient(Commands):
         return (await self._testbed.request(node, "GET", f"/networks/{quote(name)}")).code == 200
 
     async def remove_network(self, node: str, name: str) -> Outcome:
-        """`docker network rm`."""
+        """Remove a network, as `docker network rm` does."""
         return await self._testbed.request(node, "DELETE", f"/networks/{quote(name)}")
 
     # -- containers -------------------------------------------------------------------------------
 
     async def run(self, name: str, spec: ScenarioContainer) -> Outcome:
-        """`docker run -d --name`."""
+        """Create and start a container, as `docker run -d` does. Pull the image if it is missing."""
         create = spec.on, "POST", f"/containers/create?name={quote(name)}", container_body(spec)
         outcome = await self._testbed.request(*create)
         if outcome.code == 404 and error_message(outcome).startswith("No such image"):
@@ -69,9 +69,9 @@ class DockerClient(Commands):
         return outcome
 
     async def change(self, name: str, verb: Verb, node: str = "") -> Outcome:
-        """Start, end or freeze a container, and note whether it should run.
+        """Apply a lifecycle operation to a container, and record whether it should be running.
 
-        With ``node``, the container need not be known: then the node says what is wrong.
+        With ``node``, the container need not be tracked here: the node reports any error.
         """
         placed = self.containers.get(name) or PlacedContainer(node, ScenarioContainer(on=node))
         was_expected = placed.expected
@@ -84,7 +84,7 @@ class DockerClient(Commands):
         return outcome
 
     async def recreate(self, name: str) -> Outcome:
-        """`docker rm -f`, then `docker run`: the container loses its files."""
+        """Remove a container and run a new one from the same spec, so that its files are lost."""
         placed = self.containers[name]
         outcome = await self.remove(name)
         if ok(outcome):
@@ -94,16 +94,16 @@ class DockerClient(Commands):
         return outcome
 
     async def remove(self, name: str) -> Outcome:
-        """`docker rm -f`."""
+        """Remove a container, as `docker rm -f` does."""
         node = self.containers.pop(name).node
         return await self._testbed.request(node, "DELETE", f"/containers/{quote(name)}?force=1")
 
     async def connect(self, name: str, network: str) -> Outcome:
-        """`docker network connect`."""
+        """Connect a container to a network."""
         return await self._change_network(name, network, "connect")
 
     async def disconnect(self, name: str, network: str) -> Outcome:
-        """`docker network disconnect`."""
+        """Disconnect a container from a network."""
         return await self._change_network(name, network, "disconnect")
 
     async def _change_network(self, name: str, network: str, verb: str) -> Outcome:
@@ -126,7 +126,7 @@ class DockerClient(Commands):
         return await self._testbed.request(node, method, f"/containers/{quote(name)}{rest}")
 
     def node_ended(self, node: str) -> None:
-        """A node was killed or restarted. Only containers with a restart policy for this start again."""
+        """Record that a node went down. Only containers that always restart are expected to come back."""
         self.ended_nodes.add(node)
         for placed in self.containers.values():
             if placed.node == node and placed.spec.restart not in ("always", "unless-stopped"):

@@ -13,7 +13,7 @@ Send = Callable[[str, str, object], Awaitable[tuple[int, bytes]]]
 
 
 class EngineError(Exception):
-    """The node answers with an error, or not at all. ``status`` is the HTTP status; 0: no answer."""
+    """An Engine API request failed. ``status`` is the HTTP status, or 0 if there was no response."""
 
     def __init__(self, message: str, status: int = 0) -> None:
         super().__init__(message)

@@ -1,4 +1,4 @@
-"""Keeps what nodes asked of stores and of each other, with the answers, for the report of a failure.
+"""Logs the requests of nodes to stores and to each other, with their responses, for failure reports.
 
 swarm store: commit put networks/3k2x if networks_guard at 9, networks/3k2x absent -> revision 12
 swarm store: watch event of revision 12: put networks/3k2x
@@ -21,13 +21,13 @@ KEPT = 30
 KEYS_SHOWN = 12
 """How many keys of one transaction or batch are shown."""
 SLOW_S = 0.05
-"""From this time on, the duration of an exchange is shown."""
+"""An exchange that takes at least this long is shown with its duration."""
 SWARM, OWN = "swarm store", "own store"
 
 
 @dataclass(frozen=True, slots=True)
 class Exchange:
-    """One request and its answer, as the node sees them: the effects of its faults are included."""
+    """One request and its response, as the node sees them: the effects of its faults are included."""
 
     node: str
     to: str
@@ -37,14 +37,14 @@ class Exchange:
     """A key, a prefix, a Transaction, a Batch, or text to show after the verb."""
     answer: object = None
     problem: str = ""
-    """The reason why there is no answer."""
+    """The error message, if there was no response."""
     unsure: bool = False
-    """There is no answer, but the request may have had an effect."""
+    """Whether the request may have taken effect although there was no response."""
     took_s: float = 0.0
 
     @property
     def is_routine(self) -> bool:
-        """It happens all the time, and it succeeded. So it does not explain a failure."""
+        """Whether this is a successful periodic or read-only exchange, which would not explain a failure."""
         is_known = self.verb == "watch event" and self.to == OWN  # the transaction itself comes just before
         return not self.problem and (is_known or self.verb in ("get", "list", "renew", "probe", "announce"))
 
@@ -75,7 +75,7 @@ class ExchangeLog:
 
 
 def operation(exchange: Exchange, now: float) -> Operation | None:
-    """Convert an exchange that ends now, if it is a transaction on the swarm's store; else return None."""
+    """Return the Operation for a transaction on the swarm's store that ends ``now``; else None."""
     if not isinstance(exchange.about, Transaction) or exchange.to != SWARM:
         return None
     succeeded = isinstance(exchange.answer, CommitResult) and exchange.answer.succeeded

@@ -15,14 +15,14 @@ from shoal.scenario.swarm_client import SwarmClient
 from shoal.scenario.testbed import Testbed
 
 AGAIN_S = 0.1
-"""The time between two checks of an expectation with `within`."""
+"""The retry interval of an expectation with `within`."""
 _ADDRESS = re.compile(r"^Address(?: \d+)?:\s*(\d+\.\d+\.\d+\.\d+)\s*$", re.MULTILINE)
 
 
 class Expectations:
-    """Compares what a scenario expects with what is true.
+    """Checks `expect` steps against the swarm.
 
-    ``living`` has the names of the nodes that must be alive; it can change. ``drops_before`` are the dropped
+    ``living`` is the changing set of nodes that should be up. ``drops_before`` has the counts of dropped
     frames at the start, by reason.
     """
 
@@ -38,11 +38,11 @@ class Expectations:
         self._undecided: dict[str, None] = {}
 
     def verdict(self) -> Verdict:
-        """Return what could not be checked so far."""
+        """Return a verdict with the expectations that could not be decided so far."""
         return Verdict(undecided=tuple(self._undecided))
 
     async def check(self, step: ExpectStep) -> str:
-        """Describe what is different from the expectation; "" if it is met. With `within`, try until then."""
+        """Return an error message if the expectation is not met, else "". Retry for up to `within`."""
         deadline = self._testbed.now() + step.within
         while True:
             problem = await self._once(step)

@@ -1,4 +1,4 @@
-"""Collects what the faults of a run touch. fault_verdict.py says what that means for the verdict.
+"""Counts what each fault of a run affects. fault_verdict.py decides what that means for the verdict.
 
 Nodes keep the counts, and lose them with their process. So they are read before a node is killed, restarted
 or frozen, and at the end.
@@ -29,7 +29,7 @@ from shoal.scenario.variant import drawn_steps
 FAULTS_MAX = 100_000
 """How many faults are kept. Beyond this number the oldest are dropped, and the run is undecided."""
 UNREAD_MAX = ENDED_MAX // 4
-"""A node is read when it has so many faults whose last counts are unknown."""
+"""A node's counters are read once it has this many faults whose final counts are unknown."""
 ROUNDING_S = 1e-6
 UNSYNCED = "real programs keep what they wrote and did not sync: only a simulation loses it"
 
@@ -53,12 +53,12 @@ _NO_DISK_CALL = "no Python program met it: a slow disk delays fsync, a full one 
 
 @dataclass(frozen=True, slots=True)
 class Subject:
-    """Says what a run tests."""
+    """What a run tests: the user's containers, or Shoal's swarm itself."""
 
     containers: bool
-    """It judges the user's containers. Otherwise it tests the swarm, and Shoal's own calls count."""
+    """Whether it tests the user's containers. If not, a fault's hits on Shoal's own calls count."""
     services: bool
-    """It has services: they depend on each node of the swarm, also on one without a task."""
+    """Whether it has services. They depend on every node of the swarm, even one without a task."""
 
 
 def subject_of(scenario: model.Scenario) -> Subject:
@@ -76,7 +76,7 @@ def subject_of(scenario: model.Scenario) -> Subject:
 
 @dataclass(slots=True, eq=False)
 class _Share:
-    """One fault on one node."""
+    """One node's part of a fault, with the counts last read from that node."""
 
     node: str
     id: str
@@ -91,31 +91,31 @@ class _Fault:
     step: model.AnyStep
     at: float
     hosts: frozenset[str]
-    """The nodes that had containers of the user when it began."""
+    """The nodes that had the user's containers when the fault began."""
     planes: tuple[Plane, ...] = ()
     shares: list[_Share] = field(default_factory=list)
     touched: Callable[[], int] = lambda: 0
-    """Counts for a fault that is not in the tables of nodes."""
+    """Returns the hit count of a fault that is not in the nodes' fault tables."""
     warnings: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
 
 
 class FaultCounter:
-    """Follows the faults of one run. ``living`` has the names of the nodes that run now."""
+    """Tracks the faults of one run and their hit counts. ``living`` is the changing set of running nodes."""
 
     def __init__(self, testbed: Testbed, user: DockerClient, living: Collection[str]) -> None:
         self._testbed, self._user, self._living = testbed, user, living
         self._faults: dict[int, _Fault] = {}
         self._dropped = 0
         self._unread: dict[str, list[_Share]] = {}
-        """For each node, the faults whose last counts are unknown, oldest first."""
+        """For each node, the faults whose final counts are unknown, oldest first."""
 
     # -- what happens -----------------------------------------------------------------------------
 
     async def injected(
         self, number: int, step: FaultStep, node: str, injection: Injection, warning: str
     ) -> None:
-        """Note that a node was given a fault. ``warning`` says what it does not reach."""
+        """Record that a fault was injected into a node. ``warning`` names what it cannot affect."""
         fault = self._fault(number, step)
         fault.planes = injection.scope.planes
         if warning:
@@ -130,13 +130,13 @@ class FaultCounter:
             await self._read(node)
 
     def done(self, number: int, step: model.AnyStep, touched: Callable[[], int] = lambda: 1) -> None:
-        """Note a fault that no node counts: that of a disk, or of a member of the store."""
+        """Record a fault that no node counts: a disk fault, or the loss of a store member."""
         self._fault(number, step).touched = touched
 
     async def life_step(
         self, number: int, step: model.LifeStep, do: Callable[[model.LifeStep], Awaitable[str]]
     ) -> str:
-        """Let ``do`` kill, pause, restart or start something. Return its refusal, or ""."""
+        """Run a lifecycle step through ``do`` and record it as a fault. Return its error message, or ""."""
         if isinstance(step, model.StartStep):
             return await do(step)
         at, ends_node = self._testbed.now(), bool(step.node) and not isinstance(step, model.PauseStep)
@@ -157,7 +157,7 @@ class FaultCounter:
         return refusal
 
     def _needs(self, step: model.AnyStep, node: str) -> bool:
-        """Return whether a node applies a fault. All nodes get one between containers, but only theirs do."""
+        """Return whether a node enforces a fault. One between containers matters only on their own nodes."""
         if not (isinstance(step, FaultStep) and step.containers and step.to):
             return True
         placed = (self._user.containers.get(name) for name in (*step.containers, *step.to))
@@ -189,7 +189,7 @@ class FaultCounter:
     # -- what it has touched ----------------------------------------------------------------------
 
     async def effects(self, subject: Subject, drawn: Collection[int] = ()) -> tuple[FaultEffect, ...]:
-        """Return what each fault has touched so far. ``drawn`` are the numbers of the steps of `chaos`."""
+        """Return the effect of each fault so far. ``drawn`` has the indexes of the steps from `chaos`."""
         await asyncio.gather(*(self._read(node) for node in list(self._unread)))
         in_force = {share.fault for shares in self._unread.values() for share in shares if share.is_exact}
         effects: list[FaultEffect] = []
@@ -204,7 +204,7 @@ class FaultCounter:
         return tuple(effects)
 
     async def effects_of(self, scenario: model.Scenario) -> tuple[FaultEffect, ...]:
-        """Return what each fault of a scenario has touched so far."""
+        """Return the effect of each fault of a scenario so far."""
         return await self.effects(subject_of(scenario), drawn_steps(scenario))
 
 
@@ -222,7 +222,7 @@ def _effect(fault: _Fault, unit: Unit, matched: int, advice: str) -> FaultEffect
 
 
 def _of_others(fault: _Fault, subject: Subject, now: float) -> FaultEffect:
-    """Return the effect of a fault that is not in the tables of nodes."""
+    """Return the effect of a disk fault, a lost store member or a lifecycle step."""
     step, touched = fault.step, fault.touched()
     if isinstance(step, model.DiskStep):
         effect = _effect(fault, "disk call", touched, _NO_DISK_CALL)
@@ -284,7 +284,7 @@ class _Sum:
 
 
 def _own_counts(fault: _Fault, step: FaultStep, node: str, subject: Subject) -> bool:
-    """Return whether what a fault does to a node's own calls or clock tests anything."""
+    """Return whether a fault's hits on a node's own calls or clock count for what the run tests."""
     if not subject.containers or set(fault.planes) <= {*OWN_PLANES} or skews_only_hosts(step):
         return True
     # A node that loses the store, or its lease, takes its containers out of DNS and routing.
@@ -292,7 +292,7 @@ def _own_counts(fault: _Fault, step: FaultStep, node: str, subject: Subject) -> 
 
 
 def _advice(fault: _Fault, step: FaultStep, subject: Subject) -> str:
-    """Return why a fault may have touched nothing, and what to do."""
+    """Return a hint for an idle fault: why it may have affected nothing, and what to change."""
     if not fault.shares:
         return "its nodes were down: choose another time"
     is_own = set(fault.planes) <= {*OWN_PLANES}

@@ -1,4 +1,4 @@
-"""Defines what a fault has touched, and says it in words. fault_counter.py collects it.
+"""Defines FaultEffect, the counts of what a fault has affected, and formats it. fault_counter.py counts.
 
 A fault is idle if nothing was in its scope. A `loss` of 1 % that matched 20 packets and dropped none is not
 idle, and neither is an `mtu` that all packets fit through.
@@ -20,7 +20,7 @@ Unit: TypeAlias = Literal[
 
 
 class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
-    """What one fault has touched, on all nodes together."""
+    """What one fault has affected, summed over all nodes."""
 
     step: int
     """Its position in the timeline, from 0."""
@@ -28,20 +28,20 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     at: float
     unit: Unit
     matched: int
-    """How many were in its scope."""
+    """How many units were in its scope."""
     hits: int
-    """How many of these it lost, delayed, copied or changed."""
+    """How many of these it dropped, delayed, duplicated or changed."""
     swarm_hits: int = 0
     """Calls of Shoal's own nodes that it changed, if they are not part of ``hits``."""
     is_lower_bound: bool = False
-    """The last counts of a node are unknown."""
+    """Whether the final counts of some node are unknown."""
     is_over: bool = True
     is_drawn: bool = False
-    """It comes from `chaos`."""
+    """Whether `chaos` generated it."""
     idle: str = ""
-    """If it touched nothing: why, or what to do about it."""
+    """If nothing was in its scope: why, or what to do about it."""
     unreached: str = ""
-    """What it was meant for, but cannot act on in this world."""
+    """A message about targets that it cannot affect in this world."""
     notes: tuple[str, ...] = ()
     """Where it did less than its description says."""
     dropped_before: int = 0
@@ -77,5 +77,5 @@ def fault_lines(effects: Sequence[FaultEffect]) -> Iterator[str]:
 
 
 def counted(number: int, unit: str) -> str:
-    """Write a number with its unit: "1 packet", "1,200 packets"."""
+    """Format a number with its unit: "1 packet", "1,200 packets"."""
     return f"{number:,} {unit}{'' if number == 1 else 's'}"

@@ -29,7 +29,7 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     mode: Mode = Mode.DROP
     flows: Flows = Flows.ALL
     flap: Seconds = seconds(0.0)
-    """The partition starts and stops again and again, each time after this duration; 0: it does not stop."""
+    """The partition alternates between on and off, each for this duration; 0: it stays on."""
 
     def effect(self) -> kinds.Partition:
         return kinds.Partition(self.mode, self.flows, self.flap)
@@ -43,7 +43,7 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
 class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
     """A fraction `rate` of all packets is lost.
 
-    With `burst` above 1, several in a row; `burst` is their mean number.
+    With `burst` above 1, losses come in bursts of that mean length.
     """
 
     rate: Fraction
@@ -233,7 +233,7 @@ class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_o
 
 
 class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
-    """The store answers late."""
+    """Requests to the store, and its responses, are delayed by `delay`."""
 
     delay: Seconds
 

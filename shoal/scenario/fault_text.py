@@ -36,7 +36,7 @@ def describe_scope(step: FaultStep) -> str:
 
 
 def _packets(scope: Scope | FaultStep) -> str:
-    """Say which packets of containers a fault is for: " at web with db, only tcp port 80"."""
+    """Describe the container packets that a fault selects: " at web with db, only tcp port 80"."""
     at = f" at {','.join(scope.containers)}" if scope.containers else " at containers" if scope.to else ""
     other = f" with {','.join(scope.to)}" if scope.to else ""
     numbers = f"port {','.join(map(str, scope.ports))}" if scope.ports else ""

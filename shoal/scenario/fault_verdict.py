@@ -1,6 +1,6 @@
-"""Decides whether a run can pass with what its faults have touched.
+"""Makes a run undecided if its faults had no effect.
 
-A written fault must touch something. Of the faults that `chaos` draws, one must.
+Each fault written in the timeline must affect something. Of those that `chaos` generates, one must.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ REASONS_MAX = 10
 
 
 def fault_verdict(scenario: Scenario, effects: Sequence[FaultEffect], *, is_whole: bool) -> Verdict:
-    """Return why faults leave a run undecided. ``is_whole``: the timeline was played to its end."""
+    """Return the reasons why faults leave a run undecided. ``is_whole``: the timeline ran to its end."""
     variant = scenario if isinstance(scenario, Variant) else None
     reasons = unreached(effects)
     reasons += [
@@ -45,7 +45,7 @@ def unreached(effects: Sequence[FaultEffect]) -> list[str]:
 
 
 def idle_text(effect: FaultEffect) -> str:
-    """Say that a fault touched nothing, and what to do."""
+    """Return the message for a fault that affected nothing, with a hint."""
     return f'"{effect.what}" at {effect.at:.1f} s touched nothing: {effect.idle}'
 
 

@@ -33,7 +33,7 @@ def injections(
 ) -> Iterator[tuple[str, Injection]]:
     """Yield each node that gets the fault, with its injection. Raises InvalidParameter.
 
-    ``homes`` are the nodes of each container.
+    ``homes`` maps each container to its nodes.
     """
     for name in step.containers:
         if not set(homes.get(name, ())) & set(step.on or nodes):
@@ -61,7 +61,7 @@ def injections(
 
 
 def skews_only_hosts(step: model.AnyStep) -> bool:
-    """Return whether a step is meant for the leases and timers of hosts, which every world can skew."""
+    """Return whether a step skews only the hosts' own clocks (leases, timers), which works in every world."""
     return isinstance(step, ClockSkewStep) and bool(step.planes) and not step.containers
 
 
@@ -72,7 +72,7 @@ def sides(step: FaultStep) -> list[tuple[str, ...]]:
 
 
 def _empty_scope(step: FaultStep, planes: Sequence[Plane]) -> str:
-    """Return why no traffic of its planes can meet a fault, or ""."""
+    """Return an error message if a fault's scope can match no traffic on its planes, else ""."""
     direction = Direction.OUTGOING if getattr(step, "one_way", False) else step.direction
     for plane in planes:
         if plane in WITHOUT_PEERS and (step.peers or getattr(step, "groups", ())):

@@ -1,4 +1,4 @@
-"""Makes the fork of a simulated run: the same up to a moment, and from there without one of its faults."""
+"""Forks a simulated run: the fork is identical up to a given time, and then lacks one of the faults."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from shoal.scenario.variant import Variant
 
 
 def forks_of(scenario: Scenario) -> dict[int, float]:
-    """Return the steps that a fork can do without, by position, each with the time until which it can."""
+    """Return the steps that a fork can remove: timeline index -> the time before which it must begin."""
     return {
         number: float(end_of(scenario.timeline, number) if isinstance(step, FaultStep) else step.at)
         for number, step in enumerate(scenario.timeline)
@@ -37,7 +37,7 @@ def forked(scenario: Scenario, forks: Sequence[str]) -> Scenario:
 
 
 def _without(scenario: Scenario, number: int, at: Seconds) -> Scenario:
-    # The step is healed, and not made shorter: until that moment, the run must be the same.
+    # Heal the fault instead of shortening it, so that the run stays identical up to that time.
     steps: list[AnyStep] = [
         replace(step, id=step.id or f"step-{place}") if isinstance(step, FaultStep) else step
         for place, step in enumerate(scenario.timeline)

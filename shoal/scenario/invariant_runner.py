@@ -14,12 +14,12 @@ from shoal.scenario.packets import PacketLog
 from shoal.scenario.testbed import Testbed
 
 INTERVAL_S = 0.5
-"""The time between two regular snapshots."""
+"""The interval between periodic snapshots."""
 NODES_PER_INTERVAL = 10
 """With more nodes, the interval is longer, because a snapshot takes more work."""
 BROKEN_MAX = 20
 REASONS_MAX = 3
-"""How many reasons one invariant gives for what it could not check."""
+"""How many reasons one invariant may give for being undecided."""
 
 
 class InvariantRunner:
@@ -48,14 +48,14 @@ class InvariantRunner:
         self._of_hops = tuple(one for one in invariants if type(one).hop is not Invariant.hop)
 
     async def run_regularly(self, testbed: Testbed) -> None:
-        """Check a snapshot at every interval, without end."""
+        """Take and check a snapshot at every interval, until cancelled."""
         interval_s = INTERVAL_S * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
         while True:
             await testbed.sleep_until(testbed.now() + interval_s)
             self.snapshot(await testbed.snapshot())
 
     def snapshot(self, snapshot: SwarmSnapshot) -> None:
-        """See RunObserver. A snapshot that is not consistent is not checked."""
+        """Check a snapshot against all invariants, unless it is inconsistent."""
         self._look(snapshot)
         if not snapshot.is_consistent:
             return
@@ -64,30 +64,26 @@ class InvariantRunner:
             self._take(invariant.check(snapshot))
 
     def hop(self, node: str, hop: Hop) -> None:
-        """See RunObserver."""
         self.packets.add(node, hop)
         for invariant in self._of_hops:
             self._take(invariant.hop(node, hop))
 
     def late_hop(self, node: str, hop: Hop, at: float) -> None:
-        """See RunObserver."""
         self.packets.add(node, hop, at)
 
     def exchange(self, exchange: Exchange) -> None:
-        """See RunObserver."""
         self.exchanges.add(exchange)
         if (done := operation(exchange, self._now())) is not None:
             for invariant in self.invariants:
                 self._take(invariant.operation(done))
 
     def earlier_exchange(self, exchange: Exchange, at: float) -> None:
-        """See RunObserver."""
         self.exchanges.add(exchange, at)
 
     def verdict(self, required: Collection[str] = (), *, is_live: bool = False) -> Verdict:
         """Return the violations, and what could not be checked.
 
-        A live cluster shows invariants no hops and operations. That counts if their names are ``required``.
+        A live cluster reports no hops or operations. A ``required`` one that needs them is undecided.
         """
         undecided = [
             f'the invariant "{invariant.name}" gave up: {reason}'
@@ -111,5 +107,5 @@ class InvariantRunner:
 
 
 def needs_events(invariant: Invariant) -> bool:
-    """Return whether snapshots are not enough for an invariant."""
+    """Return whether an invariant needs hops or store operations, and not only snapshots."""
     return type(invariant).hop is not Invariant.hop or type(invariant).operation is not Invariant.operation

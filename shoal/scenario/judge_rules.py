@@ -36,30 +36,30 @@ MODELS: dict[str, type[Model]] = {
     "lock": Lock,
 }
 SELDOM = "printed too seldom"
-"""Such a finding is sure only at the end."""
+"""The kind of finding that is only certain at the end of a run."""
 GAPS_MAX = 5
-CLIENTS_MAX, STEPS_FOR_EACH = 8, 20
-"""The limits of the second look: containers, and steps of the search for each operation."""
 """How many reasons an undecided rule gives."""
+CLIENTS_MAX, STEPS_FOR_EACH = 8, 20
+"""Limits of `_in_own_order`: the containers checked, and the search steps for each operation."""
 LATE_S = 0.05
-"""How late the time of a line can always be in a live cluster. A busy node reports more."""
+"""The minimum uncertainty of a line's timestamp on a live cluster. A busy node reports a larger one."""
 
 
 class ScenarioRule(Struct, frozen=True, kw_only=True):
-    """What containers may print: lines with a pattern, or the operations of clients."""
+    """A rule on container output: how often a pattern occurs, or that client operations are linearizable."""
 
     printed: str = ""
-    """A regular expression. If it has a group, each text that the group matches counts for itself."""
+    """A regular expression. If it has a group, each distinct match of the group is counted separately."""
     at_most: int | None = None
-    """So many containers may print it."""
+    """At most this many containers may print it."""
     at_least: int | None = None
-    """So many containers must print it."""
+    """At least this many containers must print it."""
     counted: Literal["containers", "lines"] = "containers"
     """With "lines", lines are counted, not containers."""
     model: Literal["", "register", "cas-register", "counter", "set", "queue", "lock"] = ""
-    """The operations that clients print must fit to one object of this kind."""
+    """The operations that clients print must be linearizable for one object of this kind."""
     containers: tuple[str, ...] = ()
-    """Only what these containers print counts; without this, all."""
+    """Only the output of these containers is judged; by default that of all."""
 
 
 def describe_rule(rule: ScenarioRule) -> str:
@@ -72,7 +72,7 @@ def describe_rule(rule: ScenarioRule) -> str:
 
 
 def wrong_rule(rule: ScenarioRule) -> str:
-    """Return what is wrong with a rule, or ""."""
+    """Validate a rule. Return an error message, or ""."""
     if bool(rule.printed) == bool(rule.model):
         return "a rule needs either printed or model"
     if rule.printed and rule.at_most is None and rule.at_least is None:
@@ -95,7 +95,7 @@ def _judged(rule: ScenarioRule, printed: Printed, end: float, late_s: float) -> 
     verdict = Verdict(undecided=tuple(map(str, gaps[:GAPS_MAX])))
     if not rule.model:
         verdict += _counted(rule, _lines(rule, printed), is_complete=not gaps)
-    elif not gaps:  # a missing write makes a right read look wrong
+    elif not gaps:  # a missing write would make a correct read look wrong
         try:
             verdict = _modelled(rule, read_history(_lines(rule, printed, late_s)))
             if late_s and not verdict.findings:
@@ -112,7 +112,7 @@ def _judged(rule: ScenarioRule, printed: Printed, end: float, late_s: float) -> 
 
 
 def _lines(rule: ScenarioRule, printed: Printed, late_s: float = 0.0) -> list[tuple[float, str, str]]:
-    """Return the lines for a rule. With ``late_s``, operations begin as early as they can have begun."""
+    """Return the lines for a rule. With ``late_s``, move each "begin" line to its earliest possible time."""
     return [
         (line.at - (max(late_s, own_s) if late_s and '"begin"' in line.what else 0.0), line.who, line.what)
         for line, own_s in zip(printed.lines, printed.late_s, strict=True)
@@ -121,10 +121,10 @@ def _lines(rule: ScenarioRule, printed: Printed, late_s: float = 0.0) -> list[tu
 
 
 def _in_own_order(rule: ScenarioRule, printed: Printed, late_s: float) -> Verdict:
-    """Look for answers that contradict the order of one container's lines, which lateness cannot change.
+    """Look for results that contradict one container's own line order, which timestamp errors cannot change.
 
-    That container's operations keep their times, and those of the others are widened at both ends. This is a
-    second look with a short search: what it cannot decide, the first look has decided within ``late_s``.
+    That container's operations keep their times, and those of the others are widened at both ends. This
+    second pass has a small search budget: where it gives up, the first pass has decided to within ``late_s``.
     """
     lines = [
         (line, max(late_s, own_s))
@@ -156,7 +156,7 @@ def _modelled(rule: ScenarioRule, history: History) -> Verdict:
 
 
 def _counted(rule: ScenarioRule, lines: list[tuple[float, str, str]], *, is_complete: bool) -> Verdict:
-    """Judge a pattern. Too many lines are sure even if others are missing, but too few are not."""
+    """Judge a pattern rule. With incomplete output, only `at_most` can be checked, not `at_least`."""
     verdict = Verdict()
     if rule.at_most == 0:
         verdict += never(lines, rule.printed)

@@ -14,11 +14,11 @@ from shoal.scenario.testbed import Testbed
 CONFLICT = 409
 
 NotReturned = Callable[[model.LifeStep, str], None]
-"""Gets a step with `for`, and why its node or container has not come back."""
+"""A callback for a step with `for` whose node or container failed to come back: (step, error message)."""
 
 
 class Lifecycle:
-    """Does the steps `kill`, `start`, `pause` and `restart`.
+    """Executes the steps `kill`, `start`, `pause` and `restart`.
 
     It keeps ``living`` up to date: the names of the nodes that must be alive.
     """
@@ -37,10 +37,10 @@ class Lifecycle:
         self._tasks = tasks
         self._not_returned = not_returned
         self._away: dict[str, model.KillStep | model.PauseStep] = {}
-        """What returns by itself, by the name of the node or container."""
+        """Name of a node or container -> the step whose `for` has not expired yet."""
 
     async def do(self, step: model.LifeStep) -> str:
-        """Do a step. Return why it was refused, or ""."""
+        """Execute a step, and schedule its undoing if it has `for`. Return an error message, or ""."""
         if not (isinstance(step, model.PauseStep) or (isinstance(step, model.KillStep) and step.lasts)):
             return await self._change(step)
         until, earlier = self._testbed.now() + step.lasts, self._away.get(step.subject)
@@ -97,7 +97,7 @@ class Lifecycle:
             await self._return(step)
 
     async def _return(self, step: model.KillStep | model.PauseStep) -> None:
-        """Bring it back, unless another step has started, ended or removed it meanwhile."""
+        """Undo a kill or pause, unless another step has started, stopped or removed its subject meanwhile."""
         refusal = ""
         if step.container and step.container not in self._docker.containers:
             return
@@ -116,6 +116,6 @@ class Lifecycle:
             self._not_returned(step, f"{step.subject} has not come back: {refusal}")
 
     async def return_all(self) -> None:
-        """Bring back now what would return later."""
+        """Undo all timed kills and pauses now."""
         while self._away:
             await self._return(self._away.popitem()[1])

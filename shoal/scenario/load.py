@@ -52,7 +52,7 @@ class ScenarioError(Exception):
 def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], Any] | None = None) -> Scenario:
     """Read a scenario file. Raises ScenarioError.
 
-    With ``simulated``, refuse what only a live cluster can play. ``read_model`` reads its Compose file.
+    With ``simulated``, reject what only a live cluster can play. ``read_model`` parses its Compose file.
     """
     try:
         with path.open("rb") as file:
@@ -133,7 +133,7 @@ def converted(
     kind: type[Whole],
     check: Callable[[Whole], Iterable[Problem]],
 ) -> Whole:
-    """Convert plain values into any type that has the words of scenarios. Raises ScenarioError."""
+    """Convert plain values into ``kind``, then validate with ``check``. Raises ScenarioError."""
     try:
         whole = msgspec.convert(value, kind, dec_hook=_special, strict=True)
     except (msgspec.ValidationError, NodeError) as error:
@@ -147,7 +147,7 @@ def converted(
 
 
 def explain_step(error: msgspec.ValidationError, step: dict[str, Any]) -> str:
-    """Explain why plain values are not a step of a timeline."""
+    """Return a readable message for msgspec's error about a single step."""
     reason, key = _split(str(error))
     return explain(reason, {"timeline": [step]}, ("timeline", 0, *key))
 
@@ -191,13 +191,13 @@ class _Values:
 
 
 def _special(kind: type[Any], value: object) -> object:
-    """Convert the values that YAML does not know: durations."""
+    """Decode durations, the only custom type (msgspec's dec_hook)."""
     assert kind is Seconds, f"scenarios hold no {kind}"
     return span(value)
 
 
 def span(value: object) -> Seconds:
-    """ "250ms", "10s", "2m", "1h" in seconds. Raises ValueError (msgspec makes a ValidationError of it)."""
+    """Parse a duration such as "250ms". Raises ValueError, which msgspec turns into a ValidationError."""
     return Seconds(parse_duration(value))
 
 
@@ -265,7 +265,7 @@ def schema() -> dict[str, Any]:
 def wrong_folders(scenario: Scenario, beside: Path) -> Iterator[Problem]:
     """Yield each folder for /app that does not exist or does not lie in the folder ``beside``.
 
-    So a scenario of somebody else cannot show your other files to its programs.
+    This keeps an untrusted scenario from exposing your other files to its programs.
     """
     for key, program in all_programs(scenario):
         folder = (beside / program.files).resolve()
@@ -281,7 +281,7 @@ def with_folders(scenario: Scenario, beside: Path) -> Scenario:
 
 
 def with_relative_folders(scenario: Scenario, beside: Path) -> Scenario:
-    """Return the scenario as a file in the folder ``beside`` can have it."""
+    """Return the scenario with folder paths relative to ``beside``, for writing it there."""
     return _with_folders(scenario, lambda folder: os.path.relpath(folder, beside.resolve()))
 
 

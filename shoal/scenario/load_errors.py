@@ -49,7 +49,7 @@ class StepShape:
 
 
 def explain(reason: str, root: Any, key: Sequence[str | int | None], whole: type = model.Scenario) -> str:
-    """Explain an error message of msgspec.
+    """Rewrite a msgspec validation error for the user, with suggestions for unknown keys and values.
 
     ``root`` is the whole file, and ``key`` is the path to the error.
     """
@@ -87,7 +87,7 @@ def _instead(wrong: str, known: Sequence[str]) -> str:
 
 
 def _known(root: Any, key: Sequence[str | int | None], whole: type) -> list[str]:
-    """Return the keys or words that are allowed at a path."""
+    """Return the keys or enum values that are allowed at a path."""
     kind, value = inspect.type_info(whole), root
     for part in key:
         match kind:
@@ -112,7 +112,7 @@ def _known(root: Any, key: Sequence[str | int | None], whole: type) -> list[str]
 
 
 def _chosen(kind: inspect.Type, value: Any) -> inspect.Type:
-    """Return the type of step that the file names, or that of a value that can be left out."""
+    """Resolve a union type: to the step that ``value`` names with `do`, or to an optional field's type."""
     if not isinstance(kind, inspect.UnionType):
         return kind
     tag = value.get("do") if isinstance(value, dict) else None

@@ -1,9 +1,9 @@
-"""Defines what a scenario file can say.
+"""Defines the schema of scenario files.
 
     nodes, networks, containers, services     exist before the timeline starts
     traffic, watch, chaos                     run in the background all the time
     timeline                                  actions, faults and expectations, each at its time
-    judge                                     says at the end whether containers have printed the right things
+    judge                                     checks the containers' output at the end
     invariants                                are checked all the time; if one is violated, the run fails
 
 More steps are in fault_steps.py and swarm_steps.py.
@@ -40,7 +40,7 @@ DURATION_S_MAX = 86_400.0
 
 
 class LifeStep(Step, frozen=True, kw_only=True):
-    """Ends, freezes or starts a node or a single container."""
+    """The base of the steps that kill, pause, start or restart a node or a single container."""
 
     node: str = ""
     container: str = ""
@@ -54,7 +54,7 @@ class LifeStep(Step, frozen=True, kw_only=True):
 
 
 class KillStep(LifeStep, tag="kill", frozen=True, kw_only=True):
-    """A node ends at once, as after a power failure; or `docker kill`, which stops a container at once."""
+    """A node dies as in a power failure, or a container is killed as by `docker kill`."""
 
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """It starts again after this time; 0: it does not."""
@@ -84,7 +84,7 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
     container: str = ""
     lasts: Seconds = msgspec.field(name="for")
     delay: Seconds = seconds(0.0)
-    """So much longer takes each fsync."""
+    """The delay that is added to each fsync."""
     full: bool = False
     """Each write and fsync fails with "No space left on device"."""
 
@@ -159,9 +159,9 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     prints: str = ""
     """The output must contain this text."""
     prints_exactly: str | None = None
-    """The output must be this text. Line ends after its last line do not count."""
+    """The output must equal this text, except for trailing newlines."""
     within: Seconds = seconds(0.0)
-    """The command runs again until its result is the expected one, for at most this duration."""
+    """The command is retried until it gives the expected result, for at most this duration."""
 
 
 class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
@@ -182,7 +182,7 @@ class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
     service: str = ""
     """The service that `converged` and the next four keys are about."""
     running: int | None = None
-    """So many of its tasks run."""
+    """The number of its tasks that must be running."""
     on: tuple[str, ...] | None = None
     """Its tasks run on these nodes, and on no others."""
     update: Literal["updating", "paused", "completed", "rollback_paused", "rollback_completed"] | None = None

@@ -1,4 +1,4 @@
-"""Chooses the lines of containers that the report of a failure shows."""
+"""Selects the container output that a failure report shows."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ LENGTH_MAX = 500
 
 
 def with_printed(failure: Finding, lines: Sequence[Line]) -> Finding:
-    """Add the last lines of each container before a failure, in the order of time."""
+    """Return the finding with each container's last output lines before it, in chronological order."""
     last: dict[str, list[Line]] = {}
     for line in sorted(lines, key=lambda line: line.at):
         if line.at <= failure.at + 0.001:  # times of lines are rounded

@@ -1,4 +1,4 @@
-"""Keeps the last steps of frames on all nodes, for the report of a failure.
+"""Keeps the last hops of frames on all nodes, for failure reports.
 
 node-1  app  encapsulate to 10.99.0.3 VNI 4097  IPv4 10.0.1.2 > 10.0.1.3 ICMP echo request ... LOST on the way
 """
@@ -15,23 +15,23 @@ from shoal.scenario.result import Line
 KEPT = 200
 SHOWN = 30
 FLIGHT_S = 0.05
-"""A frame may need this time to arrive."""
+"""How long a frame may be in flight before it counts as lost."""
 DROPPED, LOST = "DROPPED", "LOST"
 
 
 class PacketLog:
-    """Keeps the last steps of frames. ``now()`` returns the seconds since the start."""
+    """A ring buffer of the last hops of frames. ``now()`` returns the seconds since the start."""
 
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
         self._last: deque[tuple[float, str, Hop]] = deque(maxlen=KEPT)
 
     def add(self, node: str, hop: Hop, at: float | None = None) -> None:
-        """Add a step of a frame, now or at an earlier moment."""
+        """Record a hop, at time ``at`` or now."""
         self._last.append((self._now() if at is None else at, node, hop))
 
     def lines(self) -> tuple[Line, ...]:
-        """Return the last steps as text.
+        """Return the last hops as text.
 
         Frames that were sent to another node but did not arrive are marked.
         """
@@ -44,7 +44,7 @@ class PacketLog:
 
 
 def _arrived(steps: list[tuple[float, str, Hop]], number: int) -> bool:
-    """Return whether another node received the frame that was sent in this step."""
+    """Return whether another node received the frame that was sent in hop ``number``."""
     sent_at, _, sent = steps[number]
     return any(
         hop.stage == "receive" and hop.frame == sent.frame and at > sent_at - FLIGHT_S for at, _, hop in steps
@@ -52,7 +52,7 @@ def _arrived(steps: list[tuple[float, str, Hop]], number: int) -> bool:
 
 
 def describe_hop(hop: Hop, *, is_lost: bool = False) -> str:
-    """Describe one step: the place, what happened to the frame there, and its headers."""
+    """Describe one hop: the place, what happened to the frame there, and its headers."""
     _, *headers = show.layers(hop.frame)
     place = f"{hop.segment} {hop.port}".strip()
     what = hop.stage

@@ -23,10 +23,10 @@ from shoal.scenario.model import RestartStep, Scenario
 from shoal.scenario.validation import Problem, node_names, problems
 
 NAME = "play"
-"""Not the project's own name: its volumes are removed at the end."""
+"""The Compose project name of a run. It is not the user's, because its volumes are removed at the end."""
 CLIENT = "client"
 _BASE = re.compile(r"""(?:\bFROM\s+(?:--\S+\s+)*|\bfrom=|\bARG\s+\w+=)"?([^\s,"]+)""", re.IGNORECASE)
-"""A word of a Dockerfile that can be the name of an image."""
+"""Matches what may be an image name in a Dockerfile: after FROM, --from= or ARG name=."""
 _NAMING = ("container", "containers", "to", "source", "addresses")
 """The fields of a scenario that can name containers."""
 
@@ -35,7 +35,7 @@ Part = TypeVar("Part")
 
 @dataclass(frozen=True, slots=True)
 class Project:
-    """``model`` is what `docker compose config` prints. ``place`` has the hosts of services."""
+    """A Compose project: ``model`` is from `docker compose config`; ``place`` maps service to host."""
 
     model: Mapping[str, Any]
     place: Mapping[str, str]
@@ -48,12 +48,12 @@ class Project:
         return {name: every[name] for name in order.static_order() if name in every}
 
     def node_of(self, service: str) -> str:
-        """The host of a service: that of `place`, or the first that its constraints permit."""
+        """Return a service's host: the one in `place`, or else the first that meets its constraints."""
         own = self.model.get("services", {}).get(service, {})
         return self.place.get(service) or deploy.first_host(own)
 
     def containers_of(self, service: str) -> dict[str, ScenarioContainer]:
-        """The containers of a service by name: web, and for more replicas web-2, web-3 ..."""
+        """Return a service's containers by name: web, and with more replicas web-2, web-3 ..."""
         one = self.services[service]
         container = ScenarioContainer(on=self.node_of(service), restart=deploy.restart_policy(one))
         names = (
@@ -62,13 +62,13 @@ class Project:
         return dict.fromkeys(names, container)
 
     def placed(self, service: str, container: ScenarioContainer) -> PlacedContainer:
-        """A container that has started. Without a policy that restarts it, it may end by itself."""
+        """Return the record of a started container. Unless its restart policy keeps it up, it may exit."""
         networks = [f"{NAME}_{key}" for key in self.services[service].get("networks", ())]
         stays = container.restart in ("always", "unless-stopped")
         return PlacedContainer(container.on, container, networks, expected=stays, service=service)
 
     def completed(self, scenario: Scenario) -> Scenario:
-        """Add the networks and the client to a scenario."""
+        """Return the scenario with the project's networks and the `client` container added."""
         hosts = {
             *map(self.node_of, (*self.services, CLIENT)),
             *(one.on for one in scenario.containers.values()),
@@ -91,7 +91,7 @@ class Project:
         )
 
     def warnings(self) -> Iterator[str]:
-        """Yield a sentence for each service with keys under `deploy` that have no effect on the run."""
+        """Yield a warning for each service with keys under `deploy` that have no effect on the run."""
         for name, service in self.services.items():
             if keys := deploy.without_effect(service):
                 yield f"{name} is no swarm service here, so these keys have no effect: {', '.join(keys)}"
@@ -99,7 +99,7 @@ class Project:
                 yield f"{name} runs on {self.node_of(name)}, as place says, instead of {', '.join(replaced)}"
 
     def builds_on(self, node: str, dockerfiles: Mapping[str, str]) -> list[str]:
-        """The services whose images a host needs, each after those that its Dockerfile names."""
+        """Return the services whose images a host must build, each after those that its Dockerfile uses."""
         makers = {
             tag.removesuffix(":latest"): name
             for name, service in self.services.items()
@@ -118,11 +118,11 @@ class Project:
         return list(dict.fromkeys(maker for image in images for maker in needed(image, ())))
 
     def _image_of(self, service: str) -> str:
-        """A built image keeps the name that it has in the project, for other services can use it."""
+        """Return a service's image name. A built one keeps its name, since other services may refer to it."""
         return str(self.services[service].get("image") or f"{self.model['name']}-{service}")
 
     def _links(self) -> Iterator[tuple[str, str, str]]:
-        """Yield the network, the alias and the service for each link with a name of its own."""
+        """Yield (network, alias, target service) for each `links` entry that has an alias."""
         every = self.services
         for service in every.values():
             for target, _, alias in (link.partition(":") for link in service.get("links", ())):
@@ -146,7 +146,7 @@ class Project:
         return service
 
     def file(self) -> dict[str, Any]:
-        """The Compose file for each host. The scenario makes the networks, and waits for dependencies."""
+        """Return the Compose file for the hosts. The scenario creates networks and waits for dependencies."""
         return {
             **self.model,
             "name": NAME,
@@ -201,7 +201,7 @@ class Project:
         yield from problems(replace(whole, compose="", place={}, containers=own | whole.containers))
 
     def _ties(self) -> Iterator[Problem]:
-        """Yield the problems of services that name each other."""
+        """Yield errors for namespaces or volumes shared across hosts, and for clashing link aliases."""
         for name, service in self.services.items():
             for key, other in _partners(service):
                 if other in self.services and self.node_of(other) != self.node_of(name):
@@ -218,7 +218,7 @@ def _first(service: str) -> str:
 
 
 def _renamed(part: Part, names: Mapping[str, str], field: str = "") -> Part:
-    """Return a part of a scenario with other names of containers. ``field`` is the key that it has."""
+    """Return a part of a scenario with containers renamed. ``field`` is the part's key in its parent."""
     changed: Any = part
     match part:
         case Struct() if names:
@@ -238,7 +238,7 @@ def _renamed(part: Part, names: Mapping[str, str], field: str = "") -> Part:
 
 
 def _partners(service: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield each key with which a service uses a part of another one, and that other service."""
+    """Yield (key, other service) for each service whose namespace or volumes this one shares."""
     for key in ("network_mode", "pid", "ipc"):
         if service.get(key, "").startswith("service:"):
             yield key, service[key].removeprefix("service:")

@@ -17,7 +17,7 @@ from shoal.scenario.testbed import Outcome, Testbed
 
 LOOK_S = 0.25
 ANSWER_S = 3.0
-"""A host that needs longer counts as lost."""
+"""The timeout of a poll. A host that takes longer counts as down."""
 STATES_MAX = 100
 """How many states of one outage are kept. The last one is always the newest."""
 NO_HOST = "without its host"
@@ -26,7 +26,7 @@ UP = ("running", "healthy")
 
 
 def state_of(listed: Mapping[str, Any]) -> str:
-    """Describe a container of `docker ps` in a word or two."""
+    """Return a container's state from its entry in `docker ps`, such as "healthy" or "exited (1)"."""
     state, detail = str(listed["State"]), re.search(r"\((?:health: )?(.+?)\)", listed["Status"])
     if detail and state == "exited":
         return f"exited ({detail[1]})"
@@ -34,7 +34,7 @@ def state_of(listed: Mapping[str, Any]) -> str:
 
 
 def changed(service: ServiceResult, state: str, at: float) -> ServiceResult:
-    """Return a service in a new state. A job that was done before the start is never down."""
+    """Return the service with a new state and updated outages. A job done before the start is never down."""
     outages = service.outages
     if outages and outages[-1].ended is None:
         if state in UP:
@@ -48,7 +48,7 @@ def changed(service: ServiceResult, state: str, at: float) -> ServiceResult:
 
 
 def left_behind(service: ServiceResult, restart: str) -> str:
-    """Say that a service went down with its host, and that only the host is back; "" if it is not so."""
+    """Return a message if a service's host came back but it did not, having no restart policy; else ""."""
     lost = any(outage.ended is None and outage.why == NO_HOST for outage in service.outages)
     if lost and restart == "no" and service.state.startswith("exited"):
         return f"{service.name} did not come back with {service.node}, because it has no `restart:` policy"
@@ -56,7 +56,7 @@ def left_behind(service: ServiceResult, restart: str) -> str:
 
 
 class ProjectHistory:
-    """Asks the hosts of a project regularly. ``say`` gets each change as a line of the story."""
+    """Polls the state of a project's containers. ``say`` gets a line of text for each change."""
 
     def __init__(self, testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> None:
         self.services: dict[str, ServiceResult] = {}
@@ -64,7 +64,7 @@ class ProjectHistory:
         self._following: dict[str, asyncio.Task[None]] = {}
 
     async def begin(self, tasks: TaskScope) -> None:
-        """Look once, and go on in the background."""
+        """Poll each host once, and then keep polling in the background."""
         for name, placed in self._docker.containers.items():
             if placed.service:
                 self.services[name] = ServiceResult(name=name, node=placed.node, state="")
@@ -73,7 +73,7 @@ class ProjectHistory:
             self._following[node] = tasks.start(self._follow(node), f"services on {node}")
 
     async def end(self) -> dict[str, str]:
-        """Look a last time. Return a sentence for each container that did not come back with its host."""
+        """Poll a last time. Return a message for each container that did not come back with its host."""
         for node, task in self._following.items():
             task.cancel()
             await self._look(node)

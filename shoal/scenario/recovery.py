@@ -22,16 +22,16 @@ from shoal.scenario.step import FaultStep, Step
 from shoal.scenario.testbed import Testbed
 
 PAUSE_S, PAUSE_S_MAX = 0.01, 0.1
-"""Between two rounds. The pause becomes longer with each round."""
+"""The initial and the maximum pause between two rounds. It backs off exponentially."""
 PING_S = 0.5
 NO_PING = (126, 127)
-"""The exit codes of a container that has no `ping`: nobody can tell whether it reaches others."""
+"""The exit codes if a container has no `ping`, so that its connectivity is unknown."""
 MAY_NOT_PING = re.compile(r"^(?!.*send(to|msg)).*(permission denied|operation not permitted)", re.I | re.M)
-"""The same, for a container without the right to do it. If only sending fails, a firewall is the cause."""
+"""Matches ping's error if it lacks permission. Not from sendto or sendmsg: those come from a firewall."""
 LASTING = (FaultStep, model.PauseStep, model.KillStep, model.DiskStep)
-"""These steps have an end: the time after which it starts again, for what was killed."""
+"""The steps that have a duration (`for`). That of a kill is the time until the restart."""
 PAIRS_MAX = 64
-"""Pings in one round."""
+"""The maximum number of pings in one round."""
 NOT_PINGED = "containers were not pinged, because another fault was active or about to begin"
 
 
@@ -46,7 +46,7 @@ class Convergence:
         self._names: tuple[ConvergenceInvariant, ...] = (Names(),)
 
     def tables(self, snapshot: SwarmSnapshot, living: Collection[str]) -> str:
-        """Describe one wrong member, view or forwarding table; "" if there is none.
+        """Return the first mismatch in membership, views or forwarding tables; "" if there is none.
 
         ``living`` are the names of the nodes that must be alive.
         """
@@ -54,7 +54,7 @@ class Convergence:
         return f"{silent} does not answer" if silent is not None else _first_problem(self._tables, snapshot)
 
     def names(self, snapshot: SwarmSnapshot) -> str:
-        """Describe one wrong name of a name server; "" if there is none."""
+        """Return the first mismatch in the name servers' records; "" if there is none."""
         return _first_problem(self._names, snapshot)
 
 
@@ -66,7 +66,7 @@ def _first_problem(invariants: Collection[ConvergenceInvariant], snapshot: Swarm
 
 @dataclass(frozen=True, slots=True)
 class RecoveryTimes:
-    """When everything was right again, and when a part of it was. None means that it still is not.
+    """When the swarm recovered fully, and when its tables and names did. None means that it has not.
 
     Times are seconds since the start. ``names`` includes the tables.
     """
@@ -91,7 +91,7 @@ class Recovery:
         self._convergence = Convergence()
 
     async def wait(self, deadline: float, may_ping: Callable[[], bool] = lambda: True) -> RecoveryTimes:
-        """Wait until the swarm has recovered, or until the deadline. ``may_ping`` is asked in each round."""
+        """Poll until the swarm has recovered, or until the deadline. ``may_ping`` is called in each round."""
         tables = names = None
         pause_s = PAUSE_S
         while True:

@@ -1,7 +1,7 @@
 """Measures how long the swarm needs to recover from each step of a timeline that disturbs it.
 
-A node cannot tell the pings of a measurement from the user's packets. So none is sent while a fault could
-count it.
+A node cannot distinguish these pings from the user's packets. So none is sent while a fault could count it as
+a hit.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from shoal.scenario.testbed import Testbed
 MEASURED_MAX = 20
 """With more faults, recovery from each is not measured: they overlap, and every snapshot takes time."""
 PING_MARGIN_S = PING_S + 0.25
-"""No round of pings begins this long before a fault."""
+"""No round of pings starts within this time before a fault."""
 _PING_PLANES = {Plane.DATA, Plane.CONTAINERS, Plane.CLOCK}
 
 
@@ -37,12 +37,12 @@ class RecoveryMeter:
         self._faults = sum(isinstance(step, LASTING) for step in scenario.timeline)
         measured = scenario.timeline if self._faults <= MEASURED_MAX else ()
         self._active_until = {number: math.inf for number, step in enumerate(measured) if _counts_pings(step)}
-        """When each fault that would count a ping ends. Steps can be late, so the timeline does not say."""
+        """Step index -> actual end of each fault that would count a ping. Steps can run late."""
         self.recoveries: list[Recovered] = []
         self.measuring: list[asyncio.Task[None]] = []
 
     def step_done(self, number: int, step: model.AnyStep, began: float) -> None:
-        """Begin a measurement, if the step needs one."""
+        """Start a recovery measurement for an executed step, if it disturbs the swarm."""
         now = self._testbed.now()
         if isinstance(step, FaultStep) and number in self._active_until:
             self._active_until[number] = now + step.lasts + ROUNDING_S

@@ -11,7 +11,7 @@ from shoal.judge.verdict import Line as Line
 from shoal.scenario.fault_effects import FaultEffect
 
 SET_UP = "set-up"
-"""The subject of a finding about what comes before the timeline."""
+"""The subject of a finding about the set-up phase, before the timeline."""
 
 
 class Frozen(msgspec.Struct, frozen=True, kw_only=True):
@@ -54,7 +54,7 @@ class Outage(Frozen, frozen=True, kw_only=True):
     why: str
     """Its state at the beginning of this time."""
     later: tuple[tuple[float, str], ...] = ()
-    """Its further states in this time, each with its beginning."""
+    """Later states during the outage, as (time, state)."""
 
 
 class ServiceResult(Frozen, frozen=True, kw_only=True):
@@ -68,7 +68,7 @@ class ServiceResult(Frozen, frozen=True, kw_only=True):
 
 
 class Answer(Frozen, frozen=True, kw_only=True):
-    """What a watched command answered in a container, or the state of a service, until the next answer."""
+    """A watched command's new result in a container, or a service's new state. It holds until the next."""
 
     watch: str
     """The name of the command; "tasks of web" and "update of web" for a service."""
@@ -85,17 +85,17 @@ class Answer(Frozen, frozen=True, kw_only=True):
 
 
 class Message(Frozen, frozen=True, kw_only=True):
-    """What one container has sent to another: a datagram, or a piece of a connection."""
+    """A message from one container to another: a UDP datagram or a TCP segment."""
 
     at: float
     source: str
     target: str
-    """The names of the containers; an address that no container has."""
+    """A container name, like ``source``; or an IP address if no container has it."""
     what: str
     """The beginning of its text."""
     arrived: bool
     times: int = 1
-    """How many like this one followed, with no other between the two."""
+    """How many times in a row it was sent, with no other message between the two containers."""
 
 
 class Recovered(Frozen, frozen=True, kw_only=True):
@@ -109,7 +109,7 @@ class Recovered(Frozen, frozen=True, kw_only=True):
     tables_s: float | None = None
     """After this time, all views and forwarding tables agreed with the store."""
     names_s: float | None = None
-    """After this time, names did too."""
+    """After this time, the name servers agreed too."""
     reason: str = ""
     """The last problem."""
 
@@ -121,18 +121,18 @@ class Result(Frozen, frozen=True, kw_only=True):
     world: str
     seed: int
     versions: str = ""
-    """The Python and the packages of its programs. With others, the same seed can give another run."""
+    """The versions of Python and of the programs' packages. Others may change a seed's run."""
     lasted_s: float = 0.0
     steps: tuple[StepResult, ...] = ()
     samples: tuple[Sample, ...] = ()
     answers: tuple[Answer, ...] = ()
-    """Of watched commands and services, each in the order of time."""
+    """The changes of watched commands and of services, each in chronological order."""
     services: tuple[ServiceResult, ...] = ()
-    """Of a Compose project."""
+    """The history of each container of a Compose project."""
     faults: tuple[FaultEffect, ...] = ()
-    """What each fault has touched."""
+    """What each fault has affected."""
     errors: tuple[str, ...] = ()
-    """The first programs under test that have ended with an error, and have not run since."""
+    """Messages about the first programs under test that exited with an error, and have not run since."""
     recoveries: tuple[Recovered, ...] = ()
     broken: tuple[Finding, ...] = ()
     """The violations of invariants. The verdict has them, too."""
@@ -141,11 +141,11 @@ class Result(Frozen, frozen=True, kw_only=True):
     messages: tuple[Message, ...] = ()
     """The last messages between containers, if they were recorded."""
     printed: tuple[Line, ...] = ()
-    """What containers printed in the same time."""
+    """What containers printed during the time that ``messages`` covers."""
     moments: int = 0
     """How many times the invariants were checked."""
     run_log: tuple[Line, ...] = ()
-    """Of a failed simulation, until it is played again: its story, and all that containers printed."""
+    """The story and all container output of a failed simulation, kept until it is compared with a replay."""
     replay_differs: str = ""
     """The first difference, if the seed failed and gave another run when it was played again."""
 

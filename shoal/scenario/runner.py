@@ -47,8 +47,8 @@ def ignore(at: float, what: str) -> None:
 class ScenarioRunner:
     """Plays one scenario once.
 
-    ``emit`` gets each line of the story with its time. ``late`` returns by how many seconds a step is
-    delayed.
+    ``emit`` is called with the time and text of each progress line. ``late`` returns the delay, in seconds,
+    to add to a step's time.
     """
 
     def __init__(
@@ -83,12 +83,12 @@ class ScenarioRunner:
         self._has_played_all = False
         self._has_begun = asyncio.Event()
         self._over = asyncio.Event()
-        """Is set when the rest of the run is useless."""
+        """Set to end the run early: after a violated invariant, a crash, or at ``until``."""
 
     async def play(
         self, seed: int = 0, until: float = math.inf, project: StartProject | None = None
     ) -> Result:
-        """Play the scenario to its end, or until a moment."""
+        """Play the scenario to its end, or to time ``until``."""
         playing = asyncio.ensure_future(self._play(project))
         over = asyncio.ensure_future(self._over.wait())
         if until < math.inf:
@@ -172,7 +172,7 @@ class ScenarioRunner:
     # -- the timeline -----------------------------------------------------------------------------
 
     async def _run_timeline(self, expectations: Expectations) -> None:
-        """Do every step at its time. What has `within` is checked while the steps go on."""
+        """Execute every step at its time. Steps with `within` run concurrently with the later ones."""
         expected: list[asyncio.Task[None]] = []
         expected_now: list[asyncio.Task[None]] = []
         for number, step in enumerate(self._scenario.timeline):
@@ -232,7 +232,7 @@ class ScenarioRunner:
     # -- the end ----------------------------------------------------------------------------------
 
     async def _end(self) -> None:
-        """End all faults. The swarm must recover in time."""
+        """End all faults, and fail the run unless the swarm recovers within `recovery`."""
         await self._executor.end_all()
         self._say("the timeline is over, and no fault is left")
         recovery_times = await self._recovery.wait(self._testbed.now() + self._scenario.recovery)
@@ -287,7 +287,7 @@ class ScenarioRunner:
 
 
 def _takes_long(step: model.AnyStep) -> bool:
-    """Return whether the next steps do not wait for this one."""
+    """Return whether a step runs in the background, so that later steps do not wait for it."""
     if isinstance(step, model.ExecStep):
         return step.within > 0
     return isinstance(step, model.RestartStep) and bool(step.container)

@@ -1,4 +1,4 @@
-"""Does steps one after the other, in a world that exists already and goes on afterwards."""
+"""Executes steps sequentially in a world that is already running, and leaves it running."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from shoal.scenario.traffic import Traffic
 
 
 async def prepare(scenario: model.Scenario, testbed: Testbed) -> str:
-    """Create all that a scenario has, and do its steps. Return what went wrong, or ""."""
+    """Set up a scenario and execute its steps. Return the first error message, or ""."""
     if problem := await set_up(scenario, testbed, DockerClient(testbed)):
         return problem
     verdict = await do_steps(scenario.timeline, testbed)
@@ -28,9 +28,9 @@ async def prepare(scenario: model.Scenario, testbed: Testbed) -> str:
 
 
 async def find_containers(testbed: Testbed) -> tuple[DockerClient, dict[str, None]]:
-    """Return a user who knows all containers, whoever has made them; and the nodes that answer.
+    """Return a client that tracks all existing containers, whoever created them, and the responding nodes.
 
-    Of containers with the same name, one that runs counts, and then the one on the first node.
+    If containers share a name, prefer a running one, and then the one on the first node.
     """
     docker, living = DockerClient(testbed), dict[str, None]()
     for node in testbed.nodes():
@@ -48,10 +48,10 @@ async def find_containers(testbed: Testbed) -> tuple[DockerClient, dict[str, Non
 async def do_steps(
     steps: Sequence[model.AnyStep], testbed: Testbed, traffic: Sequence[ScenarioTraffic] = ()
 ) -> Verdict:
-    """Do steps until one fails, while ``traffic`` flows.
+    """Execute steps until one fails, with ``traffic`` in the background.
 
-    A step begins when the one before it is over, and not before its time, which counts from now. Faults go
-    on after the last step. What was frozen or killed for a while returns then.
+    A step starts after the previous one has finished, and not before its time, which counts from this call.
+    Faults stay active after the last step, but timed kills and pauses are undone.
     """
     problems: list[str] = []
     bugs: list[BaseException] = []

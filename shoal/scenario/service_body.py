@@ -1,4 +1,4 @@
-"""Writes services as the Engine API wants them: what `docker service create` and `update` send."""
+"""Builds the Engine API request bodies for services, as `docker service create` and `update` do."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ FAILED_UPDATES = ("paused", "rollback_started", "rollback_paused")
 
 
 class ServiceHistory:
-    """Looks at snapshots. ``say`` gets each change as a line of the story."""
+    """Derives the history of services from snapshots. ``say`` gets a line of text for each change."""
 
     def __init__(self, say: Callable[[str], None]) -> None:
         self.answers: list[Answer] = []
@@ -33,7 +33,7 @@ class ServiceHistory:
 
 
 def _state(service: ServiceSnapshot, snapshot: SwarmSnapshot) -> Iterator[tuple[str, str, bool]]:
-    """Yield what is to tell about a service: its subject, its state, and whether that is good."""
+    """Yield (subject, state, is_ok) for a service's tasks and, if it has one, its update."""
     tasks = [task for task in snapshot.tasks if task.service == service.id]
     places = sorted(task.node for task in tasks if task.state == "running" and task.node in snapshot.members)
     wanted = service.replicas

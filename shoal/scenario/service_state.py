@@ -1,4 +1,4 @@
-"""Reads from a manager's answers how a service is: how many tasks run, where, and what is wrong."""
+"""Derives a service's state from a manager's API responses: how many tasks run, where, and their errors."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ class ServiceState:
     nodes: tuple[str, ...]
     """The node of each task that runs, by name. The tasks of dead nodes do not count."""
     outdated: int
-    """How many of these are not what the service wants now."""
+    """How many running tasks have an old spec, or are meant to stop."""
     update: str
     """The state of its last update; "" if there was none."""
     errors: tuple[str, ...]
-    """What went wrong with its tasks, the newest first."""
+    """The error messages of its tasks, newest first."""
 
     @property
     def is_converged(self) -> bool:
@@ -41,7 +41,7 @@ def service_state(
     up_to_date: Sequence[Mapping[str, Any]],
     nodes: Sequence[Mapping[str, Any]],
 ) -> ServiceState:
-    """Combine what GET /services, /tasks and /nodes answer. ``up_to_date`` are some of the tasks."""
+    """Combine the results of GET /services, /tasks and /nodes. ``up_to_date`` tasks have the newest spec."""
     names = {
         node["ID"]: node["Description"]["Hostname"] for node in nodes if node["Status"]["State"] != "down"
     }

@@ -1,4 +1,4 @@
-"""Defines the services of a scenario, in the words of Compose files and `docker service create`."""
+"""Defines the services of a scenario, with the key names of Compose files and `docker service create`."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class HealthCheck(Struct, frozen=True, kw_only=True):
 
 
 class UpdateConfig(Struct, frozen=True, kw_only=True):
-    """`--update-parallelism` and its relatives: how tasks are replaced when the service changes."""
+    """The `--update-*` options: how tasks are replaced when the service changes."""
 
     parallelism: int = 1
     delay: Seconds = seconds(0.0)
@@ -32,7 +32,7 @@ class UpdateConfig(Struct, frozen=True, kw_only=True):
 
 
 class RestartPolicy(Struct, frozen=True, kw_only=True):
-    """`--restart-condition` and its relatives: whether and when a task that has ended is replaced."""
+    """The `--restart-*` options: whether and when a task that has exited is replaced."""
 
     condition: Literal["any", "on-failure", "none"] = "any"
     delay: Seconds = seconds(5.0)
@@ -54,6 +54,6 @@ class ScenarioService(Program, frozen=True, kw_only=True):
     rollback_config: UpdateConfig | None = None
     restart_policy: RestartPolicy | None = None
     secrets: dict[str, str] = msgspec.field(default_factory=dict)
-    """What the files /run/secrets/NAME hold. The first service that has a secret gives it to the swarm."""
+    """Name -> content of /run/secrets/NAME. The first service that names a secret creates it in the swarm."""
     endpoint_mode: Literal["vip", "dnsrr"] = "vip"
     stop_grace_period: Seconds = seconds(10.0)

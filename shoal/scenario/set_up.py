@@ -18,7 +18,7 @@ INGRESS = "ingress"
 RUNNING_S = 60.0
 """How long it may take until all tasks of a new service run."""
 LOOK_S = 0.2
-"""The time between two looks at a new service."""
+"""The polling interval while waiting for a new service."""
 
 StartProject = Callable[[DockerClient], Awaitable[str]]
 """Starts the services of a Compose project. Returns what went wrong, or ""."""
@@ -27,7 +27,7 @@ StartProject = Callable[[DockerClient], Awaitable[str]]
 async def set_up(
     scenario: Scenario, testbed: Testbed, docker: DockerClient, project: StartProject | None = None
 ) -> str:
-    """Create everything. Return what went wrong, or ""."""
+    """Create the networks, Compose project, containers and services. Return the first error, or ""."""
     return (
         await _create_networks(scenario, testbed, docker)
         or (await project(docker) if project else "")
@@ -96,7 +96,7 @@ def _independent(containers: Mapping[str, ScenarioContainer]) -> Iterator[dict[s
 
 
 async def _node_without(testbed: Testbed, docker: DockerClient, network: str) -> str:
-    """Return a node that does not know a network in time, or ""."""
+    """Wait until all nodes know a network. Return the first that does not within KNOWN_S, or ""."""
     deadline = testbed.now() + KNOWN_S
     for node in testbed.nodes():
         while not await docker.knows_network(node, network):

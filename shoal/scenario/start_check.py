@@ -1,4 +1,4 @@
-"""Checks that the programs which a scenario is about have run. A rule holds for nobody, too."""
+"""Checks that a scenario's programs really ran. Otherwise its rules would hold vacuously."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.transcript import Printed, Program
 
 SIMPLE_NAME = re.compile(r"(?!node-\d+$)[A-Za-z][\w-]*")
-"""Not an address, a URL, a host, or a name with a domain."""
+"""Matches a plain container or service name: not an address, a URL, a host, or a name with a domain."""
 ERRORS_MAX = 20
 ENDLESS_POLICIES = ("always", "unless-stopped", "on-failure")
 
@@ -44,7 +44,7 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
 
 
 def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, ...]:
-    """Return a sentence for each program under test that has worked, and then ended with an error."""
+    """Return a message for each program under test that started properly, and later exited with an error."""
     tested = under_test(scenario, printed)
     return tuple(
         f"{one.container} ended with {one.error}"
@@ -56,9 +56,9 @@ def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, 
 def error_exits(
     programs: Sequence[Program], names: Collection[str], containers: Mapping[str, PlacedContainer]
 ) -> Iterator[str]:
-    """Yield a message for each program of these that died with an error, and was not checked from then on.
+    """Yield a message for each program in ``names`` that exited with an error and stayed down.
 
-    One that its restart policy or its service brings back is meant to recover that way.
+    Skip those that a restart policy or a service brings back: they are meant to recover that way.
     """
     back = {one.service for one in programs if one.service and not one.error}
     back |= {name for name, placed in containers.items() if placed.spec.restart in ENDLESS_POLICIES}
@@ -83,7 +83,7 @@ def under_test(scenario: model.Scenario, printed: Printed) -> set[str]:
 
 
 def _unknown_targets(scenario: model.Scenario, printed: Printed) -> Iterator[str]:
-    """Yield a sentence for each name that nothing has, where no answer is needed: a typo would pass."""
+    """Yield a message for each unknown target of a probe that may fail, where a typo would pass unnoticed."""
     if scenario.compose:  # its file has further names
         return
     steps = scenario.timeline
@@ -97,7 +97,7 @@ def _unknown_targets(scenario: model.Scenario, printed: Printed) -> Iterator[str
 
 
 def failed_starts(programs: Sequence[Program], names: Collection[str]) -> Iterator[str]:
-    """Yield a sentence for each container or service of these whose program never started, or was aborted."""
+    """Yield a message for each container or service in ``names`` that failed to start, or was aborted."""
     for one in programs:
         if one.aborted and (one.service or one.container) in names:
             yield f"the simulation could not run the program of {one.container} to its end: {one.aborted}"
@@ -109,7 +109,7 @@ def failed_starts(programs: Sequence[Program], names: Collection[str]) -> Iterat
 
 
 def _named(scenario: model.Scenario) -> Iterator[tuple[str, str]]:
-    """Yield the containers that rules, watches and traffic name, each after the part that names it."""
+    """Yield (part of the scenario, container) for each container that a rule, watch or traffic names."""
     yield from (("a rule of judge", name) for rule in scenario.judge for name in rule.containers)
     yield from ((f"watch {key}", name) for key, watch in scenario.watch.items() for name in watch.containers)
     yield from (("traffic", traffic.source) for traffic in scenario.traffic)

@@ -1,4 +1,4 @@
-"""Defines what all steps of a timeline have, and what all faults have."""
+"""Defines the base classes of timeline steps and of fault steps."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from shoal.scenario.containers import Seconds, Struct
 
 
 class Step(Struct, tag_field="do", frozen=True, kw_only=True):
-    """Something that happens at a time after the start."""
+    """The base of all timeline steps. ``at`` is the time since the start."""
 
     at: Seconds
 
@@ -24,7 +24,7 @@ class ChaosCommand(NamedTuple):
     name: str
     help: str
     after: tuple[str, str] | None = None
-    """A command to type next, and what for."""
+    """A command to suggest afterwards, and its purpose."""
 
 
 class Param(NamedTuple):
@@ -39,11 +39,11 @@ class FaultStep(Step, frozen=True, kw_only=True):
     """A fault: on which nodes, towards which peers, for which traffic, and how long."""
 
     command: ClassVar[ChaosCommand | None] = None
-    """None if it has none, or if its flags are not its fields: see shoal/cli/commands/chaos_custom.py."""
+    """Its `shoal chaos` command; None if it has none or a custom one (shoal/cli/commands/chaos_custom.py)."""
     only_planes: ClassVar[tuple[Plane, ...]] = ()
-    """The planes that its name implies. Then its command has no flags that select traffic."""
+    """The planes that this kind of fault implies. If set, its command has no flags that select traffic."""
     text: ClassVar[str] = ""
-    """Its description, if that of its effect does not fit."""
+    """Overrides the description of its effect."""
 
     lasts: Seconds = msgspec.field(name="for")
     on: tuple[str, ...] = ()
@@ -53,8 +53,8 @@ class FaultStep(Step, frozen=True, kw_only=True):
     planes: tuple[Plane, ...] = ()
     networks: tuple[str, ...] = ()
     containers: tuple[str, ...] = ()
-    """Only these containers have the fault, on whichever nodes they are. It is also between containers of one
-    node."""
+    """Limits the fault to these containers, on whichever nodes they are. It then also applies between
+    containers on the same node."""
     to: tuple[str, ...] = ()
     """Only their packets to and from these containers are affected."""
     protocols: tuple[IpProtocol, ...] = ()
@@ -65,11 +65,11 @@ class FaultStep(Step, frozen=True, kw_only=True):
 
     @property
     def selects_packets(self) -> bool:
-        """Return whether it is only for some containers, protocols or ports."""
+        """Whether the fault is limited to some containers, protocols or ports."""
         return bool(self.containers or self.to or self.protocols or self.ports)
 
     def effect(self) -> kinds.Kind:
-        """Return what the nodes apply. Raises InvalidParameter."""
+        """Return the impairment that the nodes apply (node/chaos/kinds.py). Raises InvalidParameter."""
         raise NotImplementedError(f"no node applies {type(self).__name__}")
 
     def default_planes(self) -> tuple[Plane, ...]:
@@ -77,5 +77,5 @@ class FaultStep(Step, frozen=True, kw_only=True):
         return self.only_planes or kinds.default_planes(self.effect(), selects_packets=self.selects_packets)
 
     def describe(self) -> str:
-        """Say what it does, without its scope and duration."""
+        """Describe the fault, without its scope and duration."""
         return self.text or self.effect().describe()

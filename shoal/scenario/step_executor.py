@@ -1,4 +1,4 @@
-"""Does the steps of a timeline on a testbed, except expectations (expectations.py)."""
+"""Executes the steps of a timeline on a testbed, except expectations (expectations.py)."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ NOT_DONE = "not done: "
 
 
 class StepFailed(Exception):
-    """A step failed, or did something else than expected. The text says what.
+    """A step failed, or had an unexpected result.
 
     ``output`` is what its command printed.
     """
@@ -45,10 +45,10 @@ def _raise(step: model.LifeStep, text: str) -> None:
 
 
 class StepExecutor:
-    """Does the steps of one run.
+    """Executes the steps of one run.
 
     It keeps ``living`` up to date: the names of the nodes that must be alive. ``not_returned`` is called
-    if what a step has killed or paused for a time cannot come back; by default, that raises StepFailed.
+    if a timed kill or pause cannot be undone; by default, that raises StepFailed.
     """
 
     def __init__(
@@ -67,7 +67,7 @@ class StepExecutor:
         self._lifecycle = Lifecycle(testbed, docker, living, tasks, not_returned)
 
     async def do(self, number: int, step: model.AnyStep) -> str:
-        """Do a step. Return the output of its command, what it does not reach, or why it was not done.
+        """Execute a step. Return its command's output, a fault's warnings, or why it was skipped.
 
         Raises StepFailed and NotHere.
         """
@@ -155,7 +155,7 @@ class StepExecutor:
         raise AssertionError(f"{type(step).__name__} is no request")
 
     async def _command(self, step: model.ExecStep) -> str:
-        """Run a command; with `within`, again and again until its result is the expected one."""
+        """Run the command of an `exec` step. With `within`, retry until it gives the expected result."""
         deadline = self._testbed.now() + step.within
         while True:
             limit_s = max(AGAIN_S, deadline - self._testbed.now()) + TIMEOUT_S if step.within else COMMAND_S

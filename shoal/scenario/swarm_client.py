@@ -17,9 +17,9 @@ from shoal.scenario.services import ScenarioService
 from shoal.scenario.testbed import Outcome, Testbed
 
 ANSWER_S = 2.0
-"""How long a manager may take to say that it is one."""
+"""The timeout of the request that tests whether a node is a manager."""
 OUTDATED = "update out of sequence"
-"""Somebody else has changed the same service or node, between reading and writing it."""
+"""SwarmKit's error for a version conflict: the service or node changed between read and write."""
 TRIES = 10
 EXISTS = 409
 
@@ -75,7 +75,7 @@ class SwarmClient:
         return await self._testbed.request(manager, "POST", "/services/create", body)
 
     async def look(self, service: str) -> ServiceState | str:
-        """Return how a service is; if nobody can tell, the reason."""
+        """Return the state of a service, or an error message if it cannot be read."""
         manager = await self._manager()
         of_service = {"service": {service: True}}
         paths = (
@@ -112,7 +112,7 @@ class SwarmClient:
     async def _change(
         self, manager: str, path: str, change: Callable[[dict[str, Any]], None], option: str = ""
     ) -> Outcome:
-        """Read the spec of a service or node, change it, and write it; again if it has changed meanwhile."""
+        """Read, modify and write the spec of a service or node. Retry on a version conflict."""
         for _ in range(TRIES):
             outcome = await self._testbed.request(manager, "GET", path)
             if not ok(outcome):

@@ -27,7 +27,7 @@ class CreateServiceStep(SwarmStep, tag="create-service", frozen=True, kw_only=Tr
 
 
 class UpdateServiceStep(SwarmStep, tag="update-service", frozen=True, kw_only=True):
-    """`docker service update -d`. What is missing stays as it is."""
+    """`docker service update -d`. Omitted fields keep their values."""
 
     service: str
     image: str = ""
@@ -35,7 +35,7 @@ class UpdateServiceStep(SwarmStep, tag="update-service", frozen=True, kw_only=Tr
     environment: dict[str, str] = msgspec.field(default_factory=dict)
     """These variables are added, or get another value."""
     constraints: tuple[str, ...] | None = None
-    """These replace all that the service has."""
+    """These replace all constraints of the service."""
     healthcheck: HealthCheck | None = None
     force: bool = False
     """All tasks are replaced, even if nothing has changed."""
@@ -49,7 +49,7 @@ class ScaleStep(SwarmStep, tag="scale", frozen=True, kw_only=True):
 
 
 class RollbackStep(SwarmStep, tag="rollback", frozen=True, kw_only=True):
-    """`docker service rollback -d`: the service is again as before its last update."""
+    """`docker service rollback -d`: revert the service to the spec before its last update."""
 
     service: str
 

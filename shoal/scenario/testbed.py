@@ -1,7 +1,7 @@
-"""Defines what a scenario needs of a world. The simulated world and a live cluster both provide it.
+"""Defines Testbed, the interface between a scenario and a world: a simulation or a live cluster.
 
 The runner (runner.py) uses only this protocol. If a world cannot do something, it raises NotHere, and the
-text says which world can.
+message names the world that can.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from shoal.scenario.transcript import Printed
 
 
 class NotHere(Exception):
-    """This world cannot do this. The text says why, and which world can."""
+    """The operation is not supported in this world. The message says why, and which world supports it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,41 +29,40 @@ class Outcome:
     """The result of a command in a container, or of a request."""
 
     code: int
-    """The exit code, or the HTTP status of a request. -1 means that there was no answer; the text says
-    why."""
+    """The exit code, or the HTTP status of a request. -1 if there was none; then ``text`` has the reason."""
     text: str
 
 
 class RunObserver(Protocol):
-    """Hears what happens on a testbed."""
+    """Callbacks for the events on a testbed: snapshots, packet hops and exchanges."""
 
     def snapshot(self, snapshot: SwarmSnapshot) -> None:
-        """Something has changed, or some time has passed."""
+        """Receive a snapshot of the swarm, taken after a change or periodically."""
 
     def hop(self, node: str, hop: Hop) -> None:
-        """A frame took a step on a node."""
+        """Receive one hop of a frame on a node."""
 
     def late_hop(self, node: str, hop: Hop, at: float) -> None:
-        """A frame took a step at an earlier moment.
+        """Receive a hop that happened earlier, at time ``at``.
 
-        This is only for reports; it comes too late for checkers.
+        This is only for reports; it comes too late for invariants.
         """
 
     def exchange(self, exchange: Exchange) -> None:
-        """A node got an answer from a store or another node, or gave up."""
+        """Receive a node's completed or failed request to a store or another node."""
 
     def earlier_exchange(self, exchange: Exchange, at: float) -> None:
-        """The same, at a moment before the scenario began. This is only for reports."""
+        """Receive an exchange from before the scenario began. This is only for reports."""
 
 
 class Hosts(Protocol):
-    """Starts, stops and freezes nodes, and gives them faults."""
+    """Starts, stops and freezes nodes, and injects faults into them."""
 
     def nodes(self) -> tuple[str, ...]:
         """Return the names of all nodes, also of those that are down."""
 
     async def kill(self, node: str) -> None:
-        """End a node at once, as a power failure does."""
+        """Kill a node at once, as a power failure does."""
 
     async def start(self, node: str) -> None:
         """Start a node, and return when it answers."""
@@ -80,7 +79,7 @@ class Hosts(Protocol):
     # -- faults -----------------------------------------------------------------------------------
 
     async def inject(self, node: str, injection: Injection) -> str:
-        """Give a node a fault, and return a sentence about what it does not reach, or "".
+        """Inject a fault into a node. Return a warning about what it cannot affect, or "".
 
         If the node is down, nothing happens.
         """
@@ -89,12 +88,12 @@ class Hosts(Protocol):
         """End the faults with these ids on all nodes; without ids, all faults."""
 
     async def fault_counts(self, node: str) -> Sequence[FaultCount]:
-        """Return what the faults of a node have touched since its start; nothing if it does not answer."""
+        """Return the counters of a node's faults since its start; empty if the node does not respond."""
 
     async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
         """Make the disk of a node slow or full, as long as the step says. Raises NotHere.
 
-        Returns a function that says how many calls the fault has delayed or refused.
+        Returns a function that counts the calls that the fault has delayed or refused.
         """
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
@@ -122,7 +121,7 @@ class Testbed(Hosts, Protocol):
     # -- what users do ----------------------------------------------------------------------------
 
     async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        """Send a request to the Engine API of a node. The text of the outcome is the body of the answer."""
+        """Send a request to the Engine API of a node. The outcome has the response's status and body."""
 
     async def execute(
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = ...
@@ -144,7 +143,7 @@ class Testbed(Hosts, Protocol):
         """Return the crashes in tasks and callbacks of nodes since the last call."""
 
     def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
-        """Show the observer what happens.
+        """Register an observer for the events of this testbed.
 
         ``closely``: hops and exchanges, if this world can; ``each_change``: a snapshot after each change.
         """

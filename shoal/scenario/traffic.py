@@ -1,4 +1,4 @@
-"""Sends the background traffic of a scenario, runs its watched commands, and records the answers."""
+"""Sends the background traffic of a scenario, runs its watched commands, and records the results."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from shoal.scenario.result import Answer, Sample
 from shoal.scenario.testbed import Outcome, Testbed
 
 OPEN_MAX = 64
-"""How many requests of one kind can wait for an answer. Above this, requests are left out."""
+"""The limit on outstanding requests for each traffic entry. Beyond it, requests are skipped."""
 SAMPLES_MAX = 200_000
 """How many requests are recorded. Later ones are sent and counted only for `may_lose`."""
 SAID_MAX = 200
 """How many characters of an error message are kept."""
 ANSWER_S = 5.0
-"""How long a watched command may take."""
+"""The timeout of a watched command."""
 NOT_STARTED = (126, 127)
 """The exit codes of a command that cannot be executed, or is not found."""
 ANSWERS_MAX = 10_000
@@ -30,7 +30,7 @@ ANSWER_LENGTH_MAX = 100
 
 
 def http_status(said: str) -> int:
-    """Return the status of the answer that wget complains of; 0 if there was no answer."""
+    """Return the HTTP status in wget's error message; 0 if it has none."""
     found = re.search(r"server returned error: HTTP/\S+ (\d{3})", said)
     return int(found[1]) if found else 0
 
@@ -40,9 +40,9 @@ def _name(spec: ScenarioTraffic) -> str:
 
 
 class Traffic:
-    """Sends each request at its interval, without waiting for the answer to the one before.
+    """Sends each request at its interval, without waiting for the response to the previous one.
 
-    ``lost(traffic, text)`` is called once when more requests get no answer than may.
+    ``lost(traffic, text)`` is called once when more requests have failed than `may_lose` allows.
     """
 
     def __init__(
@@ -78,7 +78,7 @@ class Traffic:
             await self._testbed.sleep_until(begun + count * spec.every)
 
     async def finish(self) -> Verdict:
-        """Send no more, and wait for the requests that `may_lose` counts. Return what is undecided."""
+        """Stop sending, and await the requests that `may_lose` counts. Skipped ones may make it undecided."""
         self._is_finished = True
         undecided = []
         for number, spec in self._limited.items():
@@ -126,7 +126,7 @@ class Traffic:
 
 
 class WatchRecorder:
-    """Records the answers of all watched commands. ``say`` gets each new answer as a line of the story."""
+    """Runs the watched commands and records their results. ``say`` gets a line of text for each change."""
 
     def __init__(self, testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> None:
         self.answers: list[Answer] = []
@@ -135,14 +135,14 @@ class WatchRecorder:
         self._docker = docker
         self._say = say
         self._unanswered: dict[str, str] = {}
-        """Why a watch has had no answer yet in a container."""
+        """For each watch and container without a result so far: the reason."""
 
     def verdict(self) -> Verdict:
         """Return undecided for each command that has never run to its end."""
         return Verdict(undecided=tuple(f"{what}: {why}" for what, why in self._unanswered.items()))
 
     async def run(self, name: str, spec: ScenarioWatch, container: str) -> None:
-        """Run one command in one container without end."""
+        """Run a watched command periodically in one container, until cancelled or ANSWERS_MAX is reached."""
         before, key = None, f"watch {name} never got an answer in {container}"
         self._unanswered[key] = "the run ended first"
         while len(self.answers) < ANSWERS_MAX:

@@ -1,4 +1,4 @@
-"""Puts the output of containers together into lines, and records what is missing. Both worlds use it."""
+"""Assembles the output of containers into lines, and records gaps in it. Both worlds use it."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from shoal.scenario.result import Line
 CONTAINER_LINES_MAX = 1_000_000
 LINES_MAX = 2 * CONTAINER_LINES_MAX
 BYTES_MAX = 2 * CONTAINER_BYTES_MAX
-"""For all containers together. After a limit, the first lines stay, and the log has a gap."""
+"""For all containers together. When a limit is reached, the first lines are kept, and the log has a gap."""
 CONTAINERS_MAX = 100_000
 STOPPED = (0, 128 + signal.SIGKILL, 128 + signal.SIGTERM)
-"""The exit codes of a program that has done its work, or that somebody has stopped."""
+"""The exit codes that are not errors: success, SIGKILL and SIGTERM."""
 ERROR_LENGTH_MAX = 200
 
 
 class Gap(NamedTuple):
-    """Output is missing. Without a ``container``, it can be that of any."""
+    """A gap in a container's output. If ``container`` is empty, any container may be affected."""
 
     container: str
     reason: str
@@ -38,12 +38,12 @@ class Program(NamedTuple):
     container: str
     service: str
     failed_start: str
-    """How it ended, if it never got beyond its start; else ""."""
+    """How it exited, if it failed at startup; else ""."""
     aborted: str = ""
     """Why a simulation could not run it to its end."""
     is_running: bool = False
     error: str = ""
-    """How it ended, if that was with an error and it has not run since."""
+    """How it exited, if that was with an error and it has not run since."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,9 +53,9 @@ class Printed:
     lines: tuple[Line, ...] = ()
     """In the order of time."""
     late_s: tuple[float, ...] = ()
-    """For each line, how long before its time it can have been printed."""
+    """For each line, how much earlier than its timestamp it may have been printed."""
     unfinished: tuple[Line, ...] = ()
-    """Last lines that have no line end yet. They are in ``lines``, too."""
+    """Last lines that have no newline yet. They are in ``lines``, too."""
     gaps: tuple[Gap, ...] = ()
     programs: tuple[Program, ...] = ()
 
@@ -67,7 +67,7 @@ class Printed:
 
 @dataclass(slots=True)
 class _Part:
-    """A line without its end."""
+    """A partial line, buffered until its newline arrives."""
 
     at: float
     since: float
@@ -77,7 +77,7 @@ class _Part:
 
 @dataclass(slots=True, eq=False)
 class _Log:
-    """What is known of one container."""
+    """The output buffers, counters and exit history of one container."""
 
     named: Named
     node: str
@@ -96,15 +96,15 @@ class _Log:
     failure: str = ""
     aborted: str = ""
     longest_s: float = 0.0
-    """Of the runs that have ended with an error."""
+    """The duration of its longest run that exited with an error."""
     last_line: str = ""
 
 
 class Transcript:
     """Keeps the lines of all containers of all nodes.
 
-    A program has not started if it always ends with an error within ``start_s``, and its last output is not
-    on stdout.
+    A program counts as failed at startup if it always exits with an error within ``start_s``, and its last
+    output is not on stdout.
     """
 
     def __init__(self, start_s: float) -> None:
@@ -116,7 +116,7 @@ class Transcript:
         self._has_too_many = False
 
     def add(self, node: str, event: OutputEvent) -> None:
-        """Take the next event of a node."""
+        """Process the next output or lifecycle event of a container on ``node``."""
         log = self._logs.get(event.container)
         if log is None:
             if isinstance(event, Named) and len(self._logs) < CONTAINERS_MAX:
@@ -150,16 +150,16 @@ class Transcript:
             log.aborted = log.aborted or reason.partition("\n")[0]
 
     def node_ended(self, node: str, at: float) -> None:
-        """End all programs of a node."""
+        """Record all running programs of a node as killed, because the node went down."""
         for identity in self.running(node):
             self._end(self._logs[identity], at, 128 + signal.SIGKILL)
 
     def name_of(self, container: str) -> Named:
-        """Return what is known of the container with this id."""
+        """Return the name and service of the container with this id."""
         return self._logs[container].named
 
     def read(self, start: float, now: float, counts: Callable[[Named], bool] = lambda _: True) -> Printed:
-        """Return what the containers that count have printed, with times since ``start``."""
+        """Return the output of the containers that ``counts`` selects, with times relative to ``start``."""
         logs = dict.fromkeys(log for log in self._logs.values() if counts(log.named))
         parts = [
             (part.at, part.at - part.since, log, _text(part.data))

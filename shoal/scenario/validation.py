@@ -29,7 +29,7 @@ Target: TypeAlias = tuple[Key, tuple[str, ...], tuple[str, ...]]
 
 
 def problems(scenario: Scenario) -> Iterator[Problem]:
-    """Yield all problems, each with the path to it. The user sees the first one."""
+    """Yield (path, message) for each validation error. The user sees the first one."""
     if not 1 <= scenario.nodes <= model.NODES_MAX:
         yield ("nodes",), f"a scenario has 1 to {model.NODES_MAX} nodes, not {scenario.nodes}"
         return
@@ -306,7 +306,7 @@ def is_python(program: Program) -> bool:
 
 
 def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
-    """Yield each part that no simulation can play, with the path to it and a way out (``instead``)."""
+    """Yield (path, message) for each part that a simulation cannot play. ``instead`` is a hint to append."""
     instead = instead or f'use "{suggested("play")}", which starts a real cluster'
     if scenario.compose:
         yield ("compose",), f"a Compose project has real programs: {instead}"

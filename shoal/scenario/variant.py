@@ -1,4 +1,4 @@
-"""Defines a scenario whose timeline is no longer that of its file."""
+"""Defines Variant: a scenario whose timeline was changed after loading, by `chaos` or by a fork."""
 
 from __future__ import annotations
 

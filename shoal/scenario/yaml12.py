@@ -29,7 +29,7 @@ _CORE = (
         list("-+.0123456789"),
     ),
 )
-"""The plain words that are not text, and the characters that such words begin with."""
+"""The implicit resolvers of the core schema: tag, pattern, and the characters that a match can start with."""
 
 
 class Yaml12Loader(yaml.SafeLoader):
@@ -43,7 +43,7 @@ class Yaml12Loader(yaml.SafeLoader):
         self._count = 0
 
     def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node | None:
-        """See yaml.composer."""
+        """Compose the next node, and enforce DEPTH_MAX and NODES_MAX."""
         self._depth += 1
         self._count += 1
         if self._depth > DEPTH_MAX or self._count > NODES_MAX:

@@ -1,4 +1,4 @@
-"""What `import shoal` gives to scripts and tests: a swarm of hosts, simulated or live, as one object.
+"""Implements `import shoal` for scripts and tests: a swarm of hosts, simulated or live, as one object.
 
     your script --> Swarm, Container --> Session --> a step of scenarios --> simulated world | live cluster
 

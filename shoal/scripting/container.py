@@ -1,4 +1,4 @@
-"""One container, for scripts and tests. Its methods have the names of docker commands and faults."""
+"""The Container class for scripts and tests. Its methods are named after docker commands and faults."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ class Container:
     # -- what it does -----------------------------------------------------------------------------
 
     def execute(self, *command: str, timeout_s: float = 60.0) -> Outcome:
-        """Run a command in the container, as `docker exec` does: its exit code, and all that it printed.
+        """Run a command in the container, as `docker exec` does. Return its exit code and output.
 
-        Each word is an argument of its own: ``execute("ls", "-l")``.
+        Pass each argument separately: ``execute("ls", "-l")``.
         The code is -1 if the container does not run, if the command takes longer than ``timeout_s``, or if
-        its output is cut: a simulation takes 16 MiB at once.
+        its output is truncated: a simulation accepts 16 MiB at once.
         """
         session = self._session
         session.note(f"docker exec {self.name} {' '.join(command)}")
@@ -47,10 +47,10 @@ class Container:
         return outcome
 
     def ping(self, to: str, timeout_s: float = 1.0) -> bool:
-        """Whether a name or address answers one ping within ``timeout_s``.
+        """Ping a name or address once. Return whether it replies within ``timeout_s``.
 
-        Directly after a ``run``, it first gives the other hosts a moment to hear of the new container.
-        A container that does not run reaches nobody. Raises Refused if it has no ping, or may not use it.
+        Right after a ``run``, this first waits briefly for the other hosts to learn of the new container.
+        Returns False if this container is not running. Raises Refused if ping is missing or not permitted.
         """
         if self._session.testbed.now() < self._session.known_at:
             self._session.wait_for(self._session.testbed.sleep_until(self._session.known_at))
@@ -61,13 +61,13 @@ class Container:
 
     @property
     def logs(self) -> list[LogLine]:
-        """All that its main program has printed, each line with its time. Raises Undecided after a loss."""
+        """The timestamped output lines of the main program. Raises Undecided if some output was lost."""
         return self._session.logs.whole(self.name)
 
     def wait_for_log(self, pattern: str, timeout_s: float = 30.0) -> LogLine:
-        """Wait until it prints a whole line that matches a regular expression. Raises TimeoutError.
+        """Wait for a complete output line that matches a regular expression. Raises TimeoutError.
 
-        Lines from before its last start do not count. Raises Undecided if the line can have been lost.
+        Lines from before the last start do not count. Raises Undecided if the line may have been lost.
         """
         found = partial(self._session.logs.find, self.name, pattern)
         try:
@@ -77,7 +77,7 @@ class Container:
             raise TimeoutError(f"{late}{_ending(self)}") from None
 
     def wait(self, timeout_s: float = 30.0) -> int:
-        """Wait until its main program ends, as `docker wait` does: its exit code. Raises TimeoutError."""
+        """Wait for the main program to exit, as `docker wait` does; return its code. Raises TimeoutError."""
 
         def code() -> int | None:
             state = self._state()
@@ -87,32 +87,34 @@ class Container:
 
     @property
     def status(self) -> str:
-        """Its state as in `docker ps`: "running", "paused", "restarting" or "exited". Raises Refused."""
+        """The container's state: "running", "paused", "restarting" or "exited". Raises Refused."""
         return str(self._state()["Status"])
 
     def _state(self) -> dict[str, Any]:
         container = self._session.request(self.host, "GET", f"/containers/{self.name}/json")
         state: dict[str, Any] = container["State"]
         if state["Status"] != "running":
-            self._session.unchecked.discard(self.name)  # the script has seen it end, and decides itself
+            self._session.unchecked.discard(
+                self.name
+            )  # the script saw it exit, so the verdict leaves that to it
         return state
 
     # -- its life ---------------------------------------------------------------------------------
 
     def stop(self) -> None:
-        """Stop it. Raises Refused."""
+        """Stop the container, as `docker stop` does. Raises Refused."""
         self._session.do("stop", {"container": self.name})
 
     def start(self) -> None:
-        """Start it again after it has ended. Its files stay. Raises Refused."""
+        """Start the container again after it has exited. Its files are kept. Raises Refused."""
         self._change("start")
 
     def kill(self) -> None:
-        """End its programs at once, as `docker kill` does. Raises Refused."""
+        """Kill the container's processes, as `docker kill` does. Raises Refused."""
         self._change("kill")
 
     def restart(self) -> None:
-        """End its programs at once and start it again, as a crash does. Its files stay. Raises Refused."""
+        """Kill the container and start it again, as after a crash. Its files are kept. Raises Refused."""
         self._change("crash")
 
     def _change(self, verb: Verb) -> None:
@@ -125,35 +127,35 @@ class Container:
         session.has_killed |= verb != "start"
 
     def pause(self, *, seconds: float) -> None:
-        """Freeze its programs for some seconds, as `docker pause` does. Raises Refused."""
+        """Freeze the container's processes for ``seconds``, as `docker pause` does. Raises Refused."""
         self._session.do("pause", {"container": self.name, "for": seconds})
 
     def remove(self) -> None:
-        """Remove it, even if it runs. Raises Refused."""
+        """Remove the container, even if it is running. Raises Refused."""
         self._session.do("remove", {"container": self.name})
 
     # -- its networks -----------------------------------------------------------------------------
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        """Its IPv4 addresses, one for each network; none while its host is down."""
+        """The container's IPv4 addresses, one for each network; none while its host is down."""
         return self._session.wait_for(self._session.docker.addresses(self.name))
 
     def connect(self, network: str) -> None:
-        """Connect it to one more network. Raises Refused."""
+        """Connect the container to another network. Raises Refused."""
         self._session.do("connect", {"container": self.name, "network": network})
 
     def disconnect(self, network: str) -> None:
-        """Disconnect it from a network. Raises Refused."""
+        """Disconnect the container from a network. Raises Refused."""
         self._session.do("disconnect", {"container": self.name, "network": network})
 
     def partition(self, *, seconds: float) -> None:
-        """Cut it off: it reaches no other container, and none reaches it. The partition ends by itself."""
+        """Cut the container off from all other containers, in both directions, for ``seconds``."""
         self._session.do("partition", {"containers": [self.name], "for": seconds})
 
 
 def _ending(container: Container) -> str:
-    """Say why a container prints nothing more, or nothing if it runs."""
+    """Return a suffix for a timeout message: the exit code or the host's error; "" if it still runs."""
     try:
         if container.status not in ENDED:
             return ""

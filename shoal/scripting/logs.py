@@ -1,4 +1,4 @@
-"""What a script reads of its swarm: lines with their times."""
+"""Gives scripts the output of containers as timestamped lines."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ def log_lines(lines: Iterable[Line], container: str = "") -> list[LogLine]:
 
 
 class Logs:
-    """Gives a script the lines of containers, and never a part of them as if it were all."""
+    """Reads container output for a script. If some was lost, it raises Undecided and returns no partial log."""
 
     def __init__(self, read: Callable[[], Printed]) -> None:
         self._read = read
         self._earlier: dict[str, int] = {}
-        """How many lines a container had printed when the script started it the last time."""
+        """Container -> how many lines it had printed when the script last started it."""
 
     def whole(self, container: str = "") -> list[LogLine]:
         """Return the lines of one container or of all, in the order of time. Raises Undecided."""
@@ -40,12 +40,12 @@ class Logs:
         return log_lines(printed.lines, container)
 
     def starts(self, container: str) -> None:
-        """Note that the script starts a container now."""
+        """Record that the script starts a container now, so that ``find`` skips its earlier lines."""
         is_known = container in self._earlier
         self._earlier[container] = len(log_lines(self._read().lines, container)) if is_known else 0
 
     def find(self, container: str, pattern: str) -> LogLine | None:
-        """Return the first whole line since the last start that matches a regular expression."""
+        """Return the first complete line since the last start that matches a regular expression, or None."""
         printed = self._read()
         unfinished = log_lines(printed.unfinished, container)
         lines = log_lines(printed.lines, container)[self._earlier.get(container, 0) :]

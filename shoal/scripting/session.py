@@ -1,4 +1,4 @@
-"""Does what a script wants on a testbed, one thing after the other. Each call blocks until it is done."""
+"""Runs a script's synchronous calls on an async testbed, one at a time. Each call blocks until it is done."""
 
 from __future__ import annotations
 
@@ -39,15 +39,15 @@ __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
 Value = TypeVar("Value")
 POLL_S = 0.1
-"""How often something is looked at again while a script waits for it."""
+"""The polling interval while a script waits for a condition."""
 SPREAD_S, SPREAD_POLL_S = 1.0, 0.005
-"""How long other hosts may take to learn of a network, and how often they are asked."""
+"""Timeout and polling interval while waiting for the other hosts to learn of a new network."""
 PROPAGATION_S = 0.25
 """After this time, hosts without faults know where a new container is (shoal/simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """Less than the difference between the times of two lines."""
 ACTIONS_MAX = 1000
-"""How many of the last things that a script did are remembered, for the story of a failure."""
+"""How many of a script's latest actions are kept for a failure report."""
 
 
 class Refused(Exception):
@@ -55,7 +55,7 @@ class Refused(Exception):
 
 
 class Session:
-    """Runs steps, requests and coroutines on a testbed. ``actions`` are the last ones, in words."""
+    """Runs steps, requests and coroutines on a testbed. ``actions`` logs the latest ones as text."""
 
     def __init__(self, testbed: Testbed, runner: asyncio.Runner, python: str = sys.executable) -> None:
         """``python`` is the interpreter of simulated containers."""
@@ -68,26 +68,26 @@ class Session:
         self._refused: set[int] = set()
         """The numbers of the steps for which the script got Refused."""
         self.has_killed = False
-        """Container.kill or restart has acted. These are not listed as faults."""
+        """Whether Container.kill or restart has succeeded. These are not listed as faults."""
         self.known_at = 0.0
-        """When the other hosts know the newest container."""
+        """The time by which the other hosts know the newest container."""
         self.logs = Logs(lambda: self.wait_for(testbed.output(others=True)))
         self.unchecked: set[str] = set()
-        """The user's own programs, until the script has looked how they have ended."""
+        """Containers with the user's own programs, except those that the script has seen exit."""
         self._crashed: BaseException | None = None
         self._crashes = Verdict()
         self._refusals: list[Finding] = []
-        """What could not come back by itself. The next call raises Refused."""
+        """Scheduled restarts and resumes that failed in the background. The next call raises Refused."""
         self._is_closed = False
         self._tasks = TaskScope(self._remember)
         self._living = dict.fromkeys(testbed.nodes())
-        """Hosts that run; the actions keep it up to date."""
+        """The running hosts. StepExecutor keeps this up to date."""
         self._executor = StepExecutor(testbed, self.docker, self._living, self._tasks, self._not_returned)
 
     def wait_for(self, work: Awaitable[Value], *, ignores_crashes: bool = False) -> Value:
-        """Run a coroutine to its end. Raises RuntimeError inside async functions, and after the end.
+        """Run a coroutine and return its result. Raises RuntimeError in async code, and after ``close``.
 
-        It also raises what has failed in the background, unless it ``ignores_crashes``.
+        It also raises the errors of background tasks, unless ``ignores_crashes`` is set.
         """
 
         async def finish() -> Value:
@@ -115,7 +115,7 @@ class Session:
         self.wait_for(self.testbed.sleep_until(self.testbed.now() + seconds))
 
     def poll(self, look: Callable[[], Value | None], timeout_s: float, problem: str) -> Value:
-        """Look again and again until there is an answer. Raises TimeoutError, which names the problem."""
+        """Poll ``look`` until it returns a value other than None. Raises TimeoutError with ``problem``."""
         deadline = self.testbed.now() + timeout_s
         while (answer := look()) is None:
             if self.testbed.now() >= deadline:
@@ -124,25 +124,25 @@ class Session:
         return answer
 
     def note(self, text: str, *, is_step: bool = False) -> None:
-        """Remember what the script does now. A step comes before what it causes at the same moment."""
+        """Log an action of the script. A step sorts before the output that it causes at the same instant."""
         at = round(self.testbed.now(), 6) - (MOMENT_S if is_step else 0.0)
         self.actions.append(LogLine(max(at, self.actions[-1].at) if self.actions else at, "", text))
 
     def journal(self) -> list[LogLine]:
-        """Return the lines that are known, with what the script did and what is missing."""
+        """Return the containers' output, the script's actions and notes on lost output, sorted by time."""
         printed = self.wait_for(self.testbed.output(others=True), ignores_crashes=True)
         gaps = (LogLine(self.testbed.now(), "", str(gap)) for gap in printed.gaps)
         return sorted([*log_lines(printed.lines), *self.actions, *gaps], key=lambda line: line.at)
 
     async def faults(self) -> tuple[FaultEffect, ...]:
-        """Return what each fault has touched so far."""
+        """Return what each fault has affected so far."""
         subject = Subject(containers=bool(self.docker.containers), services=False)
         return await self._executor.faults.effects(subject)
 
     def check(self) -> tuple[Verdict, tuple[str, ...], bool]:
-        """Return what is wrong whatever the script asserts, and what makes its assertions worthless.
+        """Check what the script does not assert: crashes, invariants, failed programs and idle faults.
 
-        Idle faults are left out of that verdict: a message for each follows, and whether any fault has acted.
+        Returns the verdict without idle faults, a message for each of those, and whether any fault has acted.
         """
         look = partial(self.wait_for, ignores_crashes=True)
         broken: list[Finding] = []
@@ -167,7 +167,7 @@ class Session:
     # -- steps and requests -----------------------------------------------------------------------
 
     def do(self, action: str, options: dict[str, Any]) -> str:
-        """Do a step of scenario files. ``options`` are its fields. Raises Refused and ValueError."""
+        """Run a scenario step. ``options`` are its fields. Raises Refused and ValueError."""
         try:
             step = self._checked(_step(action, options))
         except NodeError as error:
@@ -186,7 +186,7 @@ class Session:
         return said
 
     def _checked(self, step: AnyStep) -> AnyStep:
-        """Return a step that is possible now, with absolute paths of its folders."""
+        """Validate a step against the current state, and return it with absolute folder paths."""
         if isinstance(step, model.ExpectStep):
             raise ValueError(
                 "expect works only in scenario files: in a script, use for example ping and wait_until"
@@ -209,7 +209,7 @@ class Session:
         return with_folders(alone, Path.cwd()).timeline[0]
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
-        """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""
+        """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
         check_hosts([host], self.testbed.nodes())
         outcome = self.wait_for(self.testbed.request(host, method, path, body))
         if not ok(outcome):
@@ -217,7 +217,7 @@ class Session:
         return json.loads(outcome.text) if outcome.text.strip() else None
 
     async def spread(self, network: str) -> None:
-        """Wait until all running hosts know a network, but not for those that are cut off or frozen."""
+        """Wait until all running hosts know a network. Give up after SPREAD_S: some may be cut off."""
         with suppress(TimeoutError):
             async with asyncio.timeout(SPREAD_S):
                 for host in tuple(self._living):
@@ -241,7 +241,7 @@ class Session:
         self._refusals.append(Finding("step", text, self.testbed.now(), subject=describe(step)))
 
     async def close(self) -> None:
-        """End what still runs in the background."""
+        """Cancel the background tasks, and reject further calls."""
         self._is_closed = True
         await self._tasks.close()
 
@@ -273,7 +273,7 @@ def _started_by(step: AnyStep) -> str:
 
 
 def _step(action: str, options: dict[str, Any]) -> AnyStep:
-    """Return the step with these fields. Raises ValueError with the name that the field has in Python."""
+    """Build a step from its fields. Raises ValueError, which names fields as the Python API does."""
     fields = {"do": action, "at": 0.0, **options}
     try:
         step: AnyStep = msgspec.convert(fields, AnyStep, dec_hook=_seconds)
@@ -284,5 +284,5 @@ def _step(action: str, options: dict[str, Any]) -> AnyStep:
 
 
 def _seconds(_kind: type[Any], value: object) -> Seconds:
-    """A span of time: a number of seconds, or text with a unit as in scenario files, such as "20ms"."""
+    """Decode a duration: a number of seconds, or text with a unit as in scenario files, such as "20ms"."""
     return Seconds(value) if isinstance(value, int | float) else span(value)

@@ -1,4 +1,4 @@
-"""Tells what happened before a failure: what the script did, and the last lines of each container.
+"""Formats the log before a failure: the script's last actions, and the last lines of each container.
 
 0.013 s  test  docker run --name n1 python
 0.451 s  n1    leader of term 1
@@ -14,17 +14,17 @@ from itertools import groupby
 from shoal.scripting.logs import LogLine
 
 SCRIPT = "test"
-"""Who does what the script does."""
+"""The label of the script's own actions."""
 LINES_MAX = 10
-"""How many lines of each container are shown. Of what the script did, the same number."""
+"""How many lines are shown for each container, and for the script."""
 LENGTH_MAX = 160
 """How many characters of a line are shown."""
 
 
 def story(lines: Iterable[LogLine]) -> str:
-    """Write the last lines of everybody. Lines that repeat are written once.
+    """Format the last lines of each container and of the script. Collapse consecutive duplicates.
 
-    ``lines`` are in the order in which they happened. What the script did has no container.
+    ``lines`` are in chronological order. The script's own actions have an empty ``container``.
     """
     counts: Counter[str] = Counter()
     kept: list[tuple[LogLine, int]] = []

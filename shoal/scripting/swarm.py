@@ -1,4 +1,4 @@
-"""The swarm itself: networks, containers, time and faults, as plain calls."""
+"""The Swarm class for scripts and tests: networks, containers, time and faults, as blocking calls."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Swarm:
         self._session = session
         self.seed = seed
         self.random = random.Random(f"{seed}/test")
-        """Random numbers for your script. They depend on the seed only, so a run can be repeated."""
+        """An rng for your script. It depends only on the seed, so a run can be repeated."""
         self._unused_random = self.random.getstate()
 
     def __repr__(self) -> str:
@@ -50,17 +50,17 @@ class Swarm:
         return self._session.testbed.now()
 
     def sleep(self, seconds: float) -> None:
-        """Let time pass. In a simulated world this takes almost none of yours."""
+        """Let time pass. In a simulated world this takes almost no real time."""
         self._session.sleep(seconds)
 
     def wait_until(self, condition: Callable[[], bool], timeout_s: float = 30.0) -> float:
-        """Wait until a condition is true: how many seconds it took. Raises TimeoutError."""
+        """Poll until a condition is true, and return how many seconds that took. Raises TimeoutError."""
         begun = self.now
         self._session.poll(lambda: condition() or None, timeout_s, "the condition was still false")
         return self.now - begun
 
     def wait_for(self, work: Awaitable[Value]) -> Value:
-        """Run a coroutine of Shoal's own modules to its end. These modules are not stable."""
+        """Run a coroutine from Shoal's internal modules, and return its result. Their API is not stable."""
         return self._session.wait_for(work)
 
     # -- networks and containers ------------------------------------------------------------------
@@ -83,7 +83,7 @@ class Swarm:
     def run(self, name: str, *command: str, on: str = "node-1", **options: Any) -> Container:
         """Start a container in the background, as `docker run -d` does. Raises Refused.
 
-        Each word of the command is an argument of its own: ``run("probe", "sleep", "100")``.
+        Pass each argument of the command separately: ``run("probe", "sleep", "100")``.
         ``options``: image, files, environment, user, cap_add, network, networks, address, aliases, publish
         and restart, as in a scenario file. To run a program of your own, name its folder, which it sees at
         /app: ``run("kv", "python", "server.py", files="kv")``. The image is then python, otherwise alpine.
@@ -96,13 +96,13 @@ class Swarm:
 
     @property
     def containers(self) -> Mapping[str, Container]:
-        """All containers that ``run`` has started and nobody has removed, by name."""
+        """The containers that ``run`` has started and that have not been removed, by name."""
         placed = self._session.docker.containers
         return {name: Container(self._session, name, container.node) for name, container in placed.items()}
 
     @property
     def logs(self) -> list[LogLine]:
-        """All that the main programs of containers have printed, in the order of time.
+        """The output lines of the main programs of all containers, in chronological order.
 
         shoal.judge can judge it: ``assert at_most(swarm.logs, r"leader of term (\\d+)")``.
         Raises Undecided if some output is lost.
@@ -110,26 +110,26 @@ class Swarm:
         return self._session.logs.whole()
 
     def story(self) -> str:
-        """Tell what your script did and what the containers printed last, for the report of a failure."""
+        """Return your script's last actions and the containers' last output, for a failure report."""
         return story(self._session.journal())
 
     def verdict(self) -> Verdict:
         """Return what Shoal itself has found, such as crashes, and programs that never started.
 
-        As in a scenario, each fault must touch something; if the script has used ``random``, one must.
+        It is undecided if a fault affected nothing. If the script used ``random``, one that did is enough.
         """
         verdict, idle, has_acted = self._session.check()
         is_drawn = self.random.getstate() != self._unused_random
         return verdict if is_drawn and has_acted else verdict + Verdict(undecided=idle)
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
-        """Send a request to a host's Docker Engine API: its JSON answer, or None. Raises Refused."""
+        """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
         return self._session.request(host, method, path, body)
 
     # -- failures ---------------------------------------------------------------------------------
 
     def partition(self, *groups: Sequence[str], seconds: float) -> None:
-        """Cut groups of hosts off from each other. The partition ends by itself.
+        """Cut groups of hosts off from each other for ``seconds``.
 
         A single group is cut off from all other hosts.
         """
@@ -137,7 +137,7 @@ class Swarm:
         self.do("partition", groups=[*groups, rest] if rest else groups, seconds=seconds)
 
     def do(self, action: str, *, seconds: float | None = None, **options: Any) -> str:
-        """Do any step that a scenario file knows: a fault, or something that a user does.
+        """Run any step of the scenario language: a fault, or a user's action.
 
         Raises Refused, and ValueError if an option or the name of a host is wrong.
 
@@ -152,7 +152,7 @@ class Swarm:
 
     @property
     def faults(self) -> tuple[FaultEffect, ...]:
-        """What each fault has touched so far: ``assert swarm.faults[0].hits``. ``str`` says it in words."""
+        """What each fault has affected so far: ``assert swarm.faults[0].hits``. ``str`` describes one."""
         return self.wait_for(self._session.faults())
 
     def heal(self) -> None:
@@ -160,7 +160,7 @@ class Swarm:
         self._session.heal()
 
     def kill(self, host: str) -> None:
-        """End a host at once, as a power cut does."""
+        """Kill a host at once, as a power cut does."""
         self.do("kill", node=host)
 
     def start(self, host: str) -> None:

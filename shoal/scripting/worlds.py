@@ -1,4 +1,4 @@
-"""Begins and ends the worlds of scripts: ``simulated``, ``live``, and ``play`` for scenario files."""
+"""The entry points for scripts: ``simulated``, ``live``, and ``play`` for scenario files."""
 
 from __future__ import annotations
 
@@ -111,7 +111,7 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
 
 
 def _require_verdict(session: Session) -> None:
-    """End a script. An idle fault only warns here, so that scripts for earlier releases still run."""
+    """Raise unless the verdict passes. An idle fault only warns, so that older scripts still run."""
     verdict, idle, _ = session.check()
     for text in idle[:1]:
         warnings.warn(f"the fault {text}", stacklevel=1)

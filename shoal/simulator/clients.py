@@ -1,4 +1,4 @@
-"""Sends the requests of users to simulated nodes, which can be frozen or killed meanwhile."""
+"""Sends Engine API requests to simulated nodes, which may be frozen or killed during a request."""
 
 from __future__ import annotations
 
@@ -18,20 +18,18 @@ from shoal.scenario.testbed import Outcome
 from shoal.simulator.world import World
 
 TIMEOUT_S = 60.0
-"""How long a user waits for the answer of a node."""
+"""The default timeout of a request."""
 HIJACKED = 101
 
 
 class EngineClients:
-    """Sends requests, and gives up if the node dies or does not answer in time."""
+    """Sends Engine API requests. A request fails if its node dies or the timeout expires."""
 
     def __init__(self, world: World) -> None:
         self._world = world
         self._waiting: dict[str, dict[asyncio.Task[Any], None]] = {}
 
     async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        """See Testbed.request."""
-
         async def ask() -> tuple[int, str]:
             status, data = await self._send(node, method, path, body, reads_streams=False)
             return status, text_of(data) if status == HIJACKED else data.decode(errors="replace")
@@ -41,7 +39,6 @@ class EngineClients:
     async def execute(
         self, node: str, container: str, command: tuple[str, ...], timeout_s: float = TIMEOUT_S
     ) -> Outcome:
-        """See Testbed.execute."""
         send = partial(self._send, node)
         return await self._as_client(node, engine_api.execute(send, container, command), timeout_s)
 
@@ -99,25 +96,23 @@ class EngineClients:
         return Outcome(500, msgspec.json.encode({"message": f"a bug in the node: {error!r}"}).decode())
 
     def hang_up(self, node: str) -> None:
-        """The node is down: give up all requests to it."""
+        """Cancel all pending requests to a node that went down."""
         for task in list(self._waiting.pop(node, {})):
             task.cancel()
 
 
 class _Listener:
-    """The connection of a client that only reads."""
+    """The hijacked connection of a client that sends nothing, and collects what the node writes."""
 
     def __init__(self) -> None:
         self.received = bytearray()
 
     async def read(self) -> bytes:
-        """See node/api/http.py."""
         return b""
 
     async def write(self, data: bytes) -> None:
-        """See node/api/http.py."""
         self.received += data
 
     async def gone(self) -> None:
-        """The client never closes the connection."""
+        """Wait forever: this client never closes the connection."""
         await asyncio.get_running_loop().create_future()

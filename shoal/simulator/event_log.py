@@ -9,7 +9,7 @@ from shoal.scenario.crashes import Crashes
 
 DROPPED = "log.cut"
 EVENTS_MAX = 500_000
-"""With more, the older half is dropped."""
+"""When the log reaches this size, its older half is dropped."""
 WORLD = "world"
 """The source of events that belong to no node."""
 
@@ -23,7 +23,7 @@ class LoggedEvent:
     event: str
     fields: tuple[tuple[str, object], ...]
     is_detail: bool = False
-    """Only for a trace; there are too many of these to read them all."""
+    """Shown only in a trace, because such events are too many for the story of a run."""
 
     def words(self) -> str:
         """Return the event and its fields as text, without time and node."""
@@ -37,7 +37,7 @@ class LoggedEvent:
 class EventLog:
     """Keeps the last events of all nodes. ``now()`` returns the virtual time.
 
-    If events are dropped, the first event says how many. No verdict depends on them: ``crashes`` is apart.
+    If events are dropped, the first event counts them. The verdict is unaffected: ``crashes`` is separate.
     """
 
     def __init__(self, now: Callable[[], float]) -> None:
@@ -76,5 +76,4 @@ class NodeTelemetry:
         self._node = node
 
     def emit(self, event: str, **fields: object) -> None:
-        """See node/interfaces.py."""
         self._log.emit(self._node, event, fields)

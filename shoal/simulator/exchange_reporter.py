@@ -1,10 +1,10 @@
-"""Reports what a node asks of its stores and of other nodes, and which answers it gets.
+"""Reports a node's requests to its stores and to other nodes, with their responses.
 
     node ---> ReportingStore ----> (faults) ---> the store
     node ---> ReportingControl --> (faults) ---> another node
                    `--> report(Exchange)
 
-The node's faults come after this: if a fault drops a request, the report shows what the node sees.
+Faults apply downstream of these wrappers: if one drops a request, the report shows what the node sees.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ from shoal.node.interfaces import Clock, Control, ControlHandler, Unreachable
 from shoal.scenario.exchanges import Exchange
 
 ABOUT = {"grant": "for {:g} s", "renew": "lease {}", "revoke": "lease {}", "compact": "to revision {}"}
-"""What is shown of the argument of an operation, if it is a number."""
+"""Format strings for the store operations whose argument is a bare number."""
 CANCELLED = "nobody waits for the answer any more"
 
 
 class ExchangeReporter:
-    """Calls ``report`` for every exchange of one node."""
+    """Calls ``report`` for every exchange (request and response) of one node."""
 
     def __init__(self, node: str, clock: Clock, report: Callable[[Exchange], None]) -> None:
         self.node = node
@@ -33,7 +33,7 @@ class ExchangeReporter:
         self._clock = clock
 
     async def call(self, to: str, verb: str, about: object, work: Awaitable[Answer]) -> Answer:
-        """Wait for the answer, report the exchange, and return the answer."""
+        """Await ``work`` and return its result. Report the exchange, even if it fails or is cancelled."""
         began = self._clock.now()
         answer: Answer | None = None
         problem, unsure = "", False
@@ -66,7 +66,6 @@ class ReportingStore(StoreWrapper):
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
-        """See Store.watch."""
         async with AsyncExitStack() as stack:
             entering = stack.enter_async_context(self._inner.watch(prefix, revision))
             batches = await self._reporter.call(self.name, "watch", f"from revision {revision}", entering)
@@ -103,25 +102,22 @@ class ReportingControl:
         self._reporter = reporter
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/interfaces.py."""
         call = self._inner.probe(address, sender=sender, timeout_s=timeout_s)
         return await self._reporter.call(self._name_of(address), "probe", "", call)
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/interfaces.py."""
         call = self._inner.announce(address, sender=sender, revision=revision, timeout_s=timeout_s)
         return await self._reporter.call(self._name_of(address), "announce", f"revision {revision}", call)
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/interfaces.py. The pieces are not reported."""
+        """Report the request and pass it on. The chunks of the response are not reported."""
         to = self._name_of(address)
         self._reporter.report(Exchange(self._reporter.node, to, "read log", wanted.decode()))
         return self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/interfaces.py."""
         self._inner.serve(answers)
 
     def _name_of(self, address: str) -> str:

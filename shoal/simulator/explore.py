@@ -18,7 +18,7 @@ from shoal.simulator.play import play
 def explore(
     scenario: Scenario, seeds: Iterable[int], processes: int = 0, machines: Executor | None = None
 ) -> Iterator[Result]:
-    """Yield the result of each seed: see `play_seeds`. Passed runs have no story."""
+    """Play the seeds in parallel, and yield their results in order. Passed runs omit story and samples."""
     one = partial(_one, written(scenario))
     return play_seeds_on(machines, one, seeds) if machines else play_seeds(one, seeds, processes)
 

@@ -1,8 +1,7 @@
 """Chooses the latencies of a simulated world from its seed.
 
 With seed 0, latencies are fixed, and the steps of a scenario happen exactly at the times in its file. Every
-other seed has its own latencies. So things that happen at nearly the same time happen in another order, and
-this is where bugs hide.
+other seed draws its own latencies. That reorders nearly simultaneous events, which exposes races.
 """
 
 from __future__ import annotations
@@ -50,5 +49,5 @@ def _drawn(rng: random.Random, least_s: float, most_s: float) -> Latency:
 
 
 def _logarithmic(rng: random.Random, least: float, most: float) -> float:
-    """Draw a number with a logarithmic distribution. It is rounded, because exp differs between machines."""
+    """Draw from a log-uniform distribution. The result is rounded, because exp differs between machines."""
     return round(math.exp(rng.uniform(math.log(least), math.log(most))), 7)

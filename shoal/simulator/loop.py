@@ -6,10 +6,10 @@
           | no
     Deadlock: every task waits for another
 
-The calls of a frozen node (task_owner.py) are kept until the node continues.
+The callbacks of a frozen node (task_owner.py) are held until the node is thawed.
 
 It runs ordinary asyncio code that does no real I/O. There are two similar packages on PyPI. looptime needs 42
-empty rounds for each step, and waits in real time when nothing is left to do. async-solipsism has the GPL.
+idle iterations for each step, and blocks in real time when nothing is left to do. async-solipsism is GPL.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Deadlock(RuntimeError):
 
 
 class _NoFiles(selectors.BaseSelector):
-    """Replaces the selector of the event loop. There are no files to wait for."""
+    """A stub selector for the event loop: a simulation has no file descriptors to poll."""
 
     def __init__(self) -> None:
         self._registered: dict[Any, selectors.SelectorKey] = {}
@@ -61,10 +61,9 @@ class _NoFiles(selectors.BaseSelector):
 
 
 class VirtualLoop(asyncio.SelectorEventLoop):
-    """An event loop on virtual time. ``time()`` starts at 0. When a timer fires, it is exactly the timer's
-    own time.
+    """An event loop on virtual time. ``time()`` starts at 0, and timers fire exactly at their deadline.
 
-    It uses two private names of asyncio: ``_ready``, the callbacks to run, and ``_run_once``, one round.
+    It relies on two private names of asyncio: ``_ready``, the run queue, and ``_run_once``, one iteration.
     """
 
     _ready: deque[asyncio.Handle]
@@ -88,14 +87,14 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         *args: *Arguments,
         context: Context | None = None,
     ) -> asyncio.TimerHandle:
-        """As in asyncio."""
+        """Schedule a callback at a virtual time."""
         timer = asyncio.TimerHandle(when, callback, args, self, context)
         self._timers_set += 1
         heappush(self._timers, (when, self._timers_set, timer))
         return timer
 
     def _run_once(self) -> None:
-        """Run the callbacks that are ready, or the next timers. New callbacks wait for the next round."""
+        """Run the ready callbacks, or else the next timers. New callbacks wait for the next iteration."""
         ready, timers = self._ready, self._timers
         if not ready:
             while timers and timers[0][2].cancelled():
@@ -118,7 +117,7 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         *args: *Arguments,
         context: Context | None = None,
     ) -> asyncio.Handle:
-        """As in asyncio. A call of a frozen node waits until the node continues."""
+        """Schedule a callback. That of a frozen node is held until the node is thawed."""
         if self._frozen and (held := self._frozen.get(owner_of(context))) is not None:
             handle = asyncio.Handle(callback, args, self, context)
             held.append(handle)
@@ -128,26 +127,26 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         return handle
 
     def freeze(self, owner: TaskOwner) -> None:
-        """Stop all tasks of an owner."""
+        """Suspend all tasks of an owner."""
         self._frozen.setdefault(owner, [])
 
     def thaw(self, owner: TaskOwner) -> None:
-        """Continue the tasks of an owner, and run the calls that have waited in their order."""
+        """Resume the tasks of an owner, and schedule its held callbacks in their order."""
         for handle in self._frozen.pop(owner, []):
             self.call_soon(_run_unless_cancelled, handle)
 
     def is_frozen(self, owner: TaskOwner) -> bool:
-        """Return whether the tasks of an owner are stopped."""
+        """Return whether the tasks of an owner are suspended."""
         return owner in self._frozen
 
 
 class SteppedLoop(VirtualLoop):
-    """A loop that can stop between two moments, when all of the first one is done."""
+    """A virtual loop that can be run in steps. It stops only when all work of the current instant is done."""
 
     _goal: tuple[float, Callable[[], bool]] | None = None
 
     def run_until(self, at: float, is_enough: Callable[[], bool] = lambda: False) -> None:
-        """Run until this virtual time, or to the end of the first moment after which it is enough."""
+        """Run until virtual time ``at``, or until ``is_enough()`` is true at the end of an instant."""
         self._goal = at, is_enough
         try:
             self.run_forever()
@@ -186,7 +185,7 @@ def run(main: Coroutine[Any, Any, Result]) -> Result:
 
 
 class VirtualClock:
-    """Shows the time of an event loop (Clock in node/interfaces.py)."""
+    """A clock that reads the time of an event loop (Clock in node/interfaces.py)."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -209,7 +208,7 @@ class VirtualClock:
 
 
 class NodeClock(VirtualClock):
-    """The clock of a node. If a timer is due while the node is frozen, it fires when the node continues."""
+    """The clock of a node. If a timer is due while the node is frozen, it fires when the node is thawed."""
 
     _loop: VirtualLoop
 
@@ -218,12 +217,11 @@ class NodeClock(VirtualClock):
         self._owner = owner
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
-        """See node/interfaces.py."""
         return _NodeTimer(self._loop, self._owner, when, callback)
 
 
 class _NodeTimer:
-    """A timer that waits if its node is frozen."""
+    """A timer whose callback is deferred while its node is frozen."""
 
     __slots__ = ("_callback", "_handle", "_loop", "_owner")
 
@@ -236,7 +234,6 @@ class _NodeTimer:
         self._handle: asyncio.Handle = loop.call_at(when, self._fire)
 
     def cancel(self) -> None:
-        """See node/interfaces.py."""
         self._handle.cancel()
 
     def _fire(self) -> None:

@@ -1,6 +1,6 @@
-"""Records what containers send each other, for the story of a failure.
+"""Records the messages between containers, for the sequence diagram in a failure report.
 
-A frame is the same at its sender and its receiver. So a message has arrived if the frame was delivered.
+A frame has the same bytes at sender and receiver, so the bytes match a delivery to its message.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ KEPT = 4000
 """How many messages are kept while a world runs."""
 SHOWN = 30
 FLIGHT_S = 0.01
-"""What was sent so shortly before the end may still arrive."""
+"""A message sent within this time before the end may still be in flight, so it does not count as lost."""
 READ_BYTES = 4000
 TEXT_LENGTH_MAX = 60
 NAME_SERVER_PORT = 53
@@ -34,20 +34,19 @@ _UNREADABLE = re.compile(r"[^ -~]+")
 
 
 class ContainerMessages(WorldListener):
-    """Reads the messages of a world from its frames."""
+    """Extracts TCP and UDP payloads from the frames that containers send and receive."""
 
     def __init__(self, world: World) -> None:
         self._clock = world.clock
         self._log = report.MessageLog(KEPT)
         """The key of a message is its frame. Until it arrives, its target is an address."""
         self._names: dict[str, str] = {}
-        """Containers by the beginning of their id, which is also that of their ports."""
+        """Short container id -> name. The names of its switchboard ports start with that id."""
         self._homes: dict[str, str] = {}
-        """Containers by their last address."""
+        """IP address -> name of the container that last used it."""
         world.listeners.append(self)
 
     def agent_created(self, node: str, agent: Agent) -> None:
-        """See WorldListener."""
         agent.instances.listeners.append(self._name)
         agent.switchboard.observers.add(self._moved)
 
@@ -55,7 +54,7 @@ class ContainerMessages(WorldListener):
         self._names[short(container.id)] = container.name
 
     def _moved(self, _at: float, point: ObservationPoint, frame: bytes) -> None:
-        """Look at one frame at one point of its way."""
+        """Record a frame that a container transmits or receives."""
         name = self._names.get(point.port.partition("/")[0])
         if name is None:
             return
@@ -69,7 +68,7 @@ class ContainerMessages(WorldListener):
             self._send(name, frame)
 
     def _send(self, source: str, frame: bytes) -> None:
-        """Log the message in a frame, if it carries something for a program."""
+        """Log the TCP or UDP payload of a frame. Skip DNS queries, IP fragments and empty segments."""
         try:
             if ethernet.ethertype(frame) != ethernet.TYPE_IPV4:
                 return
@@ -86,7 +85,7 @@ class ContainerMessages(WorldListener):
             self._log.send(frame, self._clock.now(), source, target, _text(inner.payload))
 
     def until(self, end: float, start: float) -> tuple[Message, ...]:
-        """Return the last messages before a moment of the scenario, which began at ``start``."""
+        """Return the last messages up to scenario time ``end``. ``start`` is its zero in world time."""
         found = (
             Message(
                 at=round(sent.at - start, 6),
@@ -102,7 +101,7 @@ class ContainerMessages(WorldListener):
 
 
 def _text(payload: bytes) -> str:
-    """Return the beginning of what a message says. Of HTTP, leave out the headers."""
+    """Return the start of a payload as printable text. Omit HTTP headers."""
     head, _, body = payload[:READ_BYTES].decode("latin-1").partition("\r\n\r\n")
     first = head.partition("\r\n")[0]
     text = f"{first.replace(' HTTP/1.1', '')} {body}" if "HTTP/1." in first else f"{head} {body}"
@@ -110,7 +109,7 @@ def _text(payload: bytes) -> str:
 
 
 def _folded(messages: Iterable[Message]) -> list[Message]:
-    """Join messages that repeat, as heartbeats do, while the two say nothing else to each other."""
+    """Collapse repeated messages, such as heartbeats, if no other message passes between the two peers."""
     found: list[Message] = []
     last: dict[frozenset[str], int] = {}
     for message in messages:

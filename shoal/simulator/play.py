@@ -31,9 +31,9 @@ from shoal.simulator.testbed import SimulatedTestbed, open_world
 from shoal.simulator.world import World, WorldListener, random_numbers
 
 UNSEEDED = frozenset({"at", "lasts", "id", "files"})
-"""The fields of a step that do not decide its delay."""
+"""The fields of a step that are left out of the seed of its random delay."""
 ROUNDING_S = 1e-5
-"""Times of failures are rounded: a run until a failure includes it."""
+"""Slack for rounded failure times, so that a run until a failure includes that failure."""
 
 
 AtEnd: TypeAlias = Callable[[SimulatedTestbed], Awaitable[None]]
@@ -42,7 +42,7 @@ Watch: TypeAlias = Callable[[World, SimulatedTestbed], Coroutine[None, None, Non
 
 @dataclass(frozen=True, slots=True)
 class _Options:
-    """How a scenario is played: see `play`."""
+    """The options of one run. Most are the keyword arguments of `play`."""
 
     emit: Emit = ignore
     trace: bool = False
@@ -54,7 +54,7 @@ class _Options:
 
 @dataclass(frozen=True, slots=True)
 class Played:
-    """A result, and the log of all nodes as text. On request, it has all datagrams and exchanges."""
+    """A result, and the event log of all nodes as text. A trace includes all datagrams and exchanges."""
 
     result: Result
     trace: str
@@ -69,9 +69,9 @@ def play(
     until: float = math.inf,
     at_end: AtEnd | None = None,
 ) -> Played:
-    """Play a scenario to its end, or until a moment. In that case, the result has the messages before it.
+    """Play a scenario to its end, or to time ``until``; then the result includes the containers' messages.
 
-    ``at_end`` gets the testbed while the world still exists.
+    ``at_end`` is called with the testbed before the world is torn down.
     Raises NotHere if it needs a live cluster, Unavailable if this machine has no jails for its programs, and
     ConfigError for a wrong setting.
     """
@@ -79,7 +79,7 @@ def play(
 
 
 def _run(scenario: Scenario, seed: int, options: _Options) -> Played:
-    """Prepare a scenario for a seed, and play it on a new event loop."""
+    """Draw a scenario's random faults from the seed, and play it on a new event loop."""
     check_playable(scenario)
     return loop.run(_play(drawn(scenario, seed), seed, options))
 
@@ -93,7 +93,7 @@ def check_playable(scenario: Scenario) -> None:
 
 
 def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
-    """Play a scenario. ``watch`` runs beside it, and is cancelled at its end. Raises as `play` does."""
+    """Play a scenario with ``watch`` as a concurrent task, cancelled at the end. Raises as `play` does."""
     return _run(scenario, seed, _Options(watch=watch)).result
 
 
@@ -107,9 +107,9 @@ def replayed(scenario: Scenario, result: Result) -> Result:
 
 
 def with_messages(scenario: Scenario, result: Result) -> Result:
-    """Add the messages of containers before the first failure. For this, the run is played again.
+    """Replay a failed run to add the messages between containers before its first failure.
 
-    A run that records them is slower, and most runs have nothing to explain.
+    Recording them slows a run down, and most runs pass.
     """
     again = play(scenario, result.seed, until=result.failures[0].at).result
     return msgspec.structs.replace(result, messages=again.messages, printed=again.printed)
@@ -124,7 +124,6 @@ class _Tracer(WorldListener):
         world.transport.taps.append(self._datagram_sent)
 
     def exchange_ended(self, exchange: Exchange) -> None:
-        """See WorldListener."""
         self._log.emit(exchange.node, describe_exchange(exchange), {}, is_detail=True)
 
     def _datagram_sent(self, channel: Channel, source: str, destination: str, datagram: bytes) -> None:
@@ -178,7 +177,7 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
         await world.end()
     result = _with_story(result, world, start)
     if result.verdict.findings or options.is_replay:
-        # Of equal times, what a program printed comes first: it is the cause, and the story the effect.
+        # At equal times, program output sorts first: it is the cause, and the story's event the effect.
         run_log = sorted((*printed, *result.story), key=lambda line: line.at)
         result = msgspec.structs.replace(result, run_log=tuple(run_log))
     return Played(result, world.log.text())
@@ -187,8 +186,8 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
 def _key(step: AnyStep) -> str:
     """Return the name of the rng that delays a step.
 
-    It stays the same if other steps are left out, if this one is moved or shortened, if the checkout lies
-    elsewhere, and if a later release adds a field with a default.
+    The name is stable if other steps are removed, if this one is moved or shortened, if the checkout is in
+    another directory, and if a later release adds a field with a default.
     """
     fields = {
         field.encode_name: value
@@ -206,7 +205,7 @@ def _with_messages(result: Result, messages: tuple[Message, ...], printed: Seque
 
 
 def _with_story(result: Result, world: World, start: float) -> Result:
-    """Add the events of the nodes to the story, and the crashes at their end to the verdict."""
+    """Add the nodes' events to the result's story, and any crashes during shutdown to its verdict."""
     lines = []
     for event in world.log.events:
         fields = dict(event.fields)

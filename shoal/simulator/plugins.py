@@ -1,4 +1,4 @@
-"""Simulates plugins with functions in memory. Each of them can be made to fail.
+"""Simulates Docker plugins with in-process functions. Each of them can be made to fail.
 
 world.plugins.add("weave", handler)       every node finds it
 world.plugins.misbehave("weave", "NetworkDriver.Join", Misbehavior.DIE)
@@ -14,11 +14,11 @@ from enum import StrEnum
 from shoal.node.interfaces import ANSWER_BYTES_MAX, Clock, PluginResponse, PluginUnavailable
 
 Handler = Callable[[str, bytes], tuple[int, bytes]]
-"""Answers a call: (method, body) -> (status, body)."""
+"""Handles a plugin call: (method, body) -> (status, body)."""
 
 
 class Misbehavior(StrEnum):
-    """How a call can fail. Except for DEAD and HANG, the plugin has done its work before."""
+    """How a plugin call can fail. Except for DEAD and HANG, the handler runs before the failure."""
 
     DEAD = "dead"
     """The plugin is not running, and the connection is refused."""
@@ -36,7 +36,7 @@ class Misbehavior(StrEnum):
 
 @dataclass(slots=True)
 class SimulatedPlugin:
-    """One plugin, with its failures and the calls that it got."""
+    """One plugin: its handler, its injected failures, and the calls that it received."""
 
     handler: Handler
     dead: bool = False
@@ -53,26 +53,24 @@ class SimulatedPlugins:
         self._plugins: dict[str, SimulatedPlugin] = {}
 
     def add(self, name: str, handler: Handler) -> SimulatedPlugin:
-        """Add a plugin that runs."""
+        """Register a running plugin."""
         plugin = self._plugins[name] = SimulatedPlugin(handler)
         return plugin
 
     def misbehave(self, name: str, method: str, how: Misbehavior) -> None:
-        """Make a plugin fail in this way whenever it gets this call."""
+        """Make every call of ``method`` on a plugin fail as ``how`` says."""
         self._plugins[name].bad[method] = how
 
     def revive(self, name: str) -> None:
-        """Let a plugin run again without failures."""
+        """Restart a plugin and clear its injected failures."""
         plugin = self._plugins[name]
         plugin.dead = False
         plugin.bad.clear()
 
     def find(self, name: str) -> str:
-        """See Plugins."""
         return f"unix:///run/{name}.sock" if name in self._plugins else ""
 
     async def post(self, address: str, method: str, body: bytes, timeout_s: float) -> PluginResponse:
-        """See Plugins."""
         place = address.removeprefix("unix://")
         plugin = self._plugins.get(place.removeprefix("/run/").removesuffix(".sock"))
         how = plugin.bad.get(method) if plugin is not None else None

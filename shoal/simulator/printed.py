@@ -1,6 +1,6 @@
-"""Records what the containers of a simulated world print, each line at its time.
+"""Records the output of the containers in a simulated world, with a timestamp on each line.
 
-The engine's own logs have the clock of their host, which can be wrong, and are gone while the host is down.
+The engine's own logs use their host's clock, which can be skewed, and are unavailable while it is down.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from shoal.scenario.transcript import Transcript
 from shoal.simulator.world import World, WorldListener
 
 START_S = 1.0
-"""A program needs no virtual time to load. One that fails later than this has run."""
+"""Loading takes no virtual time, so a program that fails later than this did start."""
 
 
 class OutputRecorder(WorldListener):
@@ -25,11 +25,9 @@ class OutputRecorder(WorldListener):
         world.listeners.append(self)
 
     def agent_created(self, node: str, agent: Agent) -> None:
-        """See WorldListener."""
         self.transcript.node_ended(node, self._now())
         report = partial(self.transcript.add, node)
         tap_output(agent.instances, agent.container_records, agent.events, self._now, report)
 
     def program_aborted(self, container: str, reason: str) -> None:
-        """See WorldListener."""
         self.transcript.abort(container, reason)

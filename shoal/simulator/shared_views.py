@@ -1,11 +1,11 @@
-"""Shares views between simulated nodes that know the same, so that each change is processed only once.
+"""Shares store views between simulated nodes at the same revision, so that each batch is applied only once.
 
     node-1: view 7 --batch 8--> view 8 is made ------.
     node-2: view 7 --batch 8--------------------------+--> both get the same view 8
     node-3: view 5 (it gets no changes)                    keeps its own view
 
-This does not change what a node knows: it gets the next view only when it receives the batch. A shared view
-is never changed; the next view is a copy.
+A node still gets the next view only when it receives the batch. A shared view is immutable; the next view is
+a copy.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ from shoal.kvstore.store import Batch
 from shoal.node.state.view import Change, View
 
 KEYS_MAX = 600_000
-"""How many keys all results that are kept may have together. Some nodes get a batch when others are many
-batches ahead, so a small world keeps more results than a large one."""
+"""The limit on the total number of keys in cached views. Some nodes lag many batches behind others, so the
+cache keeps as many as fit: more in a small world than in a large one."""
 FOLDS_MIN = 8
-"""So many results are kept in any case."""
+"""The cache keeps at least this many results, whatever their size."""
 
 
 @dataclass(frozen=True, slots=True)
 class CachedFold:
     """The result of applying changes to a view.
 
-    It keeps the old view, so that no other object gets its id().
+    It holds a reference to the old view, so that its id(), part of the cache key, is not reused.
     """
 
     before: View
@@ -38,7 +38,7 @@ class CachedFold:
 
 
 class SharedViews:
-    """Makes the views of all nodes that follow one store. ``fold`` is a Fold (node/state/store_cache.py)."""
+    """Caches the result of applying an update to a view. ``fold`` is a Fold (node/state/store_cache.py)."""
 
     def __init__(self) -> None:
         self._folds: OrderedDict[tuple[int, int], CachedFold] = OrderedDict()
@@ -46,7 +46,7 @@ class SharedViews:
         self._keys = 0
 
     def fold(self, view: View, update: Snapshot | Batch) -> tuple[View, tuple[Change, ...]]:
-        """Return the next view of a node, and what has changed."""
+        """Return the view after ``update`` and the changes, from the cache if another node has applied it."""
         key = id(view) if view.revision else 0, update.revision
         folded = self._folds.get(key)
         if folded is None or folded.update != update:

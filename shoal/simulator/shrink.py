@@ -1,8 +1,8 @@
-"""Makes a scenario smaller that fails with one seed.
+"""Shrinks a scenario that fails with one seed to a minimal one.
 
-It leaves out steps and other parts, and makes times shorter and rounder. Every candidate is played with the
-same seed, and must fail in the same way (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing
-input", 2002).
+It removes steps and other parts, and shortens and rounds times. Every candidate is played with the same seed,
+and must fail in the same way (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input",
+2002).
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ from shoal.simulator.play import play
 
 PLAYS_MAX = 400
 SECONDS_MAX = 150.0
-"""How long it tries, in real time."""
+"""The time budget for shrinking, in real time."""
 MARGIN_S = 1.0
-"""A smaller scenario may fail so much later than the larger one."""
+"""How much later than the current scenario a candidate may fail."""
 SHORTEST_S = 0.001
 """No fault becomes shorter than this."""
 ROUNDING_S = 0.002
@@ -54,7 +54,7 @@ class Shrunk:
 
 
 class Shrinker:
-    """Makes one scenario smaller. ``emit`` gets a line about every success."""
+    """Shrinks one failing scenario. ``emit`` gets a progress line for each candidate that still fails."""
 
     def __init__(self, seed: int, failure: Finding, emit: Callable[[str], None]) -> None:
         self._seed = seed
@@ -64,7 +64,7 @@ class Shrinker:
         self._end = time.monotonic() + SECONDS_MAX
 
     def shrink(self, scenario: Scenario) -> Shrunk:
-        """Make the scenario smaller until nothing more can be left out, or the time is over."""
+        """Shrink until no candidate still fails, or the budget of runs or time is spent."""
         scenario = self._without_rest(drawn(scenario, self._seed))
         while True:
             before = scenario
@@ -78,7 +78,7 @@ class Shrinker:
         return self._plays >= PLAYS_MAX or time.monotonic() > self._end
 
     def _without_rest(self, scenario: Scenario) -> Scenario:
-        """Leave out what comes after the failure, and the rules that are not broken."""
+        """Drop the steps after the failure, and the judge's rules that are not broken."""
         if self._failure.kind in AT_THE_END:
             return scenario
         rules = tuple(rule for rule in scenario.judge if describe_rule(rule) == self._failure.name)
@@ -116,7 +116,7 @@ class Shrinker:
         return scenario
 
     def _fewest(self, parts: Sequence[Item], made: Callable[[list[Item]], Scenario]) -> list[Item]:
-        """Leave out halves, quarters, and so on down to single parts, as long as it still fails."""
+        """Remove halves, quarters, and so on down to single parts, as long as the scenario still fails."""
         kept = list(parts)
         size = max(1, len(kept) // 2)
         while kept:
@@ -164,7 +164,7 @@ class Shrinker:
 
 
 def _ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
-    """Return a step whose fault does not outlive the scenario."""
+    """Return the step, with its fault shortened so that it ends by ``end``."""
     if isinstance(step, FaultStep) and step.at + step.lasts > end:
         return replace(step, lasts=Seconds(round(end - step.at, 3)))
     return step
@@ -173,7 +173,7 @@ def _ended_by(end: float, step: model.AnyStep) -> model.AnyStep:
 def _alike(one: Finding, other: Finding) -> bool:
     """Return whether two failures have the same kind, name and text, except for numbers.
 
-    What the judge finds has names of containers in its text, which can be others.
+    The text of a judge's finding is ignored: it names containers, which may differ between runs.
     """
     if (one.kind, one.name) != (other.kind, other.name):
         return False

@@ -1,10 +1,10 @@
-"""Takes snapshots of a simulated world for checkers, directly from the stores and the agents.
+"""Takes snapshots of a simulated world for the invariants, directly from the stores and the agents.
 
     stores  --(records that changed)--> StoreRecords --.
     agents  --(tables that changed)---> Tables ---------+--> SwarmSnapshot
 
-This happens after every change, also with hundreds of nodes. For this reason, what has not changed since the
-last snapshot is the same object again.
+Snapshots are frequent, and a world can have hundreds of nodes. So the parts that have not changed since the
+last snapshot are reused: they are the same objects.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ class WorldStateReader:
 
 
 class Tables:
-    """Keeps the snapshot of a segment's forwarding tables, and the entries that it was made of."""
+    """Caches the snapshot of a segment's forwarding tables, with the entries that it was built from."""
 
     def __init__(self, segment: Segment) -> None:
         self._entries = _entries_of(segment)
@@ -118,7 +118,7 @@ class Tables:
         )
 
     def differs(self, segment: Segment) -> bool:
-        """Return whether the tables of the segment have changed since then."""
+        """Return whether the segment's tables have changed since the snapshot was built."""
         local, remote, neighbors = self._entries
         vtep = segment.vtep
         return (
@@ -134,7 +134,7 @@ def _entries_of(segment: Segment) -> tuple[tuple[bytes, ...], dict[bytes, str], 
 
 
 def leaked_tasks(agent: Agent, running: Sequence[str]) -> Iterator[str]:
-    """Yield the names of tasks that serve a port or a container that no longer exists, or that run twice.
+    """Yield the names of asyncio tasks that outlive their port or container, or that run twice.
 
     ``running`` are the ids of the running containers.
     """

@@ -1,11 +1,11 @@
-"""Delays a simulated node's access to the swarm's store.
+"""Adds network latency to a simulated node's access to the swarm's store.
 
 node --(half of the latency)--> MemoryStore --(half of the latency)--> node
 change of the store --(latency)--> watch of a node
 
-In a large world, changes are sent in batches: every node gets them at the same moments. A node gets its own
-changes as soon as the store has confirmed them. This is much less work than if each change woke a thousand
-nodes.
+In a large world, watch events are delivered in batches, to every node at the same instants. That is much
+cheaper than waking a thousand nodes for each change. A node still gets its own changes as soon as the store
+has confirmed them.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from shoal.simulator.latencies import Timing
 
 
 class DelayedStore(StoreWrapper):
-    """Passes all calls to a MemoryStore, with a latency. Above 0, ``batch_s`` is the time between batches."""
+    """Wraps a MemoryStore and adds latency. If ``batch_s`` > 0, watch events are batched at that interval."""
 
     _inner: MemoryStore
 
@@ -42,7 +42,7 @@ class DelayedStore(StoreWrapper):
         self._timing = timing
         self._batch_s = batch_s
         self._hurry: asyncio.Event | None = None
-        """Is set when this node has changed the store itself: then it gets the batch at once."""
+        """Flushes the pending batch. It is set at each interval, and after this node's own commits."""
 
     async def _call(self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument) -> Answer:
         await self._travel()
@@ -54,7 +54,6 @@ class DelayedStore(StoreWrapper):
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[Batch]]:
-        """See Store.watch."""
         await self._travel()
         async with self._inner.watch(prefix, revision) as batches:
             if self._batch_s:

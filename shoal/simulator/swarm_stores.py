@@ -1,4 +1,4 @@
-"""Gives simulated nodes the stores of swarms: the SwarmStores of a simulated node.
+"""Implements SwarmStores (node/interfaces.py) for simulated nodes, with in-memory stores.
 
 docker swarm init --> SwarmStores.start --> a new MemoryCluster, which outlives the node
 """
@@ -35,7 +35,7 @@ class AllStores:
 
 
 class SimulatedStores(NoSwarmStores):
-    """Opens stores for one run of one node. ``delayed`` adds the latency of the network."""
+    """Opens swarm stores for one run of a node. ``delayed`` wraps a session to add network latency."""
 
     def __init__(
         self, node: str, stores: AllStores, delayed: Callable[[MemoryStore], Store], rng: random.Random
@@ -47,11 +47,9 @@ class SimulatedStores(NoSwarmStores):
         self._sessions: list[MemoryStore] = []
 
     async def start(self) -> tuple[str, ...]:
-        """See SwarmStores."""
         return (self._stores.add(),)
 
     def open(self, addresses: tuple[str, ...]) -> Store:
-        """See SwarmStores."""
         if (cluster := self._stores.by_address.get(addresses[0])) is None:
             raise Unavailable(f"the store {addresses[0]} does not exist any more")
         session = cluster.session(self._node)
@@ -59,12 +57,11 @@ class SimulatedStores(NoSwarmStores):
         return self.delayed(session)
 
     async def remove(self, addresses: tuple[str, ...]) -> None:
-        """See SwarmStores."""
         for address in addresses:
             self._stores.by_address.pop(address, None)
 
     def authority(self, name: str) -> str:
-        """See SwarmStores. Nobody looks into it."""
+        """Return a fake CA certificate in PEM armor. Nothing parses it."""
         text = base64.b64encode(f"{name} {self._rng.getrandbits(128):032x}".encode()).decode()
         return f"-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n"
 

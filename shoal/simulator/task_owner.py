@@ -2,7 +2,7 @@
 
     loop.call_soon(step of a task of node-2) --> is node-2 frozen? --> keep the call until node-2 continues
 
-A node is frozen like a process with SIGSTOP, whatever it is doing. No part of the node has to help with this.
+Freezing works like SIGSTOP: at any point, and without cooperation from the node's code.
 """
 
 from __future__ import annotations
@@ -18,8 +18,7 @@ class TaskOwner:
     def __init__(self, name: str) -> None:
         self.name = name
         self.context: Context = copy_context()
-        """Everything that starts in this context belongs to the node, and so does everything that it
-        starts."""
+        """Tasks and callbacks that start in this context belong to the node, as do their descendants."""
 
 
 NO_NODE = TaskOwner("")

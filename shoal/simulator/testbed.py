@@ -1,4 +1,4 @@
-"""Lets scenarios use a simulated world (Testbed in shoal/scenario/testbed.py)."""
+"""Adapts a simulated world to the Testbed interface of scenarios (shoal/scenario/testbed.py)."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ from shoal.simulator.task_owner import NO_NODE
 from shoal.simulator.world import World, WorldListener
 
 SMALL = 10
-"""Up to this number of nodes, a snapshot is taken after every change; in larger worlds only regularly."""
+"""Up to this number of nodes, a snapshot is taken after every store change; above it, only periodically."""
 EARLIER_MAX = 200
 FORM_S = 1.0
-"""How long the nodes of a new world get to find each other."""
+"""How long the nodes of a new world get to discover each other."""
 
 
 async def open_world(
@@ -41,7 +41,7 @@ async def open_world(
     timing: Timing | None = None,
     before_start: Callable[[World], None] = lambda _: None,
 ) -> tuple[World, SimulatedTestbed]:
-    """Start a world and wait until its nodes know each other. End it with ``World.end``. Raises ConfigError.
+    """Start a world and let its nodes discover each other. Stop it with ``World.end``. Raises ConfigError.
 
     Without ``timing``, the seed decides the latencies.
     """
@@ -54,7 +54,7 @@ async def open_world(
 
 
 class _WatchedWorld(WorldListener):
-    """Shows observers what happens in a simulated world."""
+    """The observing half of SimulatedTestbed: snapshots, exchanges, packet hops and container output."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -63,26 +63,22 @@ class _WatchedWorld(WorldListener):
         self._observer: RunObserver | None = None
         self._closely = self._each_change = False
         self._is_planned = False
-        """A snapshot is taken at the end of this round of the loop."""
+        """Whether a snapshot is already scheduled on the loop."""
         self._earlier: deque[tuple[float, Exchange]] = deque(maxlen=EARLIER_MAX)
         """The exchanges before the scenario began. They can explain what the first snapshot shows."""
         self._transcript = OutputRecorder(world).transcript
         world.listeners.append(self)
 
     def begin(self) -> None:
-        """See Testbed."""
         self._start = self._world.clock.now()
 
     async def snapshot(self) -> SwarmSnapshot:
-        """See Testbed."""
         return self._state.read(self._world.clock.now() - self._start)
 
     def take_crashes(self) -> Verdict:
-        """See Testbed."""
         return self._world.log.crashes.take(self._start)
 
     def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
-        """See Testbed."""
         self._observer = observer
         self._closely = closely
         self._each_change = each_change
@@ -94,7 +90,6 @@ class _WatchedWorld(WorldListener):
                 self.agent_created(name, host.agent)
 
     def agent_created(self, node: str, agent: Agent) -> None:
-        """See WorldListener."""
         if (observer := self._observer) is None:
             return
         if len(self._world.hosts) <= SMALL:
@@ -104,7 +99,6 @@ class _WatchedWorld(WorldListener):
             agent.switchboard.observers.add(lambda *moved: observer.hop(node, Hop(*moved)))
 
     def exchange_ended(self, exchange: Exchange) -> None:
-        """See WorldListener."""
         if self._observer is None:
             self._earlier.append((self._world.clock.now(), exchange))
         elif self._closely:
@@ -115,11 +109,11 @@ class _WatchedWorld(WorldListener):
         return list(self._transcript.read(self._start, self._world.clock.now()).lines)
 
     async def output(self, *, others: bool = False) -> Printed:
-        """See Testbed. Nobody else uses a simulated world."""
+        """Return the containers' output. ``others`` has no effect: a simulated world has no other users."""
         return self._transcript.read(self._start, self._world.clock.now())
 
     def _changed(self) -> None:
-        """Take one snapshot for all changes in this round of the loop."""
+        """Schedule one snapshot for all changes in this iteration of the loop."""
         if self._observer is not None and self._each_change and not self._is_planned:
             self._is_planned = True
             self._world.loop.call_soon(self._show, self._observer, context=NO_NODE.context)
@@ -130,7 +124,7 @@ class _WatchedWorld(WorldListener):
 
 
 class SimulatedTestbed(_WatchedWorld, EngineClients):
-    """Controls the nodes of a simulated world."""
+    """The Testbed of a simulated world: sends requests, kills and freezes nodes, and injects faults."""
 
     world = "simulated"
 
@@ -139,47 +133,39 @@ class SimulatedTestbed(_WatchedWorld, EngineClients):
         EngineClients.__init__(self, world)
 
     def now(self) -> float:
-        """See Testbed."""
         return round(self._world.clock.now() - self._start, 9)
 
     async def sleep_until(self, at: float) -> None:
-        """See Testbed."""
         await self._world.clock.sleep(max(0.0, at + self._start - self._world.clock.now()))
 
     def nodes(self) -> tuple[str, ...]:
-        """See Testbed."""
         return tuple(self._world.hosts)
 
     async def kill(self, node: str) -> None:
-        """See Testbed."""
         await self._world.kill(node)
         self._transcript.node_ended(node, self._world.clock.now())
         self.hang_up(node)
         self._changed()
 
     async def start(self, node: str) -> None:
-        """See Testbed."""
         await self._world.start(node)
 
     async def restart(self, node: str) -> None:
-        """See Testbed."""
         await self._world.stop(node)
         self.hang_up(node)
         self._changed()
         await self._world.start(node)
 
     async def pause(self, node: str) -> None:
-        """See Testbed."""
         self._world.freeze(node)
         self._changed()
 
     async def resume(self, node: str) -> None:
-        """See Testbed. If the node was killed in the meantime, nothing happens."""
+        """Thaw a frozen node. Do nothing if it was killed in the meantime."""
         self._world.thaw(node)
         self._changed()
 
     async def inject(self, node: str, injection: Injection) -> str:
-        """See Testbed."""
         agent, warning = self._world.hosts[node].agent, ""
         if agent is not None:
             fault = agent.faults.inject(injection, self._world.clock.now())
@@ -188,7 +174,6 @@ class SimulatedTestbed(_WatchedWorld, EngineClients):
         return warning
 
     async def heal(self, ids: tuple[str, ...] = ()) -> None:
-        """See Testbed."""
         now = self._world.clock.now()
         for host in self._world.hosts.values():
             if not ids:
@@ -199,12 +184,10 @@ class SimulatedTestbed(_WatchedWorld, EngineClients):
         self._changed()
 
     async def fault_counts(self, node: str) -> Sequence[FaultCount]:
-        """See Testbed."""
         agent = self._world.hosts[node].agent
         return () if agent is None else agent.faults.counts(self._world.clock.now())
 
     async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
-        """See Testbed."""
         disk = self._world.hosts[node].disk
         fault = DiskFault(step.container, step.delay, step.full)
         disk.faults[fault] = None
@@ -212,5 +195,4 @@ class SimulatedTestbed(_WatchedWorld, EngineClients):
         return lambda: fault.hits
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
-        """See Testbed."""
         raise NotHere("the simulated store has no members that can be lost")

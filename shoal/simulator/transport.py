@@ -9,7 +9,7 @@ down are lost, as on a real network. All datagrams are counted:
     carried  =  arrived + nobody_there + buffer_full + waiting for a frozen node + in_flight
 
 Each datagram draws its own latency, so two that are close together may swap places. A delay with jitter
-promises to keep the order, but moves packets together: while one is in force, no datagram is reordered.
+fault promises to keep the order, but bunches packets: while one is active, no datagram is reordered.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from shoal.node.chaos.table import FaultTable
 from shoal.node.interfaces import Channel, Clock, ControlHandler, Unreachable
 
 IN_FLIGHT_MAX = 100_000
-"""The number of datagrams on the way at one time. If there are more, a send fails, as with a full queue."""
+"""The limit on datagrams in flight. Beyond it a send fails, as with a full queue."""
 SOCKET_BUFFER_BYTES = 212_992
 """The size of the socket buffer for each port of a frozen node (Linux: net.core.rmem_default)."""
 DATAGRAM_OVERHEAD_BYTES = 768
@@ -37,7 +37,7 @@ DATAGRAM_OVERHEAD_BYTES = 768
 Answer = TypeVar("Answer")
 Receive = Callable[[Channel, str, bytes], None]
 Tap = Callable[[Channel, str, str, bytes], None]
-"""Gets every datagram that is sent: (channel, source, destination, datagram)."""
+"""A callback for every datagram that is sent: (channel, source, destination, datagram)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,7 @@ class Latency:
 class TransportNode:
     """One node on the transport.
 
-    It handles what arrives in ``context``, which marks its tasks (task_owner.py).
+    Its handlers run in ``context``, which marks the node's tasks (task_owner.py).
     """
 
     context: Context
@@ -79,7 +79,7 @@ class Order:
         """By source and destination."""
 
     def follow(self, faults: FaultTable) -> None:
-        """Keep the order of datagrams for as long as the delays with jitter of a node were meant to last."""
+        """Watch a node's fault table, and keep datagrams in order until its delays with jitter expire."""
 
         def changed() -> None:
             for seen in faults.list(self._clock.now()):
@@ -90,7 +90,7 @@ class Order:
         faults.listeners.append(changed)
 
     def arrival(self, source: str, destination: str, latency_s: float) -> float:
-        """Return when a datagram arrives that is sent now."""
+        """Return the arrival time of a datagram that is sent now."""
         now, link = self._clock.now(), (source, destination)
         if now > self._in_order_until:
             return now + latency_s
@@ -125,11 +125,11 @@ class Transport:
         return SimulatedControl(self, address)
 
     def connect(self, address: str, context: Context) -> None:
-        """Add a node. It handles what arrives in this context."""
+        """Add a node. Its handlers for datagrams and calls run in ``context``."""
         self._nodes[address] = TransportNode(context)
 
     def disconnect(self, address: str) -> None:
-        """Remove a node. Datagrams that wait for it are lost."""
+        """Remove a node. The datagrams in its socket buffers are lost."""
         node = self._nodes.pop(address, None)
         if node is not None:
             self.nobody_there += len(node.waiting)
@@ -141,11 +141,11 @@ class Transport:
         return self._nodes[address]
 
     def attach_receiver(self, address: str, receive: Receive) -> None:
-        """Set the function that gets the datagrams for this address."""
+        """Set the callback for datagrams to this address."""
         self._node(address).receive = receive
 
     def attach_answers(self, address: str, answers: ControlHandler) -> None:
-        """Set the object that answers the calls to this address."""
+        """Set the handler for control calls to this address."""
         self._node(address).answers = answers
 
     # -- frozen nodes -----------------------------------------------------------------------------
@@ -155,7 +155,7 @@ class Transport:
         self._node(address).frozen = True
 
     def thaw(self, address: str) -> None:
-        """Let a frozen node continue. It gets the datagrams in its socket buffers."""
+        """Thaw a node, and deliver the datagrams in its socket buffers."""
         node = self._node(address)
         waiting, node.waiting = node.waiting, []
         node.waiting_bytes.clear()
@@ -170,7 +170,7 @@ class Transport:
         return self._latency.draw(self._rng)
 
     def carry(self, channel: Channel, source: str, destination: str, datagram: bytes) -> bool:
-        """Send a datagram. Return False if too many are on the way."""
+        """Send a datagram. Return False if too many are in flight."""
         if self.in_flight >= IN_FLIGHT_MAX:
             return False
         self.in_flight += 1
@@ -216,9 +216,9 @@ class Transport:
     # -- calls ------------------------------------------------------------------------------------
 
     async def call(self, address: str, timeout_s: float) -> TransportNode:
-        """Wait for the time that a request takes, and return the node.
+        """Sleep for the one-way latency of a request, and return the target node.
 
-        Raises Unreachable if it does not answer.
+        Raises Unreachable after ``timeout_s`` if the node is down, frozen or not serving yet.
         """
         await self._clock.sleep(self.delay_s())
         node = self._nodes.get(address)
@@ -239,11 +239,10 @@ class SimulatedUnderlay:
         self.arrived = 0
 
     def fall_silent(self) -> None:
-        """The node was killed: send nothing from now on."""
+        """Make all further sends fail, because the node was killed."""
         self._gone = True
 
     def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
-        """See node/interfaces.py."""
         if self._gone:
             return False
         taken = self._transport.carry(channel, self._address, destination, bytes(datagram))
@@ -251,8 +250,6 @@ class SimulatedUnderlay:
         return taken
 
     def listen(self, receive: Receive) -> None:
-        """See node/interfaces.py."""
-
         def count(channel: Channel, source: str, datagram: bytes) -> None:
             self.arrived += 1
             receive(channel, source, datagram)
@@ -261,21 +258,19 @@ class SimulatedUnderlay:
 
 
 class SimulatedControl:
-    """Makes the calls of one node (Control in node/interfaces.py). An address is "underlay address:port"."""
+    """Sends one node's control calls (Control in node/interfaces.py) to "underlay address:port"."""
 
     def __init__(self, transport: Transport, address: str) -> None:
         self._transport = transport
         self._address = address
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """See node/interfaces.py."""
         node = await self._transport.call(_host(address), timeout_s)
         assert node.answers is not None
         node.context.run(node.answers.probed, sender)
         return 2 * self._transport.delay_s()
 
     async def announce(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
-        """See node/interfaces.py."""
         node = await self._transport.call(_host(address), timeout_s)
         assert node.answers is not None
         return node.context.run(node.answers.announced, sender, revision)
@@ -283,7 +278,6 @@ class SimulatedControl:
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
-        """See node/interfaces.py."""
         node = await self._transport.call(_host(address), timeout_s)
         assert node.answers is not None
         pieces = node.context.run(node.answers.log_asked, sender, wanted)
@@ -292,7 +286,6 @@ class SimulatedControl:
                 yield piece
 
     def serve(self, answers: ControlHandler) -> None:
-        """See node/interfaces.py."""
         self._transport.attach_answers(self._address, answers)
 
 
@@ -301,7 +294,7 @@ def _host(address: str) -> str:
 
 
 async def _while_there(node: TransportNode, answer: Awaitable[Answer]) -> Answer:
-    """Wait for a further answer of a node. Raises Unreachable if the node goes down meanwhile."""
+    """Await the next part of a streamed response. Raises Unreachable if the node goes down meanwhile."""
     waiting = asyncio.ensure_future(answer)
     lost = asyncio.ensure_future(node.lost.wait())
     try:

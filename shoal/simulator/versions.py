@@ -1,4 +1,4 @@
-"""Names the Python and the packages that programs import. With others, the same seed can give another run."""
+"""Lists the versions of Python and of the packages that programs import. Others may change a seed's run."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ print(", ".join(["Python " + platform.python_version(), *sorted(found)]))
 def versions(python: str, folders: Iterable[str]) -> str:
     """Return "Python 3.12.4, aiohttp 3.9.1": the interpreter, and what the files in these folders import.
 
-    Return "" if the interpreter does not answer.
+    Return "" if the interpreter fails or times out.
     """
     command = [python, "-c", _SCRIPT, str(FILES_MAX), *folders]
     try:

@@ -3,7 +3,7 @@
     World(seed=7) --> node-1, node-2, node-3 --- transport (datagrams, calls)
                                              `-- MemoryCluster (the swarm's store)
 
-Everything that a node touches is simulated, but nothing inside the node: the Agent is the same as in a real
+All of a node's dependencies are simulated, but nothing inside the node: the Agent is the same as in a real
 cluster. The same seed gives the same events in the same order.
 """
 
@@ -46,30 +46,30 @@ from shoal.simulator.transport import SimulatedUnderlay, Transport
 Result = TypeVar("Result")
 
 LARGE = 40
-"""Above this number of nodes, changes of the store are sent in batches (store.py)."""
+"""Above this number of nodes, watch events are delivered in batches (store.py)."""
 BATCH_S = 0.05
 STARTED_AT_ONCE = 20
-"""In a large world. Nodes that start together compete for the next address in the ingress network."""
+"""How many nodes of a large world start concurrently. They race for the next ingress network address."""
 
 NODES_PER_SUBNET = 250
 """The addresses of these nodes differ only in the last octet."""
 
 
 class WorldListener:
-    """Hears what happens in a world. A subclass overrides what it needs."""
+    """Callbacks for the events of a world. A subclass overrides those that it needs."""
 
     def agent_created(self, node: str, agent: Agent) -> None:
-        """An agent is about to start."""
+        """Called just before an agent starts."""
 
     def program_aborted(self, container: str, reason: str) -> None:
-        """The program of the container with this id has ended at a limit of the simulation, or crashed."""
+        """Called when the program of the container with this id hits a simulation limit, or crashes."""
 
     def exchange_ended(self, exchange: Exchange) -> None:
-        """A node got an answer from a store or another node, or gave up."""
+        """Called when a node's request to a store or another node has completed, failed or been cancelled."""
 
 
 def random_numbers(seed: int, component: str) -> random.Random:
-    """Return the random numbers of one component. Those that another one takes do not change them.
+    """Return a separate rng for one component, so that draws by other components do not affect it.
 
     The seed is text, which Python hashes with SHA-512: it gives the same numbers on every machine.
     """
@@ -78,7 +78,7 @@ def random_numbers(seed: int, component: str) -> random.Random:
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """One run of a node: its agent, and the simulated parts that end with it."""
+    """One run of a node, from start to stop: its agent, and the simulated parts that live only as long."""
 
     agent: Agent
     owner: TaskOwner
@@ -90,7 +90,7 @@ class Run:
 
 @dataclass(slots=True)
 class Host:
-    """One simulated node: what survives its agent, and the current run."""
+    """One simulated host: the state that survives restarts of its agent, and the current run."""
 
     config: NodeConfig
     own: MemoryCluster
@@ -101,7 +101,7 @@ class Host:
     starts: int = 0
     outside: Outside = field(default_factory=NoOutside)
     has_python: bool = True
-    """Whether it runs users' programs. They can mount files of this machine."""
+    """Whether it may run users' Python programs, which can mount files of this machine."""
 
     @property
     def agent(self) -> Agent | None:
@@ -112,8 +112,8 @@ class Host:
 class World:
     """Starts, stops and freezes the agents of a simulated swarm.
 
-    Use it as an async context manager inside shoal.simulator.loop.run. ``settings`` are settings of every
-    node as text. Raises ConfigError for a wrong setting.
+    Use it as an async context manager inside shoal.simulator.loop.run. ``settings`` override the
+    configuration of every node, with values as text. Raises ConfigError for an invalid setting.
     """
 
     def __init__(
@@ -165,7 +165,7 @@ class World:
             host.disk.close()
 
     async def end(self) -> None:
-        """Kill all nodes. A graceful stop takes longer, because each node informs all others."""
+        """Kill all nodes. This is faster than a graceful stop, in which each node notifies all others."""
         for name, host in self.hosts.items():
             host.disk.close()
             if host.run is not None:
@@ -260,7 +260,7 @@ class World:
         self.transport.disconnect(host.config.underlay_address)
 
     async def kill(self, name: str) -> None:
-        """End the agent of a node as SIGKILL does: it informs nobody, and releases nothing."""
+        """Kill the agent of a node as SIGKILL does: it notifies no peer, and releases nothing."""
         host, run = self.hosts[name], self.running(name)
         run.session.cut("was killed")
         run.stores.cut("was killed")
@@ -299,7 +299,7 @@ class World:
 
 
 def _report_bug(log: EventLog, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    """Log an exception that nobody has handled, as a live node does."""
+    """Log an unhandled exception as a node.bug event, as a live node does."""
     callback_context = getattr(context.get("handle"), "_context", None)  # get_context needs Python 3.12
     log.emit(owner_of(callback_context).name or WORLD, "node.bug", bug_fields(context))
     loop.default_exception_handler(context)
@@ -321,7 +321,7 @@ def _config(number: int, swarm: bool, lan_bits: int) -> NodeConfig:
 
 
 def _with_neighbors(config: NodeConfig, others: Sequence[NodeConfig]) -> NodeConfig:
-    """Connect a host to all others on the LAN. In a swarm, nodes find each other in its store."""
+    """Return ``config`` with all other hosts as LAN neighbors. A swarm's nodes use its store instead."""
     neighbors = {
         other.name: Neighbor(other.underlay_address, other.lan_address.partition("/")[0])
         for other in others

@@ -85,7 +85,7 @@ class Incident:
     fixed: Scenario
 
     def shows(self, result: Result, *, fixed: bool) -> bool:
-        """Return whether a run is as expected: it passes with the fix, or fails for the right reason."""
+        """Return whether a run is as expected: it passes with the fix, or fails with the page's error."""
         if fixed:
             return result.passed
         return any(self.page.fails in finding.sentence for finding in result.verdict.findings)
@@ -122,7 +122,7 @@ def _fixed(faulty: dict[str, Any], patch: Patch) -> dict[str, Any]:
 
 
 def _merged(value: Any, patch: Any) -> Any:
-    """JSON Merge Patch (RFC 7396)."""
+    """Apply a JSON Merge Patch (RFC 7396)."""
     if not isinstance(patch, Mapping):
         return patch
     merged = dict(value) if isinstance(value, Mapping) else {}

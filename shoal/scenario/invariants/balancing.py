@@ -9,7 +9,7 @@ from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot
 
 
 class Balanced(ConvergenceInvariant):
-    """Each node balances by itself, from what it knows of the tasks."""
+    """Checks each node's load balancer backends, which it derives from its own view, against the store."""
 
     name = "balanced"
     description = (
@@ -19,7 +19,6 @@ class Balanced(ConvergenceInvariant):
     within_s = SETTLE_S
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See ConvergenceInvariant."""
         running = _running(snapshot)
         networks = {network.id: network.name for network in snapshot.networks}
         found = {}

@@ -1,4 +1,4 @@
-"""Defines an invariant: a rule that must always be true, and functions that find where it is not.
+"""Defines the base class of invariants: rules that must always hold, with hooks that find violations.
 
     SwarmSnapshot (the whole swarm at one moment) ---> check -------.
     Hop           (one step of one frame)         ---> hop ----------+--> Finding, Finding, ...
@@ -38,8 +38,8 @@ class Operation:
 
 
 SETTLE_S = 5.0
-"""How long a node without faults may take to follow the store. It reconnects a broken watch after at most 1
-s, and waits at most 4 s for the answer to a change."""
+"""How long a node without faults may lag behind the store. It reconnects a broken watch after at most 1 s,
+and waits at most 4 s for the response to a transaction."""
 
 
 class Invariant:
@@ -48,9 +48,9 @@ class Invariant:
     name: ClassVar[str]
     """The name in scenario files: a few words with hyphens."""
     description: ClassVar[str]
-    """The rule."""
+    """The rule in one or two sentences, for `shoal scenario list-invariants` and the docs."""
     within_s: float = 0.0
-    """How long a problem may last before it is a violation."""
+    """The grace period: how long a problem may last before it is a violation."""
 
     def __init__(self) -> None:
         self._since: dict[str, float] = {}
@@ -61,7 +61,7 @@ class Invariant:
         return ()
 
     def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
-        """Check one step of a frame on a node."""
+        """Check one hop of a frame on a node."""
         return ()
 
     def operation(self, operation: Operation) -> Iterable[Finding]:
@@ -69,7 +69,7 @@ class Invariant:
         return ()
 
     def undecided(self) -> Iterable[str]:
-        """Say at the end of a run what could not be checked."""
+        """Return a message for each thing that could not be checked. Called at the end of a run."""
         return ()
 
     def violation(self, at: float, message: str) -> Finding:
@@ -81,8 +81,8 @@ class Invariant:
     ) -> list[Finding]:
         """Return the problems that have lasted for too long; each is reported once, until it disappears.
 
-        ``problems`` are all problems of this moment: subject -> description. A problem lasts as long as every
-        snapshot has its subject. ``slow`` has the subjects with another bound than ``within_s``.
+        ``problems`` are all current problems: subject -> description. A problem lasts as long as every
+        snapshot has its subject. ``slow`` overrides ``within_s`` for some subjects.
         """
         self._since = {subject: self._since.get(subject, at) for subject in problems}
         self._reported = {subject: None for subject in self._reported if subject in problems}
@@ -106,7 +106,7 @@ class ConvergenceInvariant(Invariant):
         raise NotImplementedError
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant. Nodes with faults, and nodes without a connection to the store, are not checked."""
+        """Report lasting mismatches. Skip nodes that have faults or are disconnected from the store."""
         return self.lasting(snapshot.at, self.problems(snapshot, fault_free(snapshot)))
 
 

@@ -21,14 +21,14 @@ from shoal.scenario.invariants.tables import block_of
 FRAMES_MAX = 100_000
 """The number of frames in one generation. Two generations are kept."""
 ANYWHERE = ""
-"""Stands for the node in the place of a frame that was sent through a tunnel."""
+"""The wildcard node in a (node, segment) place, for a frame that was sent through a tunnel."""
 
 Block = tuple[int, int]
-"""The first address and the mask of an address block, as numbers."""
+"""A subnet as (network address, netmask), both as integers."""
 
 
 class Apart(Invariant):
-    """It remembers where each frame was sent. A frame that no container sent comes from outside the swarm."""
+    """Compares where each frame is delivered with where it was sent. One without a sender is from outside."""
 
     name = "apart"
     description = (
@@ -50,7 +50,7 @@ class Apart(Invariant):
         """For each internal network, by node and name: the only addresses that may send there."""
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """Read which networks exist."""
+        """Cache the subnets of bridge and internal networks, for `hop`."""
         made_of = snapshot.networks, tuple(snapshot.nodes)
         if made_of == self._made_of:
             return ()
@@ -71,7 +71,6 @@ class Apart(Invariant):
         return ()
 
     def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
-        """See Invariant."""
         if hop.stage in ("transmit", "answer"):
             self._note(hop.frame, (node, hop.segment))
         elif hop.stage == "encapsulate":
@@ -98,7 +97,6 @@ class Apart(Invariant):
         return self._places.get(hash(frame)) or self._older.get(hash(frame), ())
 
     def undecided(self) -> Iterable[str]:
-        """See Invariant."""
         if self._unchecked:
             yield f"{self._unchecked:,} frames were delivered after it had forgotten where they were sent"
 

@@ -14,7 +14,7 @@ PER_NETWORK = (keys.ENDPOINTS, keys.ADDRESSES, keys.LAST_ADDRESS)
 
 
 class Leaks(Invariant):
-    """Each of them is compared with the networks, endpoints and containers that exist."""
+    """Compares the allocated resources with the networks, endpoints and containers that exist."""
 
     name = "leaks"
     description = (
@@ -23,7 +23,6 @@ class Leaks(Invariant):
     within_s = SETTLE_S
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         problems = dict(_addresses(snapshot))
         problems.update(_keys(snapshot))
         problems.update(_ports(snapshot))

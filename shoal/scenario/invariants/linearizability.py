@@ -28,9 +28,9 @@ from shoal.scenario.invariants.snapshot import SwarmSnapshot
 
 FREE = ""
 OPERATIONS_MAX = 1000
-"""Of one address that are unanswered, or not checked yet. With more, the check gives up on the address."""
+"""The limit on unanswered or unchecked operations of one address. Beyond it, the check gives up on it."""
 STEPS_MAX = 100_000
-"""Of one search."""
+"""The step limit of one search."""
 NAMED_MAX = 12
 """How many operations a message names."""
 
@@ -41,13 +41,12 @@ AddressKey = tuple[str, str, str]
 
 
 class Address(Model):
-    """An owner can take it if it is free. A release names the possible owners before it."""
+    """The sequential model of one address: it can be taken if free, and released only by its owner."""
 
     initial = FREE
     knows_clients = False
 
     def step(self, state: Hashable, operation: Use) -> Hashable:
-        """See Model."""
         if operation.function == "take":
             return operation.argument if state in (FREE, operation.argument) else IMPOSSIBLE
         return FREE if state == FREE or state in operation.argument else IMPOSSIBLE
@@ -55,16 +54,16 @@ class Address(Model):
 
 @dataclass(slots=True)
 class Known:
-    """Of one address: its possible owners after the last check, and the operations since then."""
+    """The state of one address: its possible owners after the last check, and the operations since then."""
 
     states: States = frozenset({(FREE, 0)})
     unanswered: list[Use] = field(default_factory=list)
-    """From before the last check. They can still happen, and keep their order."""
+    """Unanswered operations from before the last check. They may still take effect, and keep their order."""
     uses: list[Use] = field(default_factory=list)
 
 
 class Linear(Invariant):
-    """Operations are checked some seconds late: one that still runs can explain one that has ended."""
+    """Checks operations a few seconds late: one still in flight can explain one that has completed."""
 
     name = "linear"
     description = "Taking and releasing addresses is linearizable, also during partitions."
@@ -81,7 +80,6 @@ class Linear(Invariant):
         were."""
 
     def operation(self, operation: Operation) -> Iterable[Finding]:
-        """See Invariant."""
         if operation.succeeded is False:
             return ()
         for place, use in self._uses(operation):
@@ -126,7 +124,6 @@ class Linear(Invariant):
                 yield place, use("release", gone | ({reserved} if reserved else set()))
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         for node in snapshot.frozen:
             self._frozen[node] = self._frozen.get(node, (snapshot.at, snapshot.at))[0], snapshot.at
         for node, (_, last) in list(self._frozen.items()):
@@ -148,7 +145,7 @@ class Linear(Invariant):
                 yield self.violation(snapshot.at, f"{self._named(place)}: {what}")
 
     def undecided(self) -> Iterable[str]:
-        """See Invariant. The last operations are checked here, although a running one could explain them."""
+        """Report addresses given up, and final operations with no order: one in flight may explain them."""
         for place in self._given_up:
             yield f"{self._named(place)} has too many operations that overlap or have no answer"
         for place in self._changed:

@@ -19,7 +19,7 @@ Zones = dict[str, dict[str, tuple[str, ...]]]
 
 
 class Names(ConvergenceInvariant):
-    """A node fills its DNS zones from the store, as it does with its forwarding tables."""
+    """Compares each node's DNS zones with the endpoints, tasks and services in the store."""
 
     name = "names"
     description = (
@@ -34,7 +34,6 @@ class Names(ConvergenceInvariant):
         self._expected: Zones = {}
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See ConvergenceInvariant."""
         networks = {network.id: network.name for network in snapshot.networks}
         with_names = [n for n in snapshot.networks if n.scope == SWARM and n.subnets]
         zones = self._zones(snapshot)
@@ -108,7 +107,7 @@ def _expected(snapshot: SwarmSnapshot) -> Zones:
 def _of_task(
     endpoint: EndpointSnapshot, task: TaskSnapshot, service: ServiceSnapshot | None
 ) -> Iterator[tuple[str, str]]:
-    """Yield the names that a running task gives itself and its service. One that stops has none any more."""
+    """Yield (name, address) for a running task and its service. A stopping one yields only the virtual IP."""
     if service is None:
         return
     virtual = service.addresses.get(endpoint.network, "")

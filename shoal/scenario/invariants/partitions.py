@@ -13,7 +13,7 @@ from shoal.scenario.invariants.snapshot import FaultSnapshot, SwarmSnapshot
 
 
 class Cuts(Invariant):
-    """A frame counts only if the partition was active in the snapshots before and after it."""
+    """Finds frames that cross a partition. It must be active in the snapshots before and after the frame."""
 
     name = "cuts"
     description = "While a partition is active, no frame arrives from the nodes that it cuts off."
@@ -26,7 +26,6 @@ class Cuts(Invariant):
         """One entry for each partition, network and sender."""
 
     def hop(self, node: str, hop: Hop) -> Iterable[Finding]:
-        """See Invariant."""
         if hop.stage == "receive" and node in self._cuts:
             self._arrived(node, hop)
         return ()
@@ -48,7 +47,6 @@ class Cuts(Invariant):
                 self._pending[fault, what] = None
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         problems = {what: what for fault, what in self._pending if fault in snapshot.faults}
         self._pending = {}
         self._cuts = {}
@@ -65,13 +63,12 @@ def _incoming(snapshot: SwarmSnapshot) -> Iterator[FaultSnapshot]:
 
 
 class Frames(Invariant):
-    """Counters must add up: in a node (node/datapath/drops.py, node/chaos/underlay.py) and between nodes."""
+    """Sums frame counters in each node (node/datapath/drops.py, node/chaos/underlay.py) and between nodes."""
 
     name = "frames"
     description = "Every frame is delivered, still on its way, or counted as dropped with a reason."
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         problems = {
             node.name: f"{node.unaccounted} frames disappeared in {node.name} without a reason"
             for node in snapshot.nodes.values()

@@ -49,14 +49,14 @@ class StoreRecords:
         self.addresses: dict[tuple[str, str], str] = {}
         self.services: dict[str, ServiceSnapshot] = {}
         self.leader = ""
-        """The id of the manager that leads."""
+        """The node id of the leader."""
         self._nodes: dict[str, NodeRecord] = {}
         self._tasks: dict[str, TaskRecord] = {}
         self._statuses: dict[str, TaskStatusRecord] = {}
         self._scope = scope
 
     def update(self, listing: Listing) -> None:
-        """Take over what the store holds now."""
+        """Update the records from a full listing of the store."""
         before, self.keys = self.keys, {item.key: item.modified for item in listing.items}
         self.revision = listing.revision
         for item in listing.items:
@@ -237,7 +237,7 @@ def node_snapshot(
     tables: tuple[TablesSnapshot, ...],
     drops: Iterable[tuple[str, int]],
 ) -> NodeSnapshot:
-    """Describe a node. ``drops`` are the reasons and counts of dropped frames."""
+    """Build the snapshot of a node. ``drops`` are the reasons and counts of dropped frames."""
     counts: dict[str, int] = {}
     for name, count in drops:
         counts[name] = counts.get(name, 0) + count

@@ -1,4 +1,4 @@
-"""Checks that nobody can read a secret who does not need it."""
+"""Checks that only the nodes that need a secret can read it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
 
 
 class Secrets(Invariant):
-    """It looks at the keys in the store, and in a simulated world also into the memory of nodes."""
+    """Checks the secrets' keys in the store and, in a simulated world, the nodes' memory."""
 
     name = "secrets"
     description = (
@@ -19,7 +19,6 @@ class Secrets(Invariant):
     )
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         self.within_s = snapshot.lease_s + SETTLE_S
         problems = {}
         needed = {
@@ -42,5 +41,5 @@ class Secrets(Invariant):
 
 
 def is_living(task: TaskSnapshot) -> bool:
-    """Return whether a task is wanted, and has not ended."""
+    """Return whether a task is meant to run, and has not reached a terminal state."""
     return RANK[task.desired] <= RANK["complete"] and RANK[task.state] <= RANK["running"]

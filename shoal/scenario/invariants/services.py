@@ -14,7 +14,7 @@ from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
 
 
 class Led(Invariant):
-    """A manager that was frozen may believe that it still leads. The store refuses what it writes."""
+    """Finds task writes by a stale leader, such as a manager that was frozen. The store must reject them."""
 
     name = "led"
     description = "Only the manager that leads changes the tasks of services."
@@ -22,12 +22,11 @@ class Led(Invariant):
     def __init__(self) -> None:
         super().__init__()
         self._elected: dict[str, Operation] = {}
-        """The last election of each manager, also those of which nobody knows whether they succeeded."""
+        """The last election of each manager, including those with an unknown outcome."""
         self._leader: Operation | None = None
         """The last election that certainly succeeded."""
 
     def operation(self, operation: Operation) -> Iterable[Finding]:
-        """See Invariant."""
         if operation.succeeded is False:
             return
         written = [change.key for change in operation.transaction.operations if isinstance(change, Put)]
@@ -47,7 +46,7 @@ class Led(Invariant):
 
 
 class Replicas(Invariant):
-    """It is checked while no node has a fault. Some tasks may find no node: they wait, and count."""
+    """Counts each service's tasks while no node has a fault. Pending tasks without a node count too."""
 
     name = "replicas"
     description = (
@@ -56,7 +55,6 @@ class Replicas(Invariant):
     )
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         self.within_s = snapshot.lease_s + SETTLE_S
         is_calm = not snapshot.faults and not snapshot.frozen
         is_calm = is_calm and all(node.connected for node in snapshot.nodes.values())

@@ -1,4 +1,4 @@
-"""Describes a whole swarm at one moment: what the store has, and what every node has.
+"""Defines snapshots: the state of the store and of every node at one moment.
 
 Both worlds use these values. A simulated world reads them directly from its agents, a live cluster over gRPC
 and from etcd. Some fields are known in only one of the worlds; in the other they are None or empty, and
@@ -42,7 +42,7 @@ class ServiceSnapshot:
     addresses: Mapping[str, str] = field(default_factory=dict)
     """Network id -> its virtual address, without prefix length."""
     replicas: int | None = None
-    """How many tasks it always wants; None if that depends on nodes, or on how tasks end."""
+    """Its fixed replica count; None if the number depends on the nodes, or on how tasks exit."""
     ports: tuple[tuple[str, int, str], ...] = ()
     """The published ports: protocol, number, and "ingress" or "host"."""
     constraints: tuple[str, ...] = ()
@@ -52,7 +52,7 @@ class ServiceSnapshot:
 
 @dataclass(frozen=True, slots=True)
 class TaskSnapshot:
-    """A task as it is recorded in the store: what is desired of it, and how far it is."""
+    """A task as it is recorded in the store, with its desired and its current state."""
 
     id: str
     service: str
@@ -63,9 +63,9 @@ class TaskSnapshot:
     leaving: bool = False
     """Its node is about to stop it."""
     aliases: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Network id -> further names of the service there."""
+    """Network id -> the service's aliases in that network."""
     slot: str = ""
-    """"3"; of a service with one task on each node, the node's id."""
+    """"3", for example; for a global service, the node's id."""
     node: str = ""
     """The name of its node; "" if it has none."""
     secrets: tuple[str, ...] = ()
@@ -117,19 +117,19 @@ class FaultSnapshot:
     node: str
     id: str
     kind: str
-    """As in node/chaos/kinds.py: "partition", "loss", ..."""
+    """The name of its class in node/chaos/kinds.py: "Partition", "Loss", ..."""
     peers: tuple[str, ...] = ()
     """Empty means all."""
     incoming: bool = True
     planes: tuple[str, ...] = ()
     networks: tuple[str, ...] = ()
     whole: bool = True
-    """It affects all of this traffic, not only a part."""
+    """Whether it is a total partition: of all flows, and not flapping."""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeSnapshot:
-    """What one living node has."""
+    """The state of one running node: its view of the store, tables, DNS zones, containers and ports."""
 
     name: str
     underlay_address: str
@@ -167,14 +167,14 @@ class SwarmSnapshot:
 
     at: float
     revision: int
-    """Of the swarm's store."""
+    """The revision of the swarm's store."""
     members: tuple[str, ...]
     """The nodes that the store counts as alive."""
     networks: tuple[NetworkSnapshot, ...]
     endpoints: tuple[EndpointSnapshot, ...]
     """From the swarm's store, and from the nodes' own stores."""
     addresses: Mapping[tuple[str, str], str]
-    """(network id, address) -> who has it, as it is recorded."""
+    """(network id, address) -> its holder, as recorded in the store."""
     nodes: Mapping[str, NodeSnapshot]
     """The nodes that are alive and answer."""
     services: tuple[ServiceSnapshot, ...] = ()
@@ -183,7 +183,7 @@ class SwarmSnapshot:
     secret_readers: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The id of each secret -> the names of the nodes that can read it."""
     leader: str = ""
-    """The id of the manager that leads; "" if none does."""
+    """The node id of the leader; "" if there is none."""
     frozen: tuple[str, ...] = ()
     """The frozen nodes. Their operations can end later."""
     faults: tuple[FaultSnapshot, ...] = ()
@@ -195,6 +195,6 @@ class SwarmSnapshot:
     lost_datagrams: int = 0
     """Datagrams that disappeared between the nodes without a reason: always 0, if there is no bug."""
     lease_s: float = 3.0
-    """After this time without a sign of life, a node counts as dead."""
+    """The lease TTL: a node that does not renew its lease for this long counts as dead."""
     leases: int | None = None
     """The number of leases in the swarm's store that have not expired."""

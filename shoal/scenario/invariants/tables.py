@@ -23,7 +23,7 @@ class Subnet:
 
 
 class Tables(ConvergenceInvariant):
-    """A node fills the tables of an overlay network from the store."""
+    """Compares each node's forwarding and neighbor tables of overlay networks with the store."""
 
     name = "tables"
     description = (
@@ -39,10 +39,9 @@ class Tables(ConvergenceInvariant):
         self._vnis: dict[str, list[int]] = {}
         """The subnets in which a node has endpoints."""
         self._agreed: dict[tuple[str, str], tuple[TablesSnapshot, Subnet]] = {}
-        """What agreed in the last snapshot. If both are the same objects again, they still agree."""
+        """The pairs that last matched. If both are still the same objects, they need no comparison."""
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See ConvergenceInvariant."""
         self._read(snapshot)
         underlay = {name: node.underlay_address for name, node in snapshot.nodes.items()}
         found: dict[str, str] = {}
@@ -90,7 +89,7 @@ class Tables(ConvergenceInvariant):
 
 @lru_cache(4096)
 def block_of(subnet: str) -> IPv4Network:
-    """Parse an address block."""
+    """Parse a subnet in CIDR notation, with a cache."""
     return IPv4Network(subnet)
 
 

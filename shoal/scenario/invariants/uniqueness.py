@@ -15,13 +15,12 @@ from shoal.scenario.invariants.snapshot import (
 
 
 class GivenOnce(Invariant):
-    """Every change of the store is one transaction, so this is true at every revision, without a delay."""
+    """Checks uniqueness at every revision, with no grace period: each store change is one transaction."""
 
     name = "given-once"
     description = "No address, MAC address, VNI or port of the swarm is in use twice at the same time."
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         networks = {network.id: network for network in snapshot.networks}
         problems: dict[str, str] = {}
         owners: dict[tuple[str, str], EndpointSnapshot] = {}
@@ -67,7 +66,7 @@ def _shared_vnis(networks: Iterable[NetworkSnapshot]) -> dict[str, str]:
 
 
 def _shared_ports(services: Iterable[ServiceSnapshot]) -> dict[str, str]:
-    """Find ports that every host is to answer for two services."""
+    """Find ingress ports that two services publish."""
     owners: dict[tuple[str, int], ServiceSnapshot] = {}
     problems = {}
     for service in services:

@@ -19,7 +19,7 @@ START_S = 30.0
 
 
 class Members(ConvergenceInvariant):
-    """The key of a member has a lease, and the node renews this lease as long as it lives."""
+    """Compares the store's member keys with the running nodes. Each node renews its key's lease."""
 
     name = "members"
     description = (
@@ -28,7 +28,6 @@ class Members(ConvergenceInvariant):
     )
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         self.within_s = snapshot.lease_s + SETTLE_S
         problems = self.problems(snapshot, fault_free(snapshot))
         if snapshot.leases is not None and snapshot.leases > len(snapshot.members):
@@ -36,7 +35,6 @@ class Members(ConvergenceInvariant):
         return self.lasting(snapshot.at, problems)
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See ConvergenceInvariant."""
         members = set(snapshot.members)
         found = {
             f"not {node.name}": f"the store counts {node.name} as dead, but it is alive"
@@ -50,30 +48,29 @@ class Members(ConvergenceInvariant):
 
 
 class Views(ConvergenceInvariant):
-    """In a simulated world every key is compared, on a live cluster only the revision."""
+    """Compares each node's view with the store: every key in a simulation, only the revision when live."""
 
     name = "views"
     description = f"Every node that reaches the store has the same state as the store within {SETTLE_S:g} s."
     within_s = SETTLE_S
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant. If no node is connected, the store itself may be down."""
+        """Report lasting mismatches, unless no node is connected: then the store itself may be down."""
         is_store_up = any(node.connected for node in snapshot.nodes.values())
         nodes = without_faults(snapshot) if is_store_up else ()
         return self.lasting(snapshot.at, self.problems(snapshot, nodes))
 
     def problems(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        """See ConvergenceInvariant."""
         found: dict[str, str] = {}
         view: Mapping[str, int] | None = None
         differences: list[tuple[str, str]] = []
-        """Of ``view``. In a simulated world many nodes share one view."""
+        """Cached for ``view``, because many simulated nodes share one view."""
         for node in nodes:
             if not node.connected:
                 found[f"{node.name} disconnected"] = f"{node.name} is not connected to the store"
                 continue
             if node.revision != snapshot.revision:
-                # The subject has the revision, so that only a node that stands still has a lasting problem.
+                # The revision is part of the subject, so only a node that is stuck has a lasting problem.
                 found[f"{node.name} {node.revision}"] = (
                     f"{node.name} is at revision {node.revision}, and the store at {snapshot.revision}"
                 )
@@ -102,7 +99,7 @@ def _revision(revision: int) -> str:
 
 
 class Held(Invariant):
-    """A node releases an endpoint when its container ends, and not earlier."""
+    """Compares endpoints in use with those in the store. One is released only when its container exits."""
 
     name = "held"
     description = (
@@ -113,7 +110,6 @@ class Held(Invariant):
     within_s = SETTLE_S
 
     def check(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        """See Invariant."""
         slow: dict[str, float] = {}
         recorded: dict[str, dict[str, EndpointSnapshot]] = {}
         for endpoint in snapshot.endpoints:
