@@ -25,7 +25,7 @@ def log_lines(lines: Iterable[Line], container: str = "") -> list[LogLine]:
 
 
 class Logs:
-    """Reads container output for a script. If some was lost, it raises Undecided and returns no partial log."""
+    """Reads container output for a script. If some was lost, it raises Undecided: no partial logs."""
 
     def __init__(self, read: Callable[[], Printed]) -> None:
         self._read = read
