@@ -1,6 +1,6 @@
 """Runs a student's answer.sh in a jail, with the real docker command, against a simulated cluster.
 
-The jail has the sockets of the hosts, and one more through which `sleep` lets virtual time pass.
+The jail has each host's API socket, and one more socket through which `sleep` advances virtual time.
 """
 
 from __future__ import annotations
@@ -36,19 +36,19 @@ OUTPUT_BYTES_MAX = 1 << 20
 ERROR_LINES, ERROR_LINE_CHARACTERS = 5, 300
 LIMITS = {"memory_bytes": 512 << 20, "processes": 128, "file_bytes": 64 << 20, "counts_addresses": False}
 NO_ERRORS = ("WARNING: ", "Run 'docker", NO_BROWSER)
-"""Lines that begin so are no notes for the student. `docker service` prints warnings without the word."""
+"""Prefixes of stderr lines that are not errors. `docker service` prints some warnings without "WARNING"."""
 _TIME = re.compile(rb"(\d{0,9}\.?\d{1,9}(?:ms|s|m|h|))\n")
 
 
 def find_docker() -> Path:
-    """Return the docker command. Raises LabError."""
+    """Return the path of the docker command. Raises LabError."""
     if (found := shutil.which("docker")) is None:
         raise LabError(f"this lab needs the docker command, but no engine: {install_command('docker-cli')}")
     return Path(found).resolve()
 
 
 class AnswerScript:
-    """One run of a script. ``show`` gets all that it prints."""
+    """One run of a student's answer.sh. ``show`` is called with its stdout and stderr."""
 
     def __init__(self, driver: Driver, files: Mapping[str, bytes], show: Callable[[bytes], None]) -> None:
         self._driver = driver
@@ -60,7 +60,7 @@ class AnswerScript:
         self._over = asyncio.Event()
 
     async def run(self, time_limit_s: float) -> list[str]:
-        """Run it for at most so many real seconds. Return notes for the student. Raises LabError."""
+        """Run the script, with a timeout in real seconds. Return notes for the student. Raises LabError."""
         loop, driver = asyncio.get_running_loop(), self._driver
         async with AsyncExitStack() as opened:
             sockets = await self._open_hosts(opened)
@@ -89,11 +89,11 @@ class AnswerScript:
             late.cancel()
             for task in (driving, sleeping):
                 if not task.cancel():
-                    task.result()  # it may have met a bug
+                    task.result()  # re-raise the task's exception, if any
         return self._notes()
 
     async def _open_hosts(self, opened: AsyncExitStack) -> Path:
-        """Return a folder with a socket for each host."""
+        """Serve each host's Engine API on a Unix socket, and return the folder with the sockets."""
         folder = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="shoal-hosts-")))
         give_to_programs(folder)
         for node in self._driver.simulation.world.hosts:
@@ -123,7 +123,7 @@ class AnswerScript:
                 **ENVIRONMENT,
                 "PATH": f"{docker.parent}:{ENVIRONMENT['PATH']}",
                 "SHOAL_HOSTS": str(hosts),
-                "GOMAXPROCS": "1",  # on a large machine, its threads would pass the limit
+                "GOMAXPROCS": "1",  # with many CPUs, docker's threads would exceed the process limit
             },
             directory="app",
             numbers=(1, 2, 3),
@@ -139,7 +139,7 @@ class AnswerScript:
         data = end.recv(OUTPUT_BYTES_MAX)
         self._printed_bytes += len(data)
         if self._printed_bytes > OUTPUT_BYTES_MAX:
-            self._errors = b""  # chance decides how much of them has come
+            self._errors = b""  # how much stderr has arrived by now is nondeterministic
             return self._stop(f"it prints more than {OUTPUT_BYTES_MAX >> 20} MiB")
         self._errors += data if is_error else b""
         return self._show(data)

@@ -1,6 +1,6 @@
-"""Makes the zip file of an autograder for Gradescope (gradescope/autograder_samples, docs/specs.md).
+"""Builds the zip file of a Gradescope autograder (gradescope/autograder_samples, docs/specs.md).
 
-It has the lab and this very Shoal with its locked dependencies, so that grades there are the same as here.
+It bundles the lab, this copy of Shoal and its lock file, so that Gradescope gives the same grades as here.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from shoal.course.load import FILE, LabFile
 SHOAL = Path(__file__).parents[1]
 SETUP = Path(__file__).with_name("autograder_setup.sh")
 LOCKS = (SHOAL / "course/runtime.lock", SHOAL.parent / "requirements/runtime.lock")
-"""The versions and hashes of Shoal's dependencies: where setup.py installs them, and in the repository."""
+"""The paths of the dependency lock file: where setup.py installs it, and in the repository."""
 RUN = """#!/bin/bash
 set -eu
 cd "$(dirname "$0")/source"

@@ -3,7 +3,7 @@
 set -eu
 cd "$(dirname "$0")"
 
-# Ubuntu 22.04 has Node.js 12, which lacks much that students write. nodejs.org lists the checksums of each
+# Ubuntu 22.04 ships Node.js 12, which lacks syntax that students use. nodejs.org lists the checksums of each
 # release in dist/VERSION/SHASUMS256.txt.
 version=v22.17.0
 case "$(uname -m)" in

@@ -1,4 +1,4 @@
-"""Grades a whole class, and writes each grade as soon as it is there. So a killed grader loses nothing.
+"""Grades a whole class. Each grade is written as soon as it is ready, so an interrupted run loses none.
 
 GRADES/index.html, grades.csv                                       for the teacher
 GRADES/STUDENT/index.html, results.json, junit.xml, grade.json      for each student
@@ -29,14 +29,14 @@ from shoal.process_pool import processors_for
 
 GRADE = "grade.json"
 REMOTE_JOBS = 128
-"""How many submissions are on their way to other machines at one time."""
+"""How many submissions are in flight to remote machines at a time, by default."""
 COPIED_FACTS_MIN = 2
-"""One wrong answer can be right for another student by chance."""
+"""How many wrong answers must fit another student to suggest copying. One can be a coincidence."""
 
 
 @dataclass(frozen=True, slots=True)
 class Classroom:
-    """How a class is graded. The fields are the options of `shoal grade`."""
+    """Grades the submissions of a class. The fields are the options of `shoal grade`."""
 
     file: LabFile
     out: Path
@@ -49,9 +49,9 @@ class Classroom:
     def grade_all(
         self, submissions: Mapping[str, Submission], jobs: int = 0, machines: Executor | None = None
     ) -> Iterator[tuple[str, Grade, bool]]:
-        """Yield each grade when it is written, and whether it is new. Raises LabError, OSError.
+        """Yield (folder name, grade, is new) as each submission is done. Raises LabError, OSError.
 
-        ``jobs`` submissions are graded at a time; by default, one on each processor.
+        ``jobs`` submissions are graded in parallel; by default, one per CPU.
         """
         processors = processors_for(jobs or (REMOTE_JOBS if machines else 0))
         free: SimpleQueue[int] = SimpleQueue()
@@ -78,7 +78,7 @@ class Classroom:
             self._write(name, grade)
             return name, grade, True
 
-        for file in self.out.glob(f"*/{GRADE}"):  # before anything is written, also the class's table
+        for file in self.out.glob(f"*/{GRADE}"):  # check formats before overwriting any file
             try:
                 stored_formats.GRADE.checked(file.read_bytes(), file)
             except stored_formats.UnknownFormat as error:
@@ -89,11 +89,11 @@ class Classroom:
             for done in as_completed([threads.submit(one, name) for name in submissions]):
                 yield done.result()
         finally:
-            stop.set()  # a judge that was just starting has missed Ctrl-C
+            stop.set()  # a judge process that was just starting may have missed Ctrl-C
             threads.shutdown(wait=False, cancel_futures=True)
 
     def _job(self, submission: Submission) -> tuple[Job, str]:
-        """Return the job for a submission, and why it cannot be read, or ""."""
+        """Return the job for a submission, and an error message if it is unreadable, else ""."""
         student, refusal = submission.student, ""
         try:
             files = read_files(submission.paths)
@@ -123,12 +123,12 @@ class Classroom:
             ("index.html", pages.student_page),
             ("results.json", formats.gradescope),
             ("junit.xml", formats.junit),
-            (GRADE, formats.as_json),  # the last one says that all are there
+            (GRADE, formats.as_json),  # written last: it marks the folder as complete
         ):
             (folder / file).write_text(write(grade), "utf-8")
 
     def sum_up(self, grades: Mapping[str, Grade]) -> list[str]:
-        """Write the teacher's page and table. Return what she should look at herself."""
+        """Write the class's page and CSV table. Return the remarks that the teacher should review."""
         ordered = dict(sorted(grades.items()))
         remarks = list(self._remarks(list(ordered.values())))
         (self.out / "index.html").write_text(pages.class_page(ordered, remarks), "utf-8")

@@ -1,4 +1,4 @@
-"""Examines what a student has built in a cluster, simulated or live, by hand or with a script."""
+"""Checks a lab's conditions on a simulated or live cluster that a student has set up, by hand or script."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ VALUE_CHARACTERS_MAX = 200
 
 
 def beginning_of(lab: Lab, seed: int) -> Beginning:
-    """Return the simulated cluster that a student gets. The grader makes the same."""
+    """Return the initial state of a lab's simulated cluster, the same for student and grader."""
     cluster = lab.cluster
     assert cluster is not None, "only labs of docker commands have a cluster"
     return Beginning(
@@ -35,9 +35,9 @@ def beginning_of(lab: Lab, seed: int) -> Beginning:
 
 
 async def examine(condition: Condition, testbed: Testbed) -> Outcome:
-    """Decide whether a condition is true in a cluster. Its faults end with it.
+    """Evaluate a condition on a cluster, and heal the faults that its steps injected.
 
-    A crash in a node is a bug of Shoal, not of the student, so it leaves the condition undecided.
+    A crash in a node is a bug in Shoal, not the student's, so it leaves the condition undecided.
     """
     verdict = await _decide(condition, testbed)
     crashes = testbed.take_crashes()
@@ -81,7 +81,7 @@ def _are_apart(one: str, other: str) -> bool:
 
 
 async def _value(what: Inspection, testbed: Testbed) -> Any:
-    """Return a value of `docker inspect`, or the Verdict if there is nothing to inspect."""
+    """Return a field of `docker inspect`, or a failed Verdict if the request fails."""
     node, name = what.on or testbed.nodes()[0], what.container or what.network or what.service
     path = f"/{'networks' if what.network else 'services'}/{quote(name)}"
     if what.container:
@@ -95,7 +95,7 @@ async def _value(what: Inspection, testbed: Testbed) -> Any:
 
 
 def _field(value: Any, path: str) -> Any:
-    """Return the value at a path, or None. The last key can have dots, as those of labels do."""
+    """Return the value at a dotted path, or None. The last key can contain dots, as label keys do."""
     if isinstance(value, list):
         value = {str(number): item for number, item in enumerate(value)}
     if not isinstance(value, dict):
@@ -105,7 +105,7 @@ def _field(value: Any, path: str) -> Any:
 
 
 async def _invariants(names: Sequence[str], testbed: Testbed) -> Verdict:
-    """Look twice, because some problems count only if they last."""
+    """Check the invariants on two snapshots, because some violations count only if they persist."""
     chosen = create_invariants(names)
     for wait_s in (0.0, max(invariant.within_s for invariant in chosen) + 0.01):
         await testbed.sleep_until(testbed.now() + wait_s)

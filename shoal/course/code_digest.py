@@ -1,4 +1,4 @@
-"""Tells the code of one Shoal from that of another, also if both have the same version number."""
+"""Hashes Shoal's source code, to distinguish copies that have the same version number."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from pathlib import Path
 ROOT = Path(__file__).parents[1]
 SUFFIXES = (".py", ".sh", ".js", ".go")
 LEFT_OUT = ("__pycache__", "labs")
-"""A lab's text is a part of each job, and its solution is not installed."""
+"""Folders that are not hashed. Each job includes its lab's text, and solutions are not installed."""
 
 
 @functools.cache
 def code_digest() -> str:
-    """Return a digest of all code of this Shoal: a check can depend on any part of the simulation."""
+    """Return the SHA-256 of all of Shoal's code, since a check can depend on any part of the simulation."""
     digest = hashlib.sha256()
     for folder, folders, names in os.walk(ROOT, followlinks=True):
         folders[:] = sorted(name for name in folders if name not in LEFT_OUT)

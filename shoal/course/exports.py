@@ -1,7 +1,7 @@
-"""Finds the latest submission of each student in a folder, as learning platforms export it.
+"""Finds each student's latest submission in a folder exported from a learning platform.
 
 Moodle       Ada Lovelace_4711_assignsubmission_file/          or ..._file_answer.sh
-Canvas       lovelaceada_LATE_4711_90210_answer-1.sh           student, file, and the file's name
+Canvas       lovelaceada_LATE_4711_90210_answer-1.sh           student id, file id, file name
 Gradescope   submission_4711/ and submission_metadata.yml      in its autograder: submission/ and .json
 by hand      ada/, ada.zip, ada.tar.gz
 """
@@ -27,18 +27,18 @@ _CANVAS = re.compile(r"([^_]+)(?:_LATE|_late)?_([1-9]\d*)_([1-9]\d*)_(.+?)(?:-\d
 
 @dataclass(slots=True)
 class Submission:
-    """What one student has handed in."""
+    """The files that one student has submitted."""
 
     student: str
     paths: dict[str, Path] = field(default_factory=dict)
-    """Files by their names; a folder has the name ""."""
+    """Paths by file name; a folder has the name ""."""
 
 
 def find_submissions(folder: Path) -> tuple[dict[str, Submission], list[str]]:
-    """Return submissions by the folders of their grades, and files of nobody. Raises LabError, OSError."""
+    """Return the submissions by grade folder name, and the unmatched files. Raises LabError, OSError."""
     named = _gradescope(folder)
     found: list[tuple[int, str, str, str, Path]] = []
-    """How late it came, student, what tells students of one name apart, name of the file, path."""
+    """Tuples of (upload order, student name, student id, file name, path)."""
     strays = []
     for path in sorted(folder.iterdir()):
         name, changed = os.fsencode(path.name).decode(errors="replace"), path.lstat().st_mtime_ns
@@ -71,12 +71,12 @@ def find_submissions(folder: Path) -> tuple[dict[str, Submission], list[str]]:
 
 
 def _gradescope(folder: Path) -> dict[str, list[tuple[str, str]]]:
-    """Return the names and e-mail addresses of those who have handed in each folder."""
+    """Return the (name, e-mail) of each folder's submitters, from Gradescope's metadata; {} without it."""
     try:
         if (file := folder / "submission_metadata.json").is_file():
             users = json.loads(file.read_bytes())["users"] or [
                 {"name": "nobody"}
-            ]  # a teacher's trial has none
+            ]  # a teacher's test submission has no users
             return {"submission": [(users[0]["name"], "")]}
         if (file := folder / "submission_metadata.yml").is_file():
             listed = yaml.load(file.read_bytes(), yaml.BaseLoader)  # noqa: S506 - it makes only texts

@@ -18,13 +18,13 @@ OUTCOMES: dict[str, Outcome] = {"passed": "", "failed": "failure", "not checked"
 
 
 def plain(grade: Grade) -> dict[str, Any]:
-    """Return a grade as values of JSON, with its sums and its verdict."""
+    """Return a grade as a JSON-compatible dict, with its point totals and verdict."""
     sums = {"points": grade.points, "points_max": grade.points_max}
     return {**sums, **grade.verdict.as_json(), **msgspec.to_builtins(grade)}
 
 
 def as_json(grade: Grade) -> str:
-    """Return grade.json."""
+    """Return the content of grade.json."""
     return json.dumps({MARK: GRADE.version, **plain(grade)}, indent=2) + "\n"
 
 
@@ -51,7 +51,7 @@ def gradescope(grade: Grade) -> str:
 
 
 def junit(grade: Grade) -> str:
-    """Return XML with a test case for each check."""
+    """Return JUnit XML with a test case for each check."""
     cases = [
         Case(one.name, None, "error" if one.undecided else OUTCOMES[one.state], [one.reason()], one.why)
         for one in grade.marks
@@ -60,7 +60,7 @@ def junit(grade: Grade) -> str:
 
 
 def table(grades: Mapping[str, Grade]) -> str:
-    """Return CSV with a row for each student. ``grades`` has at least one, by the name of its folder."""
+    """Return CSV with a row for each student. ``grades`` is keyed by folder name, and is not empty."""
     text = io.StringIO()
     writer = csv.writer(text)
     checks = [mark.name for mark in next(iter(grades.values())).marks]
@@ -68,7 +68,7 @@ def table(grades: Mapping[str, Grade]) -> str:
     for folder, grade in grades.items():
         name = (
             grade.student if grade.student[:1].isalnum() else f"'{grade.student}"
-        )  # or it could be a formula
+        )  # or a spreadsheet could evaluate it as a formula
         points = [mark.points for mark in grade.marks]
         writer.writerow([name, folder, grade.points, grade.points_max, *points])
     return text.getvalue()

@@ -1,4 +1,4 @@
-"""Decides which checks pass, and how many points that gives."""
+"""Decides which checks pass, and how many points a submission gets."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ UNDECIDED = "Not checked, because Shoal could not decide it."
 
 
 class Outcome(NamedTuple):
-    """The verdict on a condition, and how the student is told."""
+    """The verdict on a condition, with feedback for the student."""
 
     verdict: Verdict
     why: str = ""
-    """Stands for the condition's own sentence, where that would mislead."""
+    """Feedback that overrides the condition's `why`, where that would mislead."""
     replay: str = ""
-    """The words after `shoal` that show it again."""
+    """The arguments of the `shoal` command that replays the run."""
 
 
 def unmet(seen: str) -> Verdict:
-    """Return the verdict on a condition that is not true."""
+    """Return a failed verdict for a condition. ``seen`` describes what was observed instead."""
     return Verdict((Finding("check", seen, 0.0),))
 
 
@@ -42,17 +42,17 @@ class Mark(msgspec.Struct, frozen=True):
     seen: str = ""
     replay: str = ""
     condition: int = 0
-    """Which condition's sentence ``why`` is, from 1; 0 for another sentence."""
+    """The number of the condition that ``why`` comes from, counted from 1; 0 for other feedback."""
     undecided: bool = False
-    """It is not checked for lack of evidence, and not because of a check that it needs."""
+    """Whether it is "not checked" for lack of evidence, rather than because of a check that it needs."""
 
     @property
     def points(self) -> int:
-        """What the student gets."""
+        """The points awarded: all if the check passed, else 0."""
         return self.points_max if self.state == "passed" else 0
 
     def reason(self, program: str = "shoal") -> str:
-        """Return all that the student reads about it, in lines."""
+        """Return the student's feedback: the reason, what was observed, and the replay command."""
         lines = (
             self.why,
             self.seen and f"Seen: {self.seen}",
@@ -62,7 +62,7 @@ class Mark(msgspec.Struct, frozen=True):
 
 
 class Grade(msgspec.Struct, frozen=True, kw_only=True):
-    """The result of one submission. It has no date and no path: the same submission gives the same bytes."""
+    """The result of one submission. It holds no date or path, so regrading gives identical bytes."""
 
     lab: str
     student: str
@@ -70,20 +70,20 @@ class Grade(msgspec.Struct, frozen=True, kw_only=True):
     marks: tuple[Mark, ...]
     notes: tuple[str, ...] = ()
     answers: dict[str, str] = {}
-    """The facts that the student has written down."""
+    """The student's answers from answers.yaml."""
     digest: str = ""
-    """Of all that the grade follows from."""
+    """The ``Job.digest``, which is the cache key of this grade; "" if it must be graded again."""
     remarks: tuple[str, ...] = ()
-    """Those of the notes that the teacher should look at."""
+    """The subset of ``notes`` that the teacher should review."""
 
     @property
     def points(self) -> int:
-        """What the student gets."""
+        """The total points awarded."""
         return sum(mark.points for mark in self.marks)
 
     @property
     def points_max(self) -> int:
-        """The most that a student can get."""
+        """The maximum possible points."""
         return sum(mark.points_max for mark in self.marks)
 
     @property
@@ -95,7 +95,7 @@ class Grade(msgspec.Struct, frozen=True, kw_only=True):
             if mark.state == "failed"
         )
         skipped = [mark for mark in self.marks if mark.state == "not checked"]
-        # The marks of an earlier Shoal do not say whether they are undecided.
+        # Marks written by older versions of Shoal lack the `undecided` flag.
         causes = [mark for mark in skipped if mark.undecided] or ([] if findings else skipped)
         return Verdict(findings, (*dict.fromkeys(f"{mark.why} {mark.seen}".strip() for mark in causes),))
 
@@ -109,9 +109,9 @@ Examine = Callable[[Condition], Outcome]
 
 
 def marks(lab: Lab, answers: Mapping[str, str], examine: Examine) -> Iterator[Mark]:
-    """Yield the mark of each check. ``examine`` decides all conditions but facts."""
+    """Yield the mark of each check. ``examine`` evaluates all conditions except facts."""
     causes: dict[str, Mark] = {}
-    """For each check without points, the one that is to blame."""
+    """For each check that did not pass, the mark of the check that is the root cause."""
     for check in lab.checks:
         if cause := next((causes[name] for name in check.needs if name in causes), None):
             why = f'Not checked, because "{cause.name}" {"is undecided" if cause.undecided else "fails"}.'
@@ -158,7 +158,7 @@ def _fact(condition: Condition, answer: str) -> Outcome:
 
 
 def fits(condition: Condition, value: object) -> bool:
-    """Return whether a value is as `is`, `is_not` and `contains` say. Capital letters make no difference."""
+    """Return whether a value satisfies the condition's `is`, `is_not` and `contains`, ignoring case."""
     text = shown(value).casefold()
     return (
         (condition.equals is None or text == shown(condition.equals).casefold())
@@ -168,5 +168,5 @@ def fits(condition: Condition, value: object) -> bool:
 
 
 def shown(value: object) -> str:
-    """Return a value of JSON as a text; "" for null, and for an empty list or object."""
+    """Format a JSON value as text; "" for null, and for an empty list or object."""
     return "" if value in (None, [], {}) else value if isinstance(value, str) else json.dumps(value)

@@ -1,4 +1,4 @@
-"""Grades one submission. Students and teachers take this same path, so both see the same grade."""
+"""Grades one submission. Students and teachers run this same code, so both see the same grade."""
 
 from __future__ import annotations
 
@@ -34,27 +34,27 @@ REAL_TIME = "This program runs in real time. So another run can give another gra
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """All that a grade follows from. It can travel to another machine."""
+    """All inputs that determine a grade. It can be pickled and sent to another machine."""
 
     file: LabFile
     student: str
     seeds: tuple[int, ...]
-    """The student's own, and then those with which a program must pass, too."""
+    """The student's own seed, then further seeds with which a program must also pass."""
     files: Mapping[str, bytes]
     notes: tuple[str, ...] = ()
-    """For the student and the teacher."""
+    """Notes that both the student and the teacher see."""
     trusts: bool = False
-    """Whether it runs also where no jails are possible."""
+    """Whether to run the submission even on a machine that cannot create jails."""
     time_limit_s: float = TIME_LIMIT_S
-    """Of answer.sh, in real seconds."""
+    """The timeout of answer.sh, in real seconds."""
 
     @property
     def digest(self) -> str:
-        """It changes if anything changes that a grade follows from."""
+        """A hash of this job and of Shoal's code, which is the cache key of the grade."""
         return hashlib.sha256(msgspec.json.encode((code_digest(), self))).hexdigest()
 
     def graded(self, lab: Lab, found: tuple[Mark, ...], *notes: str, remark: str = "") -> Grade:
-        """Return its grade with these marks. ``remark`` is a note that the teacher gets, too."""
+        """Return the job's Grade with these marks. ``remark`` is a note that the teacher also sees."""
         remarks = tuple(map(visible, filter(None, (*self.notes, remark))))
         answers = pairs_of(self.files.get(ANSWERS, b""))
         return Grade(
@@ -69,13 +69,13 @@ class Job:
         )
 
     def refused(self, because: str) -> Grade:
-        """Return its grade if nothing can be checked."""
+        """Return the job's Grade with every check marked "not checked", for the given reason."""
         lab = self.file.lab(self.seeds[0])
         return self.graded(lab, unchecked(lab, because))
 
 
 def grade(job: Job, show: Callable[[bytes], None] = lambda text: None) -> Grade:
-    """Grade a submission. ``show`` gets what answer.sh prints. Raises LabError if this machine cannot."""
+    """Grade a submission. ``show`` gets answer.sh's output. Raises LabError if the lab cannot run here."""
     lab = job.file.lab(job.seeds[0])
     try:
         missing = fork_server(sys.executable).missing

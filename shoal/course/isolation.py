@@ -1,7 +1,7 @@
-"""Grades each submission in a process of its own.
+"""Grades each submission in its own subprocess, the judge, with time and memory limits.
 
-Jails hold a student's programs. But a submission also gives the judge work: a simulated cluster full of
-containers, or a history that is hard to search. So the judge has limits, too, and its end harms nobody else.
+Jails confine a student's programs. But a submission can also overload the judge, with a simulated cluster
+full of containers or a history that is hard to search. Killing one judge affects no other submission.
 """
 
 from __future__ import annotations
@@ -30,19 +30,19 @@ from shoal.process_pool import end_with_parent, safe_imports
 from shoal.simulator.kernel.fork_server import end_fork_servers
 
 MEMORY_BYTES_MAX = 2 << 30
-"""Of the judge and all processes of its submission together."""
+"""The limit on the resident memory of a judge and all its descendants together."""
 LOOK_S = 0.2
 STOP_S = 2.0
-"""A signal for the whole grader can end a judge so much earlier than the grader notices it."""
+"""How long to wait for ``stop`` after a judge dies: a signal to the whole grader may reach it first."""
 TIME_LIMITS = 5
-"""Each seed of a submission may take so many times its job's time limit."""
+"""A judge's timeout for each seed, as a multiple of the job's time limit."""
 JUDGE_FAILED = "the judge has failed"
 
 
 def grade_apart(job: Job, processor: int | None = None, stop: Event | None = None) -> Grade:
-    """Grade a submission, on one processor if it is named. Raises LabError if this machine cannot.
+    """Grade a submission in a subprocess, pinned to ``processor`` if one is given.
 
-    Raises KeyboardInterrupt after Ctrl-C, and as soon as ``stop`` is set.
+    Raises LabError if the lab cannot run here, and KeyboardInterrupt on Ctrl-C or when ``stop`` is set.
     """
     multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may have no children
     context = _fork_server()
@@ -67,7 +67,7 @@ def grade_apart(job: Job, processor: int | None = None, stop: Event | None = Non
         except EOFError:
             judge.join(LOOK_S)
             if judge.exitcode == -signal.SIGINT or (stop is not None and stop.wait(STOP_S)):
-                raise KeyboardInterrupt from None  # Ctrl-C is no reason for a grade
+                raise KeyboardInterrupt from None  # an interrupted judge must not produce a grade
             return _unfinished(job, f"{JUDGE_FAILED}: its process has ended")
         finally:
             judge.kill()
@@ -79,7 +79,7 @@ def grade_apart(job: Job, processor: int | None = None, stop: Event | None = Non
 
 @functools.cache
 def _fork_server() -> ForkServerContext:
-    """Start the process of which each judge is a copy."""
+    """Start the fork server from which judges are forked, and return its multiprocessing context."""
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload([__name__])
     with safe_imports():
@@ -88,7 +88,7 @@ def _fork_server() -> ForkServerContext:
 
 
 def _resident_bytes(process: str) -> int:
-    """Return the memory of a process and all below it (proc_pid_statm(5))."""
+    """Return the resident memory of a process and its descendants, in bytes (proc_pid_statm(5))."""
     try:
         own = int(Path(f"/proc/{process}/statm").read_text().split()[1]) * resource.getpagesize()
         children = [
@@ -97,12 +97,12 @@ def _resident_bytes(process: str) -> int:
             for child in file.read_text().split()
         ]
     except (FileNotFoundError, ProcessLookupError):
-        return 0  # it has just ended
+        return 0  # the process has just exited
     return own + sum(map(_resident_bytes, children))
 
 
 def _unfinished(job: Job, because: str) -> Grade:
-    """The machine may be to blame. Without a digest, the grade is not kept: the next run tries again."""
+    """Return a "not checked" grade. The machine may be at fault, so it has no digest and is retried."""
     return msgspec.structs.replace(job.refused(because), digest="")
 
 

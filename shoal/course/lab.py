@@ -18,23 +18,23 @@ Value = str | int | bool
 Measure = Literal[
     "requests", "answered", "messages", "messages_per_request", "messages_of_one_node", "spread_s"
 ]
-"""See Result.measures (shoal/maelstrom/result.py), and Senders (program_checks.py)."""
+"""The keys of Result.measures (shoal/maelstrom/result.py), plus one from Senders (program_checks.py)."""
 
 
 class LabError(Exception):
-    """A lab cannot be found, read or played here. The text says what to do."""
+    """A lab cannot be found, parsed or run on this machine. The message says what to do."""
 
 
 class Inspection(Struct, frozen=True, kw_only=True):
-    """One value that `docker inspect` shows of a container, a network or a service."""
+    """Selects one field of `docker inspect` for a container, a network or a service."""
 
     container: str = ""
     network: str = ""
     service: str = ""
     on: str = ""
-    """The host that is asked; by default that of the container, or node-1."""
+    """The host to query; by default the container's host, or node-1."""
     field: str
-    """Keys with dots between them: "HostConfig.NetworkMode", "IPAM.Config.0.Subnet"."""
+    """A dotted path, such as "HostConfig.NetworkMode" or "IPAM.Config.0.Subnet"."""
 
 
 class Run(Struct, frozen=True, kw_only=True):
@@ -43,7 +43,7 @@ class Run(Struct, frozen=True, kw_only=True):
     nodes: Annotated[int, Meta(ge=1, le=NODES_MAX)] = 3
     workload: str = "echo"
     time_limit: Seconds = seconds(0.0)
-    """How long the clients of the workload ask; 0: only the script does."""
+    """How long the workload's clients send requests; 0 runs only the script."""
     rate: Annotated[float, Meta(gt=0, le=1000)] = 5.0
     latency: Seconds = seconds(0.01)
     topology: Literal["grid", "line", "total", "tree2", "tree3", "tree4"] = "grid"
@@ -53,14 +53,14 @@ class Run(Struct, frozen=True, kw_only=True):
     services: bool = False
     """Whether nodes may use lin-kv and the other services."""
     one_sender: dict[str, str] = msgspec.field(default_factory=dict)
-    """By type of message, a field: only one node may send that type with the same value there."""
+    """Message type -> field. For each value of that field, only one node may send that type."""
 
 
 class Condition(Struct, frozen=True, kw_only=True):
-    """Something that must be true. It has one of steps, invariants, inspect, fact and run."""
+    """One requirement of a check. It sets exactly one of steps, invariants, inspect, fact and run."""
 
     why: str
-    """What the student reads if it is not true."""
+    """The student's feedback if the condition fails."""
     steps: tuple[AnyStep, ...] = ()
     traffic: tuple[ScenarioTraffic, ...] = ()
     invariants: tuple[str, ...] = ()
@@ -70,21 +70,21 @@ class Condition(Struct, frozen=True, kw_only=True):
     is_not: Value | None = None
     contains: str = ""
     apart_from: Inspection | None = None
-    """Both values are ranges of addresses, and have none in common."""
+    """A second inspected subnet, which must not overlap that of `inspect`."""
     run: str = ""
     without: tuple[MaelstromKind, ...] | None = None
-    """The run has no mistake of these kinds; by default, of any kind."""
+    """The kinds of finding that the run must not have; by default, all kinds."""
     at_most: dict[Measure, float] = msgspec.field(default_factory=dict)
     at_least: dict[Measure, float] = msgspec.field(default_factory=dict)
 
 
 class Check(Struct, frozen=True, kw_only=True):
-    """It gives its points if all its conditions are true."""
+    """A graded item, which awards its points only if all its conditions hold."""
 
     name: str
     points: Annotated[int, Meta(ge=0)]
     needs: tuple[str, ...] = ()
-    """It is only checked if these earlier checks have passed."""
+    """Earlier checks that must pass; otherwise this one is skipped."""
     conditions: Annotated[tuple[Condition, ...], Meta(min_length=1)]
 
 
@@ -100,12 +100,12 @@ class Lab(Struct, frozen=True, kw_only=True):
     """The questions of answers.yaml, by their keys."""
     runs: dict[str, Run] = msgspec.field(default_factory=dict)
     silent: str = ""
-    """What a student reads if a script gets no answer, in place of the condition's sentence."""
+    """The student's feedback if a script's request gets no response. It overrides the condition's `why`."""
     checks: Annotated[tuple[Check, ...], Meta(min_length=1)]
 
     @property
     def points(self) -> int:
-        """The most that a student can get."""
+        """The maximum possible points."""
         return sum(check.points for check in self.checks)
 
     @property

@@ -1,8 +1,8 @@
-"""Finds labs, and reads them for a seed.
+"""Finds labs, and loads them with the values for a seed.
 
-    lab.yaml --> `vary` draws values --> each <<name>> becomes its value --> YAML --> Lab
+    lab.yaml --> `vary` draws values --> substitute each <<name>> --> parse YAML --> Lab
 
-An error names the line and column, as in scenario files.
+Errors give the line and column, as for scenario files.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class LabFile:
     text: str
 
     def values(self, seed: int) -> dict[str, str]:
-        """Draw what differs from student to student. Names that share a line get different values."""
+        """Draw the `vary` values for a seed. Names that share a key get distinct values."""
         drawn: dict[str, str] = {}
         for key, choices in _vary(self).items():
             names = [name.strip() for name in key.split(",")]
@@ -54,7 +54,7 @@ class LabFile:
         return drawn
 
     def filled(self, text: str, seed: int) -> str:
-        """Return a text with the value of each <<name>>."""
+        """Return ``text`` with each <<name>> placeholder replaced by its value for this seed."""
         values = self.values(seed)
         for name in _PLACEHOLDER.findall(text):
             if name not in values:
@@ -62,7 +62,7 @@ class LabFile:
         return _PLACEHOLDER.sub(lambda found: values[found[1]], text)
 
     def lab(self, seed: int) -> Lab:
-        """Return the lab that a student with this seed has."""
+        """Parse and validate the lab, with the values for this seed."""
         return _lab(self, seed)
 
 
@@ -112,7 +112,7 @@ def _vary(file: LabFile) -> dict[str, Any]:
 
 
 def _completed(value: Any, is_drawn: Callable[[str], bool], key: str = "") -> Any:
-    """Leave out the items whose `only` is not drawn, and add what scenario files need but labs do not."""
+    """Drop list items whose `only` value was not drawn, and fill in keys that only scenarios require."""
     if isinstance(value, list):
         kept = [
             one

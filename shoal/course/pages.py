@@ -1,4 +1,4 @@
-"""Writes grades as web pages: one for each student, and one for the class. They have no scripts."""
+"""Renders grades as HTML pages without JavaScript: one for each student, and one for the class."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def _page(title: str, *content: Content) -> str:
 
 
 def student_page(grade: Grade) -> str:
-    """Return the page with the reason for each lost point."""
+    """Return a student's page, with the feedback for each check."""
     checks = [
         tag(
             "section",
@@ -46,7 +46,7 @@ def student_page(grade: Grade) -> str:
 
 
 def class_page(grades: Mapping[str, Grade], remarks: Sequence[str]) -> str:
-    """Return the page of a class. ``grades`` has at least one, by the name of its folder."""
+    """Return the class's overview page. ``grades`` is keyed by folder name, and is not empty."""
     first = next(iter(grades.values()))
     head = tag(
         "tr",
@@ -63,7 +63,7 @@ def class_page(grades: Mapping[str, Grade], remarks: Sequence[str]) -> str:
 
 
 def summary(grades: Sequence[Grade]) -> str:
-    """Describe a class in a sentence."""
+    """Summarize a class: how many have full points, the median, and how many are undecided."""
     median, whole = statistics.median(grade.points for grade in grades), sum(grade.passed for grade in grades)
     most = grades[0].points_max
     undecided = sum(grade.verdict.word == "undecided" for grade in grades)
@@ -72,9 +72,9 @@ def summary(grades: Sequence[Grade]) -> str:
 
 
 def commonest_mistakes(grades: Sequence[Grade]) -> list[str]:
-    """Return a sentence for each of the most frequent mistakes.
+    """Return a line with the count and the feedback for each of the most frequent mistakes.
 
-    Each student reads other names in it, so the first student's sentence stands for all.
+    Feedback contains per-student values, so the first student's message represents the group.
     """
     failed = [mark for grade in grades for mark in grade.marks if mark.state == "failed"]
     messages = {(mark.name, mark.condition or mark.why): mark.why for mark in reversed(failed)}

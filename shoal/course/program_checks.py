@@ -1,4 +1,4 @@
-"""Examines a student's program: plays the runs of a lab, each node in a jail."""
+"""Checks a student's program: plays a lab's runs, with each node in a jail."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from shoal.report.difference import first_difference
 from shoal.simulator.kernel.fork_server import fork_server
 
 PROGRAMS = ("main.py", "main.js", "main")
-"""The names that a student's program can have. The last one is any executable, and runs in real time."""
+"""The accepted file names of a student's program. "main" is any executable, and runs in real time."""
 LIMITS = Limits(memory_bytes=512 << 20, processes=64, cpu_s=60, timeout_s=10.0)
 CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
 MEASURES = {
@@ -43,9 +43,9 @@ MEASURES = {
 
 
 def choice_of(program: Path) -> Choice:
-    """Say how a program runs. Its first line has no say: no student chooses what starts outside a jail.
+    """Choose how to run a student's program, by its file extension. Raises NoStart.
 
-    Raises NoStart.
+    The shebang is ignored, because a student must not choose what starts outside the jail.
     """
     command = (str(program.absolute()),)
     if program.suffix == ".py":
@@ -56,14 +56,14 @@ def choice_of(program: Path) -> Choice:
 
 
 def limits_here() -> Limits | None:
-    """Return the limits of a student's program; None if this machine permits no jails."""
+    """Return the limits for a student's program; None if this machine cannot create jails."""
     return None if "files" in fork_server(sys.executable).missing else LIMITS
 
 
 def play_run(
     run: Run, choice: Choice, seed: int, jail: Limits | None, watch: Watch = QUIET, cluster: str = ""
 ) -> Result:
-    """Play one run of a lab; with ``cluster`` in its containers.
+    """Play one run of a lab, in the containers of ``cluster`` if one is named.
 
     Raises NoStart, Failed, ClusterError, LabError.
     """
@@ -99,7 +99,7 @@ def play_run(
 
 
 class Senders:
-    """Counts the messages of each node, and finds the first that breaks a run's `one_sender`."""
+    """Counts the messages of each node, and finds the first violation of a run's `one_sender`."""
 
     def __init__(self, fields: Mapping[str, str]) -> None:
         self._fields = fields
@@ -107,10 +107,10 @@ class Senders:
         self._begun: float | None = None
         self.verdict = Verdict()
         self.sent = Counter[str]()
-        """By sender, without the answers to clients."""
+        """Message counts by sender, excluding responses to clients."""
 
     def watch(self, event: str, message: Message) -> None:
-        """See Network.watch."""
+        """Count a sent message, and check `one_sender`. This is a ``Network.watch`` callback."""
         now = asyncio.get_running_loop().time()
         self._begun = now if self._begun is None else self._begun
         self.sent[message.src] += event == "send" and not is_client(message.dest)
@@ -122,7 +122,7 @@ class Senders:
 
 
 class ProgramChecks:
-    """Plays each run once for each seed, when a condition needs it. ``labs`` has the lab of each seed."""
+    """Evaluates conditions on a program, caching each run per seed. ``labs`` maps seeds to their labs."""
 
     def __init__(self, labs: Mapping[int, Lab], choice: Choice, jail: Limits | None) -> None:
         self._labs = labs
@@ -131,10 +131,10 @@ class ProgramChecks:
         self._jail = jail
         self._results: dict[tuple[str, int], Result] = {}
         self.differs: str | None = None
-        """The first difference between two runs of a failed seed; None until one was played again."""
+        """The first difference between a failed run and its replay; None until one was replayed."""
 
     def examine(self, condition: Condition) -> Outcome:
-        """Return the outcome of the first seed that fails, or else is undecided. Raises NoStart."""
+        """Return the outcome of the first failing seed, else of the first undecided one. Raises NoStart."""
         place = next(place for place, one in _by_place(self._own).items() if one is condition)
         worst = Outcome(Verdict())
         for seed, lab in self._labs.items():
@@ -154,8 +154,8 @@ class ProgramChecks:
         return worst
 
     def _play_again(self, run: Run, result: Result) -> None:
-        """Play the first run that fails once more. If the two differ, the grade depends on luck."""
-        is_cheap = all(one.kind not in (BROKEN, FLOOD) for one in result.mistakes)  # no limit is waited for
+        """Replay the first failed run, to detect a grade that is nondeterministic."""
+        is_cheap = all(one.kind not in (BROKEN, FLOOD) for one in result.mistakes)  # these are slow to hit
         if self.differs is None and result.run_log and is_cheap:
             again = play_run(run, self._choice, result.seed, self._jail, Watch(run_log=True))
             self.differs = first_difference(result.run_log, again.run_log)
@@ -166,7 +166,7 @@ def _by_place(lab: Lab) -> dict[tuple[str, int], Condition]:
 
 
 def _verdict(condition: Condition, run: Run, result: Result) -> Verdict:
-    """Return what a run says about one condition."""
+    """Evaluate one condition against the result of a run."""
     kinds = condition.without
     for finding in result.mistakes:
         is_unexpected = _step_of(run, finding) is not None and WRONG in (kinds or ())
@@ -187,7 +187,7 @@ def _verdict(condition: Condition, run: Run, result: Result) -> Verdict:
 
 
 def _why(lab: Lab, condition: Condition, finding: Finding) -> str:
-    """Return the sentence that stands for the condition's own, or ""."""
+    """Return the feedback that overrides the condition's `why`, or ""."""
     if finding.kind in (BROKEN, FLOOD) and finding.kind not in (condition.without or ()):
         return CRASHED
     if (step := _step_of(lab.runs[condition.run], finding)) is None:
@@ -196,7 +196,7 @@ def _why(lab: Lab, condition: Condition, finding: Finding) -> str:
 
 
 def _step_of(run: Run, finding: Finding) -> steps.Question | None:
-    """Return the step of the script that has made a finding."""
+    """Return the script step that produced a finding, or None."""
     for number, step in enumerate(run.script, 1):
         if isinstance(step, steps.Question) and finding.subject == step_name(number):
             return step

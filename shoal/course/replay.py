@@ -1,4 +1,4 @@
-"""Keeps the messages of a run, for a diagram of the moments before its first mistake."""
+"""Records the messages of a run, for a sequence diagram of what led to its first finding."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from shoal.web.recorder import Recorder
 MESSAGES_MAX = 200_000
 TEXT_CHARACTERS = 90
 ON_THE_WAY_S = 0.2
-"""A message that was sent so shortly before the end may still arrive."""
+"""A message sent within this time before the end of a run counts as in flight, not as lost."""
 
 
 class NodeMessages:
@@ -32,7 +32,7 @@ class NodeMessages:
         self._begun: float | None = None
 
     def watch(self, event: str, message: Message) -> None:
-        """A message is sent, or arrives."""
+        """Log that a message was sent or delivered."""
         now = asyncio.get_running_loop().time()
         self._begun = now if self._begun is None else self._begun
         if event == "send":
@@ -42,7 +42,7 @@ class NodeMessages:
             self._log.arrive(message.id)
 
     def rows(self, result: Result, until_s: float, count: int) -> tuple[list[str], list[Row]]:
-        """Return the lanes of a diagram, and its rows: the last messages up to a time, and all faults."""
+        """Return a diagram's lanes and rows: all faults and the last ``count`` messages to ``until_s``."""
         end_s = self._log.sent[-1].at if self._log.sent else 0.0
         rows = [Row(change.at_s, change.text) for change in result.faults if change.at_s <= until_s]
         for row in [one for one in self._log.sent if one.at <= until_s][-count:]:
@@ -63,9 +63,9 @@ def _text(message: Message) -> str:
 
 
 def replay_page(log: NodeMessages, result: Result, until_s: float, diagram: list[str], again: str) -> str:
-    """Return the page that plays a run up to a time: nodes stand for hosts, and messages for packets."""
+    """Return the page that replays a run up to ``until_s``, with nodes as hosts and messages as packets."""
     names, rows = log.rows(result, until_s, MESSAGES_MAX)
-    changes = iter(result.faults)  # each row without a source is one of them, in the same order
+    changes = iter(result.faults)  # rows without a source are these faults, in the same order
     recorder = Recorder(journal := Journal())
     recorder.advance(0.0)
     for name in names:

@@ -1,4 +1,4 @@
-"""Gives each student a seed, and reads the files in which students say who they are and what they saw."""
+"""Derives each student's seed, and parses student.yaml and answers.yaml."""
 
 from __future__ import annotations
 
@@ -32,26 +32,26 @@ def is_same_name(one: str, other: str) -> bool:
 
 
 def _plain(name: str) -> str:
-    """All accepted ways to write a name give one seed. Otherwise a student could choose among them."""
+    """Normalize a name. All accepted spellings must give one seed, or a student could pick among seeds."""
     signs = filter(str.isalnum, unicodedata.normalize("NFKD", name).casefold())
     return "".join(sorted(signs, key=lambda sign: "" if sign.isdigit() else sign))
 
 
 def text_of(content: bytes) -> str:
-    """Read a text as the editors of any system save it."""
+    """Decode UTF-8, or UTF-16 with a BOM, and convert CRLF to LF."""
     encoding = "utf-16" if content.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
     return content.decode(encoding, "replace").replace("\r\n", "\n")
 
 
 def student_file(content: bytes, subject: object) -> dict[str, str]:
-    """Read student.yaml. ``subject`` names it in errors. Raises UnknownFormat."""
+    """Parse student.yaml. ``subject`` names the file in errors. Raises UnknownFormat."""
     pairs = pairs_of(content)
     WORKPLACE.check(pairs.get(MARK, FIRST), subject)
     return pairs
 
 
 def pairs_of(content: bytes) -> dict[str, str]:
-    """Read lines of "key: value". Each value is a text, and one bad line costs no other answer.
+    """Parse "key: value" lines into strings. A malformed line is skipped, and affects no other.
 
     >>> pairs_of(b'# a question\\nmac: "02:42" # seen\\nport:80')
     {'mac': '02:42', 'port': '80'}

@@ -1,4 +1,4 @@
-"""Reads one submission into memory: a folder, an archive, or single files. Nothing is trusted."""
+"""Reads one untrusted submission into memory: a folder, an archive, or single files."""
 
 from __future__ import annotations
 
@@ -17,25 +17,25 @@ from shoal.course.students import STUDENT
 
 FILES_MAX = 1000
 BYTES_MAX = 16 << 20
-"""Of all files together, unpacked."""
+"""The limit on the total unpacked size of a submission."""
 PATH_BYTES_MAX = 200
 ARCHIVES = (".zip", ".tar.gz", ".tgz", ".tar")
 IGNORED = ("__MACOSX", "__pycache__", "venv")
-"""Folders that tools make. Names that begin with a dot are left out, too."""
+"""Tool-generated folders to skip. Names that begin with a dot are skipped, too."""
 
 Entry = tuple[str, Callable[[], IO[bytes] | None] | None]
-"""A path, and what opens the file; None for a link or a device."""
+"""A path, and a function that opens the file; None in its place for a link or a device."""
 
 
 class Unreadable(Exception):
-    """A submission is refused. The text completes "Not checked, because ..."."""
+    """A submission is rejected. The message completes "Not checked, because ..."."""
 
 
 def read_files(paths: Mapping[str, Path]) -> dict[str, bytes]:
-    """Return all files by their paths, without the folders that are around all. Raises Unreadable.
+    """Return the files' contents by path, with their common parent folder stripped. Raises Unreadable.
 
-    ``paths`` has folders and files by their names. An archive is unpacked if it is the only file. What lies
-    outside the folder with student.yaml is left out.
+    ``paths`` maps names to folders and files. An archive is unpacked if it is the only file. Files outside
+    the folder that holds student.yaml are dropped.
     """
     try:
         files = _collect(entry for name, path in paths.items() for entry in _on_disk(name, path))
@@ -108,7 +108,7 @@ def _in_zip(content: bytes) -> Iterator[Entry]:
             if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
                 raise Unreadable(
                     "the archive has an unusual compression"
-                )  # Python unpacks it without a limit
+                )  # Python would decompress it without a size limit
             if not member.filename.endswith(("/", "\\")):
                 is_link = stat.S_ISLNK(member.external_attr >> 16)
                 yield member.filename, None if is_link else partial(archive.open, member)

@@ -18,14 +18,14 @@ WRONG = "wrong.yaml"
 
 
 class WrongAnswer(Struct, frozen=True, kw_only=True):
-    """The solution with one mistake."""
+    """A planted mistake: an edit of the solution, and the grade that it must get."""
 
     replace: tuple[tuple[str, str], ...]
-    """Pieces of the solution's files, each with what stands in its place."""
+    """Pairs of (old text, new text) to substitute in the solution's files."""
     loses: tuple[str, ...]
-    """The checks that fail. Those that need them are not checked."""
+    """The checks that must fail. Checks that need them are skipped."""
     says: str
-    """A part of the sentence that the student must read."""
+    """A substring that the student's feedback must contain."""
 
 
 def wrong_answers(folder: Path) -> dict[str, WrongAnswer]:
@@ -61,7 +61,7 @@ def answer_of(folder: Path, seed: int, wrong: WrongAnswer | None = None) -> dict
 
 
 def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]:
-    """Return a sentence for each answer that does not get the grade that it should. Raises LabError."""
+    """Grade the solution and the planted mistakes; return a message per wrong grade. Raises LabError."""
     try:
         load(folder).filled((folder / "text.md").read_text("utf-8"), seed)
     except (LabError, OSError) as error:
@@ -80,13 +80,13 @@ def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]
 
 
 def untested_checks(folder: Path) -> list[str]:
-    """Return the checks that no planted mistake loses. Nobody has seen them fail. Raises LabError."""
+    """Return the checks that no planted mistake fails, and so are untested. Raises LabError."""
     lost = {name for wrong in wrong_answers(folder).values() for name in wrong.loses}
     return [check.name for check in load(folder).lab(0).checks if check.name not in lost]
 
 
 def _unproven_fields(lab: Lab, grades: Iterable[Grade]) -> Iterator[str]:
-    """Docker leaves out many empty fields. So only a wrong answer tells an empty one from a misspelt one."""
+    """Yield an error for each `inspect` field that could be misspelt: Docker omits many empty fields."""
     given = {(mark.name, mark.why) for found in grades for mark in found.marks}
     for check in lab.checks:
         for one in check.conditions:

@@ -1,4 +1,4 @@
-"""The folder in which a student does a lab, and the cluster that belongs to it."""
+"""A student's working folder for a lab, and the lab's cluster."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ from shoal.suggestions import suggested
 
 TEXT = "README.md"
 LAB_OF_CLUSTER = "lab"
-"""A file in a cluster's directory: the lab and the seed for which it was started."""
+"""A marker file in a cluster's directory, with the seed of the lab for which it was started."""
 
 
 @dataclass(frozen=True, slots=True)
 class Workplace:
-    """A student's folder. ``source`` is that of the lab. Methods raise LabError, ClusterError, OSError."""
+    """A student's folder for the lab in ``source``. Methods raise LabError, ClusterError, OSError."""
 
     folder: Path
     source: Path
@@ -59,7 +59,7 @@ class Workplace:
 
     @property
     def file(self) -> LabFile:
-        """The lab's file."""
+        """The lab's lab.yaml, before values are substituted."""
         return load(self.source)
 
     @property
@@ -68,7 +68,7 @@ class Workplace:
         return self.file.lab(self.seed)
 
     def create(self, language: str) -> None:
-        """Write the text and the first files. Files that the student may have changed stay."""
+        """Write the lab's README and starter files. Files that the student may have edited are kept."""
         lab, name = self.lab, self.source.name if self.source.parent == LABS else self.source
         if (self.folder / STUDENT).exists() and Workplace.of(self.folder).seed != self.seed:
             raise LabError(f"{self.folder} has the work of another name, course or lab: move it away first")
@@ -99,7 +99,7 @@ class Workplace:
     # -- the cluster ------------------------------------------------------------------------------
 
     def start_cluster(self, name: str, *, is_live: bool) -> None:
-        """Start the lab's cluster. It replaces that of an earlier lab, and no other."""
+        """Start the lab's cluster. An existing cluster is replaced only if a lab started it."""
         lab, label = self.lab, directory_of(name) / LAB_OF_CLUSTER
         assert lab.cluster is not None, "only labs of docker commands have a cluster"
         if label.exists():
@@ -116,7 +116,7 @@ class Workplace:
         label.write_text(str(self.seed))
 
     def check_cluster(self, name: str) -> Grade:
-        """Grade what the student has built by hand. Of a simulated cluster, a copy is checked."""
+        """Grade the cluster that the student has set up by hand. A simulated one is checked on a copy."""
         lab, job, label = self.lab, self.job(), directory_of(name) / LAB_OF_CLUSTER
         if not label.exists() or label.read_text() != str(self.seed):
             raise LabError(
@@ -124,7 +124,7 @@ class Workplace:
             )
         cluster, answers = existing(name), pairs_of(job.files.get(ANSWERS, b""))
         if cluster.is_simulated:
-            lifecycle.send_command(cluster, command="wait")  # then the recording has the present time
+            lifecycle.send_command(cluster, command="wait")  # brings the recording up to the current time
             with closing(Simulation(*recording.read(cluster.directory / RECORDING))) as copy:
                 found = marks(lab, answers, lambda one: copy.run(cluster_checks.examine(one, copy.testbed)))
                 return job.graded(lab, tuple(found))

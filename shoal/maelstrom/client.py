@@ -1,4 +1,4 @@
-"""A client in the network. It asks one thing at a time, and ignores answers that come too late."""
+"""A client on the network. It has one request in flight at a time, and ignores late responses."""
 
 from __future__ import annotations
 
@@ -10,35 +10,35 @@ from shoal.node.interfaces import Clock
 
 
 class Unanswered(Exception):
-    """No answer has come in time. The request may have had an effect, or may still have one."""
+    """The request timed out. It may have taken effect, or may still do so."""
 
 
 class Refused(Exception):
-    """The answer is an error. The text has its code and its words."""
+    """The node responded with an error. The message has the error's code and text."""
 
     def __init__(self, body: Body) -> None:
         code = body.get("code")
         self.code = code if isinstance(code, int) else None
         self.is_definite = is_definite(self.code)
-        """Whether it is sure that nothing has happened."""
+        """Whether the error guarantees that the request had no effect."""
         name = "no code" if self.code is None else ERRORS.get(self.code, "an error of its own")
         super().__init__(f"error {self.code} ({name}) {str(body.get('text', ''))[:200]!r}")
 
 
 class Client:
-    """See the module."""
+    """Sends requests to nodes, one at a time, and matches the responses by ``msg_id``."""
 
     def __init__(self, name: str, network: Network, clock: Clock) -> None:
         self.name = name
         self._network = network
         self._clock = clock
         self._number = 0
-        """Of the last request. Some libraries take 0 for "no reply", so the first is 1."""
+        """The last request's ``msg_id``. Ids start at 1, as some libraries take 0 for "no reply"."""
         self._answer: asyncio.Future[Body] | None = None
         network.join(name, self._receive)
 
     async def ask(self, node: str, body: Body, timeout_s: float) -> Body:
-        """Send a request, and return the body of its answer. Raises Refused, Unanswered."""
+        """Send a request, and return the response's body. Raises Refused, or Unanswered on timeout."""
         self._number += 1
         answer = self._answer = asyncio.get_running_loop().create_future()
 

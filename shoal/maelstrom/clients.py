@@ -1,7 +1,7 @@
-"""The clients of a run: they ask at the given rate, and write down what they get.
+"""The clients of a run: they send requests at a given rate, and record the results in the history.
 
-A client that gets no answer is replaced by a new one with a new name, because its request may still be on its
-way (as in Jepsen). Each client asks always the same node.
+A client whose request times out is replaced by one with a new name, because the request may still be in
+flight (as in Jepsen). Each client always talks to the same node.
 """
 
 from __future__ import annotations
@@ -21,21 +21,21 @@ from shoal.node.interfaces import Clock
 from shoal.node.tasks import TaskScope
 
 LAST_TRIES = 3
-"""How often a client asks for its last reads, if no answer comes."""
+"""How many attempts a client makes at its final reads."""
 LAST_REQUESTS_MAX = 1_000
-"""Of each client."""
+"""The most final requests that a client sends in one attempt."""
 
 
 @dataclass(slots=True, eq=False)
 class Seat:
-    """One place for a client, at one node."""
+    """A client slot, bound to one node. Its client is replaced after an indefinite result."""
 
     node: str
     client: Client
 
 
 class Clients:
-    """See the module. ``failed`` gets a sentence if an answer does not fit the protocol."""
+    """The client pool of a run. ``failed`` gets an error message if a response violates the protocol."""
 
     def __init__(
         self,
@@ -56,17 +56,17 @@ class Clients:
         self._seats: list[Seat] = []
 
     def new(self, name: str = "") -> Client:
-        """Return a new client. Without one given, their names are c0, c1 ..."""
+        """Return a new client. The default names are c0, c1 ..."""
         self._count += 1
         return Client(name or f"c{self._count - 1}", self._network, self._clock)
 
     def connect(self, nodes: tuple[str, ...], concurrency: int) -> None:
-        """Let so many clients take their places, in turn at each node."""
+        """Create ``concurrency`` clients, and assign them to the nodes round-robin."""
         self._seats = [Seat(nodes[at % len(nodes)], self.new()) for at in range(concurrency)]
         self._free = list(self._seats)
 
     async def ask(self, workload: Workload, rate: float, until_s: float, scope: TaskScope) -> None:
-        """Ask at this rate, in requests a second, until this time; wait for the last answers."""
+        """Send ``rate`` requests a second until ``until_s``, then wait for those in flight."""
         running: set[asyncio.Task[None]] = set()
         while rate:
             await self._clock.sleep(self._rng.uniform(0.0, 2 / rate))
@@ -84,7 +84,7 @@ class Clients:
             await asyncio.wait(running)
 
     async def ask_last(self, workload: Workload) -> list[str]:
-        """Let one client of each node make its last requests. Return the nodes that did not answer."""
+        """Send the final requests, from one client per node. Return the nodes that did not respond."""
         first = {seat.node: seat for seat in reversed(self._seats)}
         answered = await asyncio.gather(*(self._finish(workload, seat) for seat in first.values()))
         return sorted(node for node, is_answered in zip(first, answered, strict=True) if not is_answered)
@@ -107,7 +107,7 @@ class Clients:
             self._freed.set()
 
     async def _request(self, workload: Workload, seat: Seat, request: Request) -> bool:
-        """Make a request and what follows from its answer. Return whether there was one."""
+        """Send a request and its follow-up requests. Return whether all of them were answered."""
         following: Request | None = request
         while following is not None:
             name = seat.client.name
@@ -118,7 +118,7 @@ class Clients:
         return True
 
     async def _ask_once(self, seat: Seat, request: Request) -> tuple[bool, Any]:
-        """Make one request, and write it down. Return whether it was answered, and the answer."""
+        """Send one request, and record it in the history. Return (was it answered, result)."""
         call = self._history.begin(
             seat.client.name, request.function, request.key, request.argument, server=seat.node
         )

@@ -1,4 +1,4 @@
-"""All nodes of a run: starts them, greets them, and starts them again after a crash."""
+"""The nodes of a run: starts and initializes them, and restarts them after a crash."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ PREPARATION_S_MAX = 10.0
 
 
 class Cluster:
-    """Starts, kills and freezes the programs of all nodes."""
+    """Starts, kills and pauses the programs of all nodes."""
 
     def __init__(
         self,
@@ -25,7 +25,7 @@ class Cluster:
         root: Path,
         seed: int,
     ) -> None:
-        """``root`` gets a folder for each node. ``seed`` is that of the run."""
+        """Each node gets a working directory under ``root``. ``seed`` is the run's seed."""
         self._nodes = {node.name: node for node in nodes}
         self._new_client = new_client
         self._command = command
@@ -34,7 +34,7 @@ class Cluster:
         self._starts = dict.fromkeys(self._nodes, 0)
         """How often each node has started."""
         self.preparation: Body | None = None
-        """What each node is asked after ``init``."""
+        """The workload's setup request, sent to each node after ``init``."""
 
     @property
     def names(self) -> Sequence[str]:
@@ -42,7 +42,7 @@ class Cluster:
         return tuple(self._nodes)
 
     async def start(self) -> None:
-        """Start all nodes. Each gets ``init``, and then the preparation. Raises NoStart, Failure."""
+        """Start all nodes, and send them ``init`` and the setup request. Raises NoStart, Failure."""
         await asyncio.gather(*(self._start(node) for node in self._nodes.values()))
         await asyncio.gather(*(self._greet(node) for node in self._nodes.values()))
         await asyncio.gather(*(self._prepare(node) for node in self._nodes.values()))
@@ -52,22 +52,22 @@ class Cluster:
         await self._nodes[name].crash()
 
     async def restart(self, name: str) -> None:
-        """Start a crashed node. Raises NoStart, Failure."""
+        """Restart and initialize a crashed node. Raises NoStart, Failure."""
         node = self._nodes[name]
         await self._start(node)
         await self._greet(node)
         await self._prepare(node)
 
     async def pause(self, name: str) -> None:
-        """Freeze a node."""
+        """Pause the program of a node."""
         await self._nodes[name].pause()
 
     async def resume(self, name: str) -> None:
-        """Let a frozen node continue."""
+        """Resume the program of a paused node."""
         await self._nodes[name].resume()
 
     async def close(self) -> None:
-        """End all programs."""
+        """Kill the programs of all nodes."""
         for node in self._nodes.values():
             await node.crash()
 

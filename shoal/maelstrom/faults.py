@@ -1,6 +1,6 @@
-"""Draws random faults as steps, which a Script applies (script.py).
+"""Generates random faults as steps, which a Script applies (script.py).
 
-Each kind of fault has its own loop: wait, break something, wait, repair it.
+Each kind of fault has its own loop: wait, inject, wait, heal.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ RATE = 0.2
 
 
 class RandomFaults:
-    """The random faults of one run. All are repaired at ``until_s``; ``interval_s`` is the mean wait."""
+    """The random faults of one run. All are healed by ``until_s``; ``interval_s`` is the mean wait."""
 
     def __init__(
         self,
@@ -35,7 +35,7 @@ class RandomFaults:
         self._down: set[str] = set()
 
     def draw(self, kind: str) -> Iterator[steps.DrawnStep]:
-        """Yield the steps of one kind. Apply each before taking the next, which depends on the time."""
+        """Yield the steps for one kind of fault. They depend on the clock: apply each before the next."""
         while self._now() < self._until_s:
             yield self._wait()
             if self._now() < self._until_s:
@@ -75,10 +75,10 @@ class RandomFaults:
         return steps.Cut(name=kind, links=frozenset(links), text=text)
 
     def _partition(self, names: Sequence[str]) -> tuple[set[Link], str]:
-        """Cut the nodes into parts that do not hear each other."""
+        """Choose a symmetric partition. Return the links to cut, and a description."""
         shape = self._rng.choice(("one", "halves", "ring"))
         if shape == "ring" and len(names) >= 5:
-            # Every node still hears a majority, but each another one.
+            # Every node still reaches a majority, but each a different one.
             reach = len(names) // 2 // 2 or 1
             cut = {
                 (one, other)
@@ -94,7 +94,7 @@ class RandomFaults:
         return cut | {(other, one) for one, other in cut}, text
 
     def _one_way(self, first: str, *others: str) -> tuple[set[Link], str]:
-        """Drop all that one node sends, or all that it receives."""
+        """Return the links to cut so that ``first`` cannot send, or cannot receive, and a description."""
         if self._rng.random() < 0.5:
             return {(first, other) for other in others}, f"nobody hears {first}"
         return {(other, first) for other in others}, f"{first} hears nobody"

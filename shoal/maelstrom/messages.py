@@ -7,15 +7,15 @@ from typing import Any
 import msgspec
 
 LINE_BYTES_MAX = 1 << 20
-"""Of one message, without the newline."""
+"""The longest message, without its newline."""
 SHOWN_CHARACTERS = 120
-"""Of a wrong line, in an error message."""
+"""How much of a malformed line an error message quotes."""
 
 Body = dict[str, Any]
 
 
 class Message(msgspec.Struct, frozen=True):
-    """One message. ``id`` is given by the network."""
+    """One protocol message. The network assigns its ``id``."""
 
     src: str
     dest: str
@@ -24,7 +24,7 @@ class Message(msgspec.Struct, frozen=True):
 
 
 class Malformed(Exception):
-    """A line or an answer does not fit the protocol. The text says what is wrong."""
+    """A line or a response violates the protocol. The error message says how."""
 
 
 _decode = msgspec.json.Decoder(Message).decode
@@ -32,7 +32,7 @@ _encode = msgspec.json.Encoder().encode
 
 
 def parse(line: bytes) -> Message:
-    """Read a line that a program has written. Raises Malformed."""
+    """Parse a line of a program's stdout as a message. Raises Malformed."""
     try:
         return _decode(line)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -40,12 +40,12 @@ def parse(line: bytes) -> Message:
 
 
 def written(message: Message) -> bytes:
-    """Return the message as a line, with its newline."""
+    """Serialize a message as a line of JSON, including the newline."""
     return _encode(message) + b"\n"
 
 
 def shown(line: bytes) -> str:
-    """Return the beginning of a line, for an error message."""
+    """Return a line, truncated and quoted for an error message."""
     text = line[: SHOWN_CHARACTERS * 4].decode(errors="backslashreplace")
     return f'"{text[:SHOWN_CHARACTERS]}{"..." if len(text) > SHOWN_CHARACTERS else ""}"'
 
@@ -68,16 +68,16 @@ ERRORS = {
     22: "precondition failed",
     30: "transaction conflict",
 }
-"""The protocol's error codes. Programs can have codes of their own, from 1000."""
+"""The protocol's error codes. Programs can define their own, from 1000 up."""
 INDEFINITE = frozenset({0, 13})
-"""After these, and after a program's own codes, the operation may have happened."""
+"""After these error codes, and after custom ones, the operation may have taken effect."""
 
 
 def is_definite(code: object) -> bool:
-    """Return whether an error with this code says that the operation did not happen."""
+    """Return whether this error code guarantees that the operation had no effect."""
     return isinstance(code, int) and code in ERRORS and code not in INDEFINITE
 
 
 def error(code: int, text: str) -> Body:
-    """Return the body of an error."""
+    """Return the body of an error response."""
     return {"type": "error", "code": code, "text": text}

@@ -1,6 +1,7 @@
-"""Carries messages between nodes, clients and services, and loses or delays them where a fault says so.
+"""The simulated network between nodes, clients and services, with latency, loss and partitions.
 
-As in Maelstrom, messages of clients take no time and are never lost. Services can always be reached.
+As in Maelstrom, messages to and from clients have no latency and are never lost. Services are always
+reachable.
 """
 
 from __future__ import annotations
@@ -15,26 +16,26 @@ from shoal.maelstrom.messages import Message, is_client
 from shoal.node.interfaces import Clock
 
 SHORTEST_S = 0.000_1
-"""Each message takes at least this long, so that two programs that talk without a pause let time pass."""
+"""The minimum latency. Without it, two programs that reply to each other at once would stall the clock."""
 MESSAGES_MAX = 2_000_000
-"""In one run."""
+"""The most messages between nodes and services in one run."""
 MESSAGES_PER_S_MIN = 10_000
-"""The least that the network carries in a second."""
+"""The flood limit is never below this many messages a second."""
 MESSAGES_PER_REQUEST = 4
-"""For each pair of nodes. So a flood is what no sensible program sends."""
+"""The flood limit per client request and pair of nodes: more than any sensible program sends."""
 REPEATED_MESSAGES_MAX = 1_000
-"""So many of the newest messages between nodes can arrive once more."""
+"""How many recent messages between nodes are kept for ``Network.repeat``."""
 
 Distribution = Literal["constant", "uniform", "exponential"]
 Link = tuple[str, str]
-"""From whom, to whom."""
+"""A directed link: (source, destination)."""
 
 
 class Wires(Protocol):
-    """Where faults act on the messages between nodes: a Network, or the packets between containers."""
+    """Injects faults into messages between nodes: in a Network, or in the packets between containers."""
 
     async def cut(self, links: frozenset[Link]) -> None:
-        """Drop what is sent over these links, and nothing else."""
+        """Drop all messages on these links. They replace the links that were cut before."""
 
     async def lose(self, part: float) -> None:
         """Drop this fraction of the messages, from 0 to 1."""
@@ -45,13 +46,13 @@ class Wires(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Latency:
-    """How long messages between nodes take."""
+    """The latency distribution of messages between nodes."""
 
     mean_s: float = 0.0
     distribution: Distribution = "constant"
 
     def draw(self, rng: random.Random) -> float:
-        """Return the time of one message, in seconds."""
+        """Return a random latency for one message, in seconds."""
         if self.distribution == "uniform":
             return rng.uniform(0.0, 2 * self.mean_s)
         if self.distribution == "exponential" and self.mean_s:
@@ -60,18 +61,18 @@ class Latency:
 
 
 def _watch_nothing(event: str, message: Message) -> None:
-    """Nobody watches."""
+    """Do nothing: the default for ``Network.watch``."""
 
 
 def busiest(nodes: int, rate: float) -> int:
-    """Return how many messages a second so many nodes may send, at this rate of requests."""
+    """Return the flood limit, in messages a second, for this node count and request rate."""
     return max(MESSAGES_PER_S_MIN, int(MESSAGES_PER_REQUEST * nodes * nodes * rate))
 
 
 class Network:
-    """The network of one run. It implements Wires.
+    """The simulated network of one run. It implements Wires.
 
-    It calls ``flooded`` with a sentence when the nodes send too much, and carries nothing from then on.
+    If the nodes exceed a flood limit, it calls ``flooded`` with an error message and drops all later sends.
     """
 
     def __init__(
@@ -93,23 +94,23 @@ class Network:
         self._second, self._in_second = -1, Counter[str]()
         self._kept: deque[tuple[Message, str]] = deque(maxlen=0)
         self.cuts: frozenset[Link] = frozenset()
-        """What is sent this way does not arrive."""
+        """The links on which all messages are dropped."""
         self.typed_cuts: frozenset[tuple[Link, str]] = frozenset()
-        """Messages of this type that are sent this way do not arrive."""
+        """Pairs of (link, message type): messages of that type are dropped on that link."""
         self.loss = 0.0
-        """The part of the messages between nodes that is lost, from 0 to 1."""
+        """The fraction of messages between nodes that is dropped, from 0 to 1."""
         self.duplicates = 0.0
-        """The part of the messages between nodes that arrives twice, from 0 to 1."""
+        """The fraction of messages between nodes that is delivered twice, from 0 to 1."""
         self.carries_nodes = True
-        """Whether messages between nodes take this way. Otherwise they are only counted."""
+        """Whether it delivers messages between nodes. If not, it only counts them."""
         self.sent = 0
         self.sent_between_nodes = 0
-        """Among nodes, and between nodes and services."""
+        """The count of messages among nodes, and between nodes and services."""
         self.watch: Callable[[str, Message], None] = _watch_nothing
-        """It is called with "send" or "recv" for each message. With "send", ``src`` is the true sender."""
+        """Called with "send" or "recv" for each message. With "send", ``src`` is the real sender."""
 
     def set_nodes(self, names: Iterable[str]) -> None:
-        """Say who the nodes are. Faults affect only messages between them."""
+        """Set the names of the nodes. Faults affect only messages between them."""
         self._nodes = frozenset(names)
 
     def join(self, name: str, receive: Callable[[Message], None]) -> None:
@@ -121,23 +122,20 @@ class Network:
         self._receivers.pop(name, None)
 
     async def cut(self, links: frozenset[Link]) -> None:
-        """See Wires."""
         self.cuts = links
 
     async def lose(self, part: float) -> None:
-        """See Wires."""
         self.loss = part
 
     async def duplicate(self, part: float) -> None:
-        """See Wires."""
         self.duplicates = part
 
     def keep_messages(self) -> None:
-        """Keep the messages between nodes from now on, for ``repeat``."""
+        """Start keeping recent messages between nodes, for ``repeat``."""
         self._kept = deque(maxlen=REPEATED_MESSAGES_MAX)
 
     async def repeat(self, senders: Collection[str]) -> None:
-        """Deliver the kept messages of these nodes once more, the newest first."""
+        """Redeliver the kept messages of these senders, newest first."""
         for message, source in reversed(tuple(self._kept)):
             if source in senders:
                 await self._clock.sleep(SHORTEST_S)
@@ -148,11 +146,11 @@ class Network:
         return name in self._nodes
 
     def knows(self, name: str) -> bool:
-        """Return whether somebody has, or had, this name."""
+        """Return whether this is the name of a node, a service or a client, even a departed one."""
         return name in self._receivers or name in self._nodes or is_client(name)
 
     def send(self, message: Message, sender: str = "") -> None:
-        """Send a message. ``sender`` is who sends it, if a node passes on the message of another."""
+        """Send a message. ``sender`` overrides ``message.src``, for a node that forwards a message."""
         if self._is_flooded:
             return None
         self.sent += 1
@@ -190,7 +188,7 @@ class Network:
             receive(message)
 
     def _flood(self, source: str) -> str:
-        """Count a message of a node or a service. Return why it is one too many, or ""."""
+        """Count a message from a node or service. Return an error if it exceeds a flood limit, else ""."""
         self.sent_between_nodes += 1
         if self.sent_between_nodes > MESSAGES_MAX:
             return f"the nodes have sent {MESSAGES_MAX:,} messages, which is the limit of one run"

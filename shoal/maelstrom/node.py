@@ -1,6 +1,6 @@
-"""One node under test: a name in the network, and the process behind it.
+"""One node under test: its name on the network, and the process that runs its program.
 
-A node can crash and start again: then a new process begins, in the same folder.
+After a crash, a node can restart as a new process in the same working directory.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from shoal.maelstrom.programs.launcher import Launcher, Program, Start
 INIT_S_MAX = 10.0
 """How long a program has to answer ``init``."""
 ERROR_LINES = 8
-"""How many of its last lines on standard error a report shows."""
+"""How many trailing lines of a program's stderr a report shows."""
 ERROR_LINE_CHARACTERS = 300
 
 
 class Failure(Exception):
-    """A program has broken the rules, so that the run cannot go on. The text is a sentence."""
+    """A program has violated the protocol, so the run cannot continue. The message is for the user."""
 
 
 class Node:
-    """See the module. ``failed`` is called when the program breaks the rules."""
+    """Connects a program to the network. ``failed`` is called if it exits or violates the protocol."""
 
     def __init__(
         self,
@@ -35,7 +35,7 @@ class Node:
         failed: Callable[[str], None],
         log: Callable[[str, bytes], None],
     ) -> None:
-        """``log`` gets what the program writes to standard error, with the node's name."""
+        """``log`` is called with the node's name and each chunk of the program's stderr."""
         self.name = name
         self._network = network
         self._launcher = launcher
@@ -46,11 +46,11 @@ class Node:
         self._error_rest = b""
         self._is_over = False
         self._held: list[Message] | None = []
-        """What other nodes have sent before this one has answered ``init``; None afterwards."""
+        """Messages from other nodes, buffered until this one answers ``init``; then None."""
 
     @property
     def is_running(self) -> bool:
-        """Whether it has not crashed."""
+        """Whether the program has been started, and not killed since."""
         return self._program is not None
 
     async def start(self, start: Start) -> None:
@@ -60,7 +60,7 @@ class Node:
         self._network.join(self.name, self._receive)
 
     async def greet(self, client: Client, names: list[str]) -> None:
-        """Send ``init``, and wait for the answer. Other nodes reach it only then. Raises Failure."""
+        """Send ``init``, await ``init_ok``, then deliver the buffered messages. Raises Failure."""
         body = {"type": "init", "node_id": self.name, "node_ids": names}
         try:
             answer = await client.ask(self.name, body, INIT_S_MAX)
@@ -77,24 +77,24 @@ class Node:
             self._receive(message)
 
     async def crash(self) -> None:
-        """End the program without a warning."""
+        """Kill the program, and take the node off the network."""
         if self._program is not None:
             program, self._program = self._program, None
             self._network.leave(self.name)
             await program.kill()
 
     async def pause(self) -> None:
-        """Freeze the program."""
+        """Pause the program, if it is running."""
         if self._program is not None:
             await self._program.pause()
 
     async def resume(self) -> None:
-        """Let the program continue."""
+        """Resume the program, if it is running."""
         if self._program is not None:
             await self._program.resume()
 
     def with_errors(self, reason: str) -> str:
-        """Add the program's last lines on standard error to a sentence."""
+        """Return ``reason`` with the tail of the program's stderr appended."""
         lines = [*self._errors, *([self._text(self._error_rest)] if self._error_rest else [])]
         if not lines:
             return f"{reason}; it has written nothing to standard error"
@@ -109,7 +109,6 @@ class Node:
     # -- Output (programs/launcher.py) -------------------------------------------------------------
 
     def take_line(self, line: bytes) -> None:
-        """See Output."""
         if self._program is None or self._is_over or not line.strip():
             return None
         try:
@@ -127,14 +126,12 @@ class Node:
         return self._network.send(message, self.name)
 
     def take_errors(self, text: bytes) -> None:
-        """See Output."""
         self._log(self.name, text)
         *lines, self._error_rest = (self._error_rest + text).split(b"\n")
         self._error_rest = self._error_rest[-ERROR_LINE_CHARACTERS:]
         self._errors.extend(self._text(line) for line in lines[-ERROR_LINES:])
 
     def end(self, how: str) -> None:
-        """See Output."""
         if self._program is not None:
             self._fail(f"{self.name} {how}")
 

@@ -1,7 +1,7 @@
-"""Plays one run: starts the nodes, lets clients ask and faults happen, and has the history judged.
+"""Plays one run: starts the nodes, runs the clients and the faults, and judges the history.
 
-start, init --> requests and faults --> all is repaired --> rest --> last reads --> judge
-                      until the time limit                   10 s
+start, init --> requests and faults --> heal all faults --> rest --> final reads --> judge
+                until the time limit                        10 s
 """
 
 from __future__ import annotations
@@ -60,71 +60,67 @@ from shoal.simulator.loop import run as run_on_virtual_time
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """What a user wants to see while the run goes on."""
+    """Callbacks and options for observing a run."""
 
     errors: Callable[[str, bytes], None] = lambda node, text: None
-    """Gets what a node writes to standard error."""
+    """Called with a node's name and each chunk of its stderr."""
     messages: Callable[[str, Message], None] | None = None
-    """See Network.watch."""
+    """Called when a message is sent or delivered, like ``Network.watch``."""
     run_log: bool = False
-    """The result gets its ``run_log`` also if the run does not fail."""
+    """Whether to fill in ``Result.run_log`` even if the run does not fail."""
 
 
 QUIET = Watch()
 BROKEN: MaelstromKind = "broken program"
-"""The kind of mistake of a program that ends, or breaks a limit or the protocol."""
+"""The kind of finding for a program that exits, exceeds a limit or violates the protocol."""
 FLOOD: MaelstromKind = "flood"
 
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where the programs of a run are, and which clock they have."""
+    """The execution environment of a run's programs: their launcher and their clock."""
 
     clock: Clock
     launcher: Launcher
     command: tuple[str, ...]
-    """What starts the program there."""
+    """The command that starts the program with this launcher."""
     clock_kind: str
-    """See Result.clock."""
+    """The description of the clock, for ``Result.clock``."""
     wires: Wires | None = None
-    """What carries messages between nodes, if it is not the run's own network."""
+    """The fault injector for messages between nodes, if they bypass the simulated network."""
 
 
 class ClockFromZero:
-    """The machine's clock, but now() begins at 0."""
+    """The system clock, shifted so that now() starts at 0."""
 
     def __init__(self) -> None:
         self._clock = SystemClock()
         self._start = self._clock.now()
 
     def now(self) -> float:
-        """See Clock."""
         return self._clock.now() - self._start
 
     def wall(self) -> float:
-        """See Clock."""
         return self._clock.wall()
 
     async def sleep(self, seconds: float) -> None:
-        """See Clock."""
         await self._clock.sleep(seconds)
 
     def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
-        """See Clock."""
         return self._clock.call_at(when + self._start, callback)
 
 
 def play(settings: Settings, choice: Choice, seed: int, watch: Watch = QUIET) -> Result:
-    """Play one run, on virtual time if the program can. Raises NoStart, and Failed for a broken Python."""
+    """Play one run, on virtual time if possible. Raises NoStart, or Failed if the fork server fails."""
     if _is_real_time(settings, choice):
         return asyncio.run(_play(settings, choice, seed, watch))
     return run_on_virtual_time(_play(settings, choice, seed, watch))
 
 
 def play_many(settings: Settings, choice: Choice, seeds: Iterable[int]) -> Iterator[Result]:
-    """Play the seeds, and yield the results in their order. End after the first failure.
+    """Play the seeds, and yield their results in order. Stop after the first failure.
 
-    On real time, one run follows the other: programs that disturb each other would look slow.
+    In real time, runs are sequential: programs that compete for the CPU would look slow.
     """
     play_one = partial(play, settings, choice)
     for result in map(play_one, seeds) if _is_real_time(settings, choice) else play_seeds(play_one, seeds):
@@ -134,7 +130,7 @@ def play_many(settings: Settings, choice: Choice, seeds: Iterable[int]) -> Itera
 
 
 def replayed(settings: Settings, choice: Choice, result: Result) -> Result:
-    """Play a failed seed again, and add the first difference between the two runs, if there is one."""
+    """Replay a failed seed, and return the result with the first difference between the runs, if any."""
     if not result.run_log:
         return result
     again = play(settings, choice, result.seed, Watch(run_log=True))
@@ -168,7 +164,7 @@ async def _play(settings: Settings, choice: Choice, seed: int, watch: Watch) -> 
 
 
 def _place(choice: Choice, jails: Jails | None) -> Place:
-    """Return the place of programs that run as processes of this machine."""
+    """Choose the launcher and clock for programs that run as local processes."""
     loop = asyncio.get_running_loop()
     execute = execute_plainly if jails is None else jails.execute
     if not isinstance(loop, VirtualLoop):
@@ -183,7 +179,7 @@ def _place(choice: Choice, jails: Jails | None) -> Place:
 
 
 class Run:
-    """One run. Everything random follows from its seed."""
+    """One run of a workload. All its random choices derive from the seed."""
 
     def __init__(self, settings: Settings, seed: int, place: Place, watch: Watch) -> None:
         self._settings = settings
@@ -192,7 +188,7 @@ class Run:
         self._place = place
         self._clock = clock = place.clock
         self._failure: asyncio.Future[Finding] = asyncio.get_running_loop().create_future()
-        """The first thing after which the run cannot go on."""
+        """The first fatal finding, which aborts the run."""
         self._changes: list[Change] = []
         self._scope = TaskScope(self._report_bug)
         limit = busiest(len(settings.options.nodes), settings.rate)
@@ -211,7 +207,7 @@ class Run:
         ]
 
     async def play(self, root: Path) -> Result:
-        """Play it. ``root`` is an empty folder for the nodes. Raises NoStart."""
+        """Play the run, and judge it. ``root`` is an empty folder for the nodes. Raises NoStart."""
         settings = self._settings
         cluster = Cluster(self._nodes, self._clients.new, self._place.command, root, self._seed)
         work = self._scope.start(self._work(cluster), "run")
@@ -252,7 +248,7 @@ class Run:
         )
 
     async def _work(self, cluster: Cluster) -> list[str]:
-        """Do everything up to the last reads. Return the nodes that did not answer these."""
+        """Run everything through the final reads. Return the nodes that did not answer those."""
         settings, workload = self._settings, self._workload
         self._network.set_nodes(settings.options.nodes)
         if any(isinstance(step, Repeat) for step in settings.script):
@@ -269,7 +265,7 @@ class Run:
             faults = RandomFaults(
                 cluster.names, self._rng("faults"), self._clock.now, settings.fault_interval_s, until
             )
-            # Two of them: a script's `start` and its default nodes concern only its own faults.
+            # Separate instances, so that a script's `start` and its default nodes ignore random faults.
             script, nemesis = (
                 Script(self._network, wires, cluster, self._clock, self._clients.new, self._changes)
                 for _ in range(2)
@@ -288,7 +284,7 @@ class Run:
         return []
 
     async def _run_part(self, part: Awaitable[None]) -> None:
-        """Do one part of the run. What a program does wrong ends the whole."""
+        """Await one concurrent part of the run. A program's failure in it aborts the whole run."""
         try:
             await part
         except Failure as failure:
@@ -319,6 +315,6 @@ class Run:
             self._failure.set_result(finding)
 
     def _report_bug(self, name: str, error: BaseException) -> None:
-        """A task of ours has failed. The run ends with its error."""
+        """Abort the run with the exception of a background task, which is a bug in Shoal."""
         if not self._failure.done():
             self._failure.set_exception(error)

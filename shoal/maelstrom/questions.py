@@ -1,4 +1,4 @@
-"""Does the steps `ask` and `find` of a script: sends requests, and compares the answers."""
+"""Runs the `ask` and `find` steps of a script: sends their requests, and checks the responses."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ from shoal.node.interfaces import Clock
 ANSWER_S = 2.0
 """The timeout of a request."""
 BACKGROUND_S = 86_400.0
-"""The timeout of a request in the background. The end of the script comes first."""
+"""The timeout of a background request. In practice, the script ends first."""
 SHOWN_CHARACTERS = 200
 SILENT: MaelstromKind = "no answer"
 WRONG: MaelstromKind = "unexpected answer"
 UNAVAILABLE = frozenset({0, 10, 11, 13, 14})
-"""Error codes that say nothing about the data. Such an error counts as no answer."""
+"""Error codes that say nothing about the data, and so count as no response."""
 
 
 class Unexpected(Exception):
-    """A node has not done what a step expects."""
+    """A node's response, or its silence, does not match what a step expects."""
 
     def __init__(self, finding: Finding) -> None:
         super().__init__(finding.sentence)
@@ -36,16 +36,16 @@ class Unexpected(Exception):
 
 
 class Questions:
-    """``new_client`` makes a client, with the given name or a new one. Methods raise Unexpected."""
+    """Runs `ask` and `find` steps, or raises Unexpected. ``new_client`` takes a client name, or ""."""
 
     def __init__(self, clock: Clock, new_client: Callable[[str], Client]) -> None:
         self._clock = clock
         self._new_client = new_client
         self._given: dict[str, str] = {}
-        """Who gave each unique value, and when."""
+        """For each value of a `unique` field: which node returned it, and when."""
 
     async def ask(self, step: steps.Ask, nodes: Sequence[str]) -> None:
-        """Ask as often and as long as the step says."""
+        """Send the step's request to the nodes, repeating it as `times`, `for` and `within` require."""
         begun, count, rounds = self._clock.now(), 0, itertools.count()
         first: dict[tuple[str, str], Finding] = {}
         while count < step.times or self._clock.now() < begun + step.lasts:
@@ -63,13 +63,13 @@ class Questions:
                 await self._clock.sleep(step.every)
 
     async def ask_in_background(self, step: steps.Ask, node: str) -> None:
-        """Send one request, and judge its answer whenever it comes."""
+        """Send one request, and check its response whenever it arrives."""
         problem = await self._ask_one(step, node, step.body, BACKGROUND_S)
         if problem is not None and problem.kind == WRONG:
             raise Unexpected(problem)
 
     async def find(self, step: steps.Find, nodes: Sequence[str]) -> str:
-        """Return the node that gives the answer."""
+        """Poll the nodes until exactly one (with `any`: at least one) responds as expected; return it."""
         deadline, ask = self._clock.now() + step.within, steps.Ask(body=step.body, answer=step.answer)
         while True:
             problems = await self._ask_all(ask, nodes)
@@ -89,7 +89,7 @@ class Questions:
         raise Unexpected(self._finding(WRONG, "", reason))
 
     async def _ask_all(self, step: steps.Ask, nodes: Sequence[str], earlier: int = 0) -> list[Finding | None]:
-        """``earlier`` is how often the step has asked before."""
+        """Ask each node once, and return a finding or None for each. ``earlier`` counts past rounds."""
         if not nodes:
             reason = "the script asks while no node runs: it needs a `start` or `heal` before"
             raise Unexpected(self._finding(WRONG, "", reason))
@@ -99,7 +99,7 @@ class Questions:
         return await asyncio.gather(*(self._ask_one(step, node, body, ANSWER_S) for node in nodes))
 
     async def _ask_one(self, step: steps.Ask, node: str, body: Body, timeout_s: float) -> Finding | None:
-        """Return what is wrong with the answer of a node."""
+        """Send the request to one node. Return a finding if the response is not as expected, else None."""
         client, refusal = self._new_client(step.source), None
         try:
             answer = await client.ask(node, body, timeout_s)
@@ -132,7 +132,7 @@ class Questions:
 
 
 def _lasting(first: Finding, last: Finding, within_s: float) -> Finding:
-    """Join the first and the last wrong answer of a node. A replay ends at the time of the first."""
+    """Merge a node's first and last finding. It keeps the time of the first, where a replay ends."""
     if first is last:
         return first
     after = f"after {within_s:g} s"

@@ -1,4 +1,4 @@
-"""The result of one run, and its text."""
+"""The result of one run, and its text report."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ REAL = "real time: a run with the same seed can end differently"
 IN_CONTAINERS = "real time, and real packets between containers: a run with the same seed can end differently"
 
 ChangeKind = Literal["network", "crash", "start", "pause", "resume", "heal", "note"]
-"""A heal ends all faults of the network, and all pauses. A note changes nothing."""
+"""A "heal" ends all network faults and all pauses. A "note" is only a log entry."""
 
 
 class Change(msgspec.Struct, frozen=True):
-    """A fault that begins or ends."""
+    """An entry in a run's fault log: a fault starts or ends."""
 
     at_s: float
     text: str
@@ -32,7 +32,7 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
-    """What one run has shown."""
+    """The verdict, statistics and fault log of one run."""
 
     title: str
     seed: int
@@ -42,20 +42,20 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     figures: dict[str, str]
     faults: tuple[Change, ...]
     measures: dict[str, float] = {}
-    """Some figures as numbers: see measures_of, and Judgement."""
+    """Numeric statistics, from ``measures_of`` and ``Judgement.measures``."""
     run_log: tuple[Line, ...] = ()
-    """Of a failed run on virtual time, until it is played again: its operations and findings."""
+    """The operations and findings of a failed run on virtual time, kept to compare with a replay."""
     replay_differs: str = ""
-    """The first difference, if the seed failed and gave another run when it was played again."""
+    """The first difference between a failed run and its replay; "" if there is none."""
 
     @property
     def passed(self) -> bool:
-        """Whether everything was judged and is right."""
+        """Whether the run has no findings, and nothing is undecided."""
         return bool(self.verdict)
 
     @property
     def mistakes(self) -> tuple[Finding, ...]:
-        """What the programs did wrong. A finding without a moment has the time 0."""
+        """The verdict's findings. One that refers to no particular time has the time 0."""
         return self.verdict.findings
 
     @property
@@ -72,7 +72,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def figures_of(operations: Sequence[Operation], messages: int) -> dict[str, str]:
-    """Measure a run. ``messages`` is the number between nodes, and between nodes and services."""
+    """Return a run's statistics as text. ``messages`` counts those among nodes and services."""
     if not operations:
         return {"messages between nodes": f"{messages:,}"}
     outcomes = Counter(one.outcome for one in operations)
@@ -95,7 +95,7 @@ def figures_of(operations: Sequence[Operation], messages: int) -> dict[str, str]
 
 
 def measures_of(operations: Sequence[Operation], messages: int) -> dict[str, float]:
-    """The same as numbers. "answered" is a fraction of the requests."""
+    """Return a run's statistics as numbers. "answered" is a fraction of the requests."""
     count = max(1, len(operations))
     return {
         "requests": len(operations),
@@ -106,7 +106,7 @@ def measures_of(operations: Sequence[Operation], messages: int) -> dict[str, flo
 
 
 def run_log_of(operations: Sequence[Operation], verdict: Verdict) -> tuple[Line, ...]:
-    """Return what clients saw and what was found, to compare two runs of one seed."""
+    """Return the clients' operations and the findings as log lines, to compare two runs of one seed."""
     lines = []
     for one in operations:
         asked = " ".join(
@@ -120,7 +120,7 @@ def run_log_of(operations: Sequence[Operation], verdict: Verdict) -> tuple[Line,
 
 
 def spread(times: Sequence[float]) -> str:
-    """Describe times in seconds, the shortest first."""
+    """Format the median, 95th percentile and maximum of ``times``, which are sorted and in seconds."""
     median, most = times[len(times) // 2], times[min(len(times) - 1, len(times) * 95 // 100)]
     return ", ".join(
         f"{name} {1000 * time:,.0f} ms"
@@ -129,7 +129,7 @@ def spread(times: Sequence[float]) -> str:
 
 
 def text_of(result: Result, again: str) -> Iterator[str]:
-    """Return the lines of a report. ``again`` is the command that plays the run again."""
+    """Yield the lines of the text report. ``again`` is the command that replays the run."""
     yield f"{result.title}: {result.verdict.word}"
     for mistake in result.mistakes:
         yield ""

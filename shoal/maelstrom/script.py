@@ -1,4 +1,4 @@
-"""Applies steps (steps.py): those of a lab's script, and the random faults that faults.py draws."""
+"""Executes steps (steps.py): those of a lab's script, and the random faults from faults.py."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ __all__ = ["Script", "Unexpected", "step_name"]
 
 
 def step_name(number: int) -> str:
-    """Return the subject of the findings of a step. The first step has the number 1."""
+    """Return the ``subject`` that marks a step's findings. Steps are numbered from 1."""
     return f"step {number}"
 
 
 class Script:
-    """``new_client`` makes a client, with the given name or a new one. ``changes`` gets each fault."""
+    """Executes steps, and logs faults to ``changes``. ``new_client`` takes a client name, or ""."""
 
     def __init__(
         self,
@@ -47,11 +47,11 @@ class Script:
         self._frozen: dict[str, None] = {}
         self._cuts: dict[str, frozenset[Link]] = {}
         self._errors: list[BaseException] = []
-        """Of the steps and of the requests in the background, the earliest first."""
+        """Exceptions from steps and from background requests, earliest first."""
         self._background = TaskScope(lambda _, error: self._errors.append(error))
 
     async def play(self, script: Sequence[steps.AnyStep]) -> None:
-        """Do all steps. Raises Unexpected, Failure."""
+        """Execute a script's steps in order, until one fails. Raises Unexpected, Failure."""
         begun = self._clock.now()
         try:
             for number, step in enumerate(script, 1):
@@ -103,7 +103,7 @@ class Script:
     # -- questions --------------------------------------------------------------------------------
 
     def _with_source(self, step: steps.Ask) -> steps.Ask:
-        """Replace a name that `find` has given by its first node, in `from` and in the body."""
+        """Resolve the alias in `from`, which `find` defined, to its first node; also in the body."""
         if not step.source:
             return step
         node = self._names[step.source][0]
@@ -180,7 +180,7 @@ class Script:
         others = [node for node in self._chosen(step.to or self._cluster.names) if node not in some]
         links = {(one, other) for one in some for other in others}
         if not links:
-            return  # a group of `find` can be empty
+            return  # a group defined by `find` can be empty
         if not step.one_way:
             links |= {(other, one) for one, other in links}
         text = f"cut {', '.join(some)} {'--x-->' if step.one_way else '|'} {', '.join(others)}"

@@ -1,4 +1,4 @@
-"""The services that programs can ask: lin-kv, seq-kv, lww-kv and lin-tso (Maelstrom, doc/services.md)."""
+"""The services that nodes can call: lin-kv, seq-kv, lww-kv and lin-tso (Maelstrom, doc/services.md)."""
 
 from __future__ import annotations
 
@@ -14,21 +14,21 @@ from shoal.maelstrom.messages import Body, Message, error
 from shoal.maelstrom.network import Network
 
 OLD_STATES = 32
-"""How many states back a read of seq-kv can be."""
+"""How many recent states seq-kv keeps, which bounds how stale a read can be."""
 REPLICAS = 5
-"""Copies of lww-kv that answer independently."""
+"""The number of replicas of lww-kv."""
 
 
 class Service(Protocol):
-    """Answers requests. ``client`` is the node that asks."""
+    """A built-in service that handles requests from nodes."""
 
     def answer(self, client: str, request: Body) -> Body:
-        """Return the body of the answer."""
+        """Handle a request from the node ``client``, and return the body of the response."""
 
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """A value, and the time at which lww-kv got it."""
+    """A stored value, with its Lamport timestamp in lww-kv."""
 
     value: Any
     time: int = 0
@@ -38,12 +38,12 @@ Pairs = Mapping[Hashable, Stored]
 
 
 def key_of(value: object) -> str:
-    """Return a JSON value in the one form that equal values share. Keys can be of any type."""
+    """Serialize a JSON value canonically, so that a value of any type can be a dict key."""
     return msgspec.json.encode(value, order="sorted").decode()
 
 
 def change(pairs: Pairs, request: Body, time: int = 0) -> tuple[Stored | None, Body]:
-    """Carry out a request on key-value pairs; return the new value, if there is one, and the answer."""
+    """Evaluate a read, write or cas on ``pairs``. Return (the value to store or None, the response)."""
     kind, key = request.get("type"), request.get("key")
     if kind not in ("read", "write", "cas"):
         return None, error(10, f"there is no request {kind!r}; ask for read, write or cas")
@@ -63,13 +63,12 @@ def change(pairs: Pairs, request: Body, time: int = 0) -> tuple[Stored | None, B
 
 
 class LinearizableStore:
-    """lin-kv: everybody sees the newest value."""
+    """lin-kv: a linearizable store, in which every read sees the latest write."""
 
     def __init__(self) -> None:
         self._pairs: dict[Hashable, Stored] = {}
 
     def answer(self, client: str, request: Body) -> Body:
-        """See Service."""
         new, answer = change(self._pairs, request)
         if new is not None:
             self._pairs[key_of(request["key"])] = new
@@ -77,18 +76,17 @@ class LinearizableStore:
 
 
 class SequentialStore:
-    """seq-kv: a client can see an old state, but never an older one than before."""
+    """seq-kv: a sequentially consistent store. Reads can be stale, but a client never goes back in time."""
 
     def __init__(self, rng: random.Random) -> None:
         self._rng = rng
         self._states: deque[Pairs] = deque([{}], OLD_STATES)
         self._newest = 0
-        """The number of the newest state. They are numbered from 0."""
+        """The version of the newest state, counted from 0."""
         self._seen: dict[str, int] = {}
-        """The number of the state that each client has seen last."""
+        """The version that each client saw last."""
 
     def answer(self, client: str, request: Body) -> Body:
-        """See Service."""
         oldest = self._newest - len(self._states) + 1
         number = self._rng.randint(max(oldest, self._seen.get(client, 0)), self._newest)
         new, answer = change(self._states[number - oldest], request)
@@ -104,16 +102,15 @@ class SequentialStore:
 
 
 class LastWriteWinsStore:
-    """lww-kv: copies that answer independently, and tell each other of newer values now and then."""
+    """lww-kv: a last-write-wins store, whose replicas respond independently and merge at random."""
 
     def __init__(self, rng: random.Random) -> None:
         self._rng = rng
         self._replicas: list[dict[Hashable, Stored]] = [{} for _ in range(REPLICAS)]
         self._times = [0] * REPLICAS
-        """The Lamport clock of each copy."""
+        """The Lamport clock of each replica."""
 
     def answer(self, client: str, request: Body) -> Body:
-        """See Service."""
         self._merge(self._rng.randrange(REPLICAS), self._rng.randrange(REPLICAS))
         asked = self._rng.randrange(REPLICAS)
         new, answer = change(self._replicas[asked], request, self._times[asked])
@@ -131,18 +128,17 @@ class LastWriteWinsStore:
 
 
 def _rank(stored: Stored) -> tuple[int, str]:
-    """Of two values with the same time, all copies choose the same one."""
+    """Return the last-write-wins order. The value breaks ties, so that all replicas agree."""
     return stored.time, key_of(stored.value)
 
 
 class TimestampOracle:
-    """lin-tso: each request gets the next number, from 0."""
+    """lin-tso: a timestamp oracle, which returns consecutive integers from 0."""
 
     def __init__(self) -> None:
         self._next = 0
 
     def answer(self, client: str, request: Body) -> Body:
-        """See Service."""
         if request.get("type") != "ts":
             return error(10, f"there is no request {request.get('type')!r}; ask for ts")
         self._next += 1
@@ -150,7 +146,7 @@ class TimestampOracle:
 
 
 def start_services(network: Network, rng: random.Random) -> None:
-    """Let the four services join the network."""
+    """Create the four services, and attach them to the network."""
     services: dict[str, Service] = {
         "lin-kv": LinearizableStore(),
         "seq-kv": SequentialStore(rng),

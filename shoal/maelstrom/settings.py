@@ -1,4 +1,4 @@
-"""What a run is like. The names follow Maelstrom's options."""
+"""The settings of a run. Their names follow Maelstrom's options."""
 
 from __future__ import annotations
 
@@ -13,25 +13,25 @@ CLIENTS_MAX = 9_999
 """The largest number in --concurrency."""
 TIME_LIMIT_S_MAX = 86_400
 REST_S = 10.0
-"""After the last fault, before the last reads."""
+"""The recovery time between the last fault and the final reads."""
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The most that the program of one node may use."""
+    """The resource limits for the program of one node."""
 
     memory_bytes: int = 1 << 30
-    """Of each of its processes."""
+    """The memory limit of each process."""
     processes: int = 256
-    """Together with threads."""
+    """The most processes and threads together."""
     cpu_s: int = 3600
     timeout_s: float = 20.0
-    """How long it may compute without waiting, in real seconds, if its clock is virtual."""
+    """On virtual time: how many real seconds the program may compute without blocking."""
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """One run, without its seed."""
+    """All settings of one run except its seed."""
 
     workload: str
     command: tuple[str, ...]
@@ -39,20 +39,20 @@ class Settings:
     options: Options
     time_limit_s: float = 60.0
     rate: float = 5.0
-    """Requests a second, of all clients together."""
+    """Requests per second, summed over all clients."""
     latency: Latency = Latency()  # noqa: RUF009 - a frozen value
     faults: tuple[str, ...] = ()
-    """Kinds of faults (faults.py)."""
+    """The kinds of random faults to inject (faults.py)."""
     fault_interval_s: float = 10.0
     """The mean time between the changes of one kind of fault."""
     availability: float | None = None
-    """The part of the requests that must succeed, from 0 to 1."""
+    """The fraction of requests that must succeed, from 0 to 1."""
     is_real_time: bool = False
-    """Whether also programs that could run on virtual time run in real time."""
+    """Whether to use real time even for a program that could run on virtual time."""
     cluster: str = ""
-    """The live cluster that runs the programs in containers; "": they run without any."""
+    """The live cluster in whose containers the programs run; "" for local processes."""
     script: tuple[AnyStep, ...] = ()
-    """Steps that happen beside the workload."""
+    """Steps that run concurrently with the workload."""
     has_services: bool = True
     jail: Limits | None = None
-    """Each node must run in a jail, with these limits. Python on virtual time always has one."""
+    """If set, each node must run in a jail with these limits. Python on virtual time always has a jail."""

@@ -1,6 +1,6 @@
-"""Defines the steps of a script: faults at chosen moments, and questions with the answers that they expect.
+"""Defines the steps of a script: timed faults, and requests with their expected responses.
 
-Faults have the names that they have in scenario files. Without `nodes`, a step means all that run.
+Faults have the same names as in scenario files. Without `nodes`, a step applies to all running nodes.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ Rate = Annotated[float, msgspec.Meta(ge=0, le=1)]
 
 
 class Step(Struct, tag_field="do", frozen=True, kw_only=True):
-    """It begins when the step before it is over, and not before its time."""
+    """A step of a script. It starts when the previous step has finished, but not before `at`."""
 
     at: Seconds = seconds(0.0)
 
 
 class NodeStep(Step, frozen=True, kw_only=True):
-    """A step for some nodes."""
+    """A step that applies to the given nodes."""
 
     nodes: tuple[str, ...] = ()
 
@@ -32,107 +32,107 @@ class Question(NodeStep, frozen=True, kw_only=True):
 
     body: dict[str, Any]
     every: Seconds = seconds(0.5)
-    """The pause before the client asks again."""
+    """The interval between repeated requests."""
     why: str = ""
-    """What a student reads if an answer is wrong, in place of the condition's sentence."""
+    """The student's feedback for a wrong response. It overrides the condition's `why`."""
     silent: str = ""
-    """What a student reads if no answer comes, in place of the lab's sentence."""
+    """The student's feedback if no response arrives. It overrides the lab's `silent`."""
     or_end: bool = False
-    """If the step fails, the script ends without a finding: its case does not apply to this program."""
+    """If the step fails, end the script without a finding: the test does not apply to this program."""
 
 
 class Ask(Question, tag="ask", frozen=True, kw_only=True):
-    """A client sends the same request to nodes at the same moment. Each must answer with TYPE_ok."""
+    """Send the same request to the nodes concurrently. Each must respond with TYPE_ok."""
 
     answer: dict[str, Any] = msgspec.field(default_factory=dict)
-    """The answer has these values. It can have others, too."""
+    """Fields that the response must have, with these values. It can have others, too."""
     any_order: bool = False
-    """The order of lists in the answer means nothing."""
+    """Ignore the order of lists in the response."""
     fails: bool = False
-    """Such an answer must not come: an error, another answer or silence is right."""
+    """Invert the check: an error, a different response or a timeout passes."""
     within: Seconds = seconds(0.0)
-    """The client asks again until the answer is right, for at most this duration."""
+    """Retry until the response is right, for at most this duration."""
     final: bool = False
-    """With `within`: the client asks again only if it gets no answer. A wrong one fails at once."""
+    """With `within`: retry only if there is no response. A wrong response fails at once."""
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
-    """The client asks again and again for this duration, and each answer must be right."""
+    """Repeat the request for this duration. Every response must be right."""
     times: Annotated[int, msgspec.Meta(ge=1, le=10_000)] = 1
     unique: str = ""
-    """No two answers of the whole run have the same value in this field."""
+    """A response field whose value must be unique over the whole run."""
     source: str = msgspec.field(name="from", default="")
-    """The request seems to come from this node, which must be killed."""
+    """Send the request under the name of this node, which must have been killed."""
     rising: str = ""
-    """The number in this field of the body grows by 1 each time that the client asks again."""
+    """An integer field of the body that is incremented each time the request is repeated."""
     background: bool = False
-    """The script goes on at once. An answer is judged if it comes before the script ends."""
+    """Continue the script at once. The response is checked if it arrives before the script ends."""
 
 
 class Find(Question, tag="find", frozen=True, kw_only=True):
-    """Wait until exactly one node gives an answer. Later steps call it NAME, and the others not-NAME."""
+    """Poll until exactly one node responds with `answer`. Later steps call it NAME, the others not-NAME."""
 
     name: str
     answer: dict[str, Any]
     within: Seconds
     takes_any: bool = msgspec.field(name="any", default=False)
-    """Several nodes may give the answer, and the first of them counts."""
+    """Allow several nodes to match, and take the first."""
     others: tuple[str, ...] = ()
-    """Names for equal groups of the other nodes that were asked. The last groups get what is left over."""
+    """Names for equal-sized groups of the other polled nodes. The last groups get the remainder."""
 
 
 class Wait(Step, tag="wait", frozen=True, kw_only=True):
-    """Time passes."""
+    """Wait for a duration."""
 
     lasts: Seconds = msgspec.field(name="for")
 
 
 class Partition(NodeStep, tag="partition", frozen=True, kw_only=True):
-    """These nodes and those of `to`, or all others, do not hear each other."""
+    """Partition these nodes from those in `to`, or from all others."""
 
     to: tuple[str, ...] = ()
     one_way: bool = False
-    """Only what these nodes send is lost."""
+    """Drop only the messages that these nodes send."""
     type: str = ""
-    """Only messages of this type are lost."""
+    """Drop only messages of this type."""
 
 
 class Loss(Step, tag="loss", frozen=True, kw_only=True):
-    """A fraction of the messages between nodes is lost."""
+    """Drop a fraction of the messages between nodes."""
 
     rate: Rate
 
 
 class Duplicate(Step, tag="duplicate", frozen=True, kw_only=True):
-    """A fraction of the messages between nodes arrives twice."""
+    """Deliver a fraction of the messages between nodes twice."""
 
     rate: Rate
 
 
 class Repeat(NodeStep, tag="repeat", frozen=True, kw_only=True):
-    """What these nodes have sent to other nodes arrives once more, the newest message first."""
+    """Redeliver the recent messages from these nodes to other nodes, newest first."""
 
 
 class Heal(Step, tag="heal", frozen=True, kw_only=True):
-    """The network is whole again, and frozen nodes continue."""
+    """End all network faults, and resume paused nodes."""
 
 
 class Kill(NodeStep, tag="kill", frozen=True, kw_only=True):
-    """Programs end without a warning. Their files stay."""
+    """Kill the programs of these nodes. Their files are kept."""
 
 
 class Start(NodeStep, tag="start", frozen=True, kw_only=True):
-    """Killed programs start again: these, or all."""
+    """Restart these killed nodes; by default, all killed nodes."""
 
 
 class Pause(NodeStep, tag="pause", frozen=True, kw_only=True):
-    """Programs are frozen until `heal`."""
+    """Pause these nodes until `heal`."""
 
 
 class Resume(NodeStep, frozen=True, kw_only=True):
-    """These frozen programs continue."""
+    """Resume these paused nodes."""
 
 
 class Cut(Step, frozen=True, kw_only=True):
-    """These links drop all messages, in place of those of the last cut with this name."""
+    """Drop all messages on these links. It replaces the previous cut with the same name."""
 
     name: str
     links: frozenset[Link]
@@ -140,6 +140,6 @@ class Cut(Step, frozen=True, kw_only=True):
 
 
 AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Repeat | Heal | Kill | Start | Pause
-"""What a lab's file can contain."""
+"""The steps that a lab.yaml can contain."""
 DrawnStep = Wait | Cut | Loss | Duplicate | Kill | Start | Pause | Resume
-"""What faults.py draws."""
+"""The steps that faults.py generates."""

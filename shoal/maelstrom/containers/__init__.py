@@ -1,8 +1,8 @@
-"""Runs the programs of nodes in containers of a live cluster, which talk over a real overlay network.
+"""Runs the programs of nodes in containers of a live cluster, where they talk over a real overlay network.
 
-carrier.py       runs beside each program, and sends its messages through the network
-launcher.py      starts the containers, and hears what the programs do
-container.py     one container, and the requests to its host
-channel.py       what the judge hears from a carrier
-packet_faults.py loses and doubles real packets between the containers
+carrier.py       a sidecar of each program, which relays its messages over the network
+launcher.py      starts the containers, and collects the programs' output
+container.py     one container, and the Engine API requests to its host
+channel.py       the judge's end of the control socket to a carrier
+packet_faults.py drops and duplicates real packets between the containers
 """

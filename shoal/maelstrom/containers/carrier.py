@@ -1,14 +1,14 @@
-"""Carries the messages of one program through a network of containers.
+"""The carrier: a sidecar that relays one program's messages over a container network.
 
-It runs in the program's container, and needs nothing but Python:
+It runs in the program's container, and needs only the standard library:
 
-    program <--lines--> carrier <--datagrams--> the carriers of other nodes, and that of all clients
-                           '--unix socket--> judge: copies of messages to nodes, standard error, the end
+    program <--lines--> carrier <--datagrams--> the carriers of other nodes, and that of the clients
+                           '--unix socket--> judge: copies of messages to nodes, stderr, exit code
 
-The clients have a container, too. There, the judge takes the place of the program.
+The clients share one more container, in which the judge takes the place of the program.
 
-A datagram has the name of its sender, a space, and a message with its newline. A message that is too long for
-a datagram goes over TCP. As in any network, a message that cannot be delivered is lost.
+A datagram holds the sender's name, a space, and a message with its newline. A message that is too long for
+a datagram goes over TCP. Undeliverable messages are dropped.
 """
 
 from __future__ import annotations
@@ -26,31 +26,31 @@ from pathlib import Path
 PORT = 7000
 """UDP and TCP."""
 CLIENTS = "clients"
-"""The container of all clients and services."""
+"""The name of the container that all clients and services share."""
 JUDGE = "judge.sock"
-"""The judge's socket. It lies beside this file."""
+"""The file name of the judge's Unix socket, in the same directory as this file."""
 HEADER = struct.Struct(">cI")
-"""Before all that the judge is told: one of the following, and the length in bytes."""
+"""The header of each report to the judge: its kind (see below), and the payload length in bytes."""
 STARTED, NOT_STARTED, LINE, ERRORS, ENDED = b"s", b"n", b"l", b"e", b"x"
 
 DATAGRAM_BYTES_MAX = 60_000
 LINE_BYTES_MAX = (1 << 20) + 1
-"""With its newline. The judge refuses longer ones."""
+"""The longest message, including its newline. The judge rejects longer ones."""
 PIECE_BYTES = 1 << 16
 BUFFER_BYTES = 4 << 20
-"""For datagrams that wait. The kernel may allow less."""
+"""The size of the UDP receive buffer (SO_RCVBUF). The kernel may cap it."""
 CONNECTION_S = 10.0
 KNOCK = b"\n"
-"""An empty message. A node sends it until the clients have answered, so that nothing is lost at the start."""
+"""An empty probe. At startup, a node repeats it until the clients' carrier echoes it, so nothing is lost."""
 KNOCK_S = 0.1
 ADDRESS_S = 2.0
-"""How long the address of a container is remembered."""
+"""How long the resolved address of a container is cached."""
 LAST_ERRORS_S = 1.0
-"""How long a child of the program may keep its standard error open after its end."""
+"""How long to wait for EOF on stderr after the program exits: a child may still hold it open."""
 
 
 class Judge:
-    """The connection to the judge. Several threads use it."""
+    """The carrier's connection to the judge. It is thread-safe."""
 
     def __init__(self) -> None:
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
@@ -58,27 +58,27 @@ class Judge:
         self._lock = threading.Lock()
 
     def report(self, kind: bytes, content: bytes) -> None:
-        """Tell the judge something."""
+        """Send the judge one report, framed with HEADER."""
         with self._lock:
             self.socket.sendall(HEADER.pack(kind, len(content)) + content)
 
 
 class Wire:
-    """The way to the other carriers. ``take`` gets the sender and the message of each datagram."""
+    """The UDP and TCP transport between carriers. ``take`` gets each received (sender, message)."""
 
     def __init__(self, name: str, take: Callable[[str, bytes], None], address: str = "") -> None:
-        """``address`` is the only one on which it receives; "": all that the container has."""
+        """Bind to ``address``; "" means all addresses of the container."""
         self._name = name.encode()
         self._take = take
         self._addresses: dict[str, tuple[str, float]] = {}
-        """By name; with the time until which an address counts."""
+        """The address cache: container name -> (address, expiry time)."""
         self._datagrams = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self._datagrams.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
         self._datagrams.bind((address, PORT))
         self._connections = socket.create_server((address, PORT))
 
     def open(self) -> None:
-        """Receive from now on."""
+        """Start the threads that receive messages."""
         start(self._receive)
         start(self._accept)
 
@@ -91,7 +91,7 @@ class Wire:
         try:
             self._datagrams.sendto(packet, (self._address(container), PORT))
         except OSError:
-            return  # it is lost
+            return  # drop the message
 
     def _address(self, container: str) -> str:
         address, until = self._addresses.get(container, ("", 0.0))
@@ -105,13 +105,13 @@ class Wire:
             with socket.create_connection((container, PORT), CONNECTION_S) as connection:
                 connection.sendall(packet)
         except OSError:
-            return  # it is lost
+            return  # drop the message
 
     def _receive(self) -> None:
         while True:
             packet, (address, _) = self._datagrams.recvfrom(PIECE_BYTES)
             sender, line = _read(packet)
-            if line == KNOCK:  # it may have started again, with another address
+            if line == KNOCK:  # the sender may have restarted with a new address
                 self._addresses[sender] = address, time.monotonic() + ADDRESS_S
             self._take(sender, line)
 
@@ -126,26 +126,26 @@ class Wire:
             with connection, connection.makefile("rb") as file:
                 packet = file.read(LINE_BYTES_MAX + DATAGRAM_BYTES_MAX)
         except OSError:
-            return  # a part is missing
+            return  # the message is truncated
         if packet.endswith(b"\n"):
             self._take(*_read(packet))
 
 
 def _read(packet: bytes) -> tuple[str, bytes]:
-    """Return the sender and the message. Programs can send packets, too, with anything in them."""
+    """Split a packet into sender and message. It can hold any bytes: programs can send packets, too."""
     sender, _, line = packet.partition(b" ")
     return sender.decode(errors="replace"), line
 
 
 class Program:
-    """The program, and what it reads and writes."""
+    """The program's subprocess, with its standard streams relayed to the network and the judge."""
 
     def __init__(self, name: str, nodes: frozenset[str], command: list[str], judge: Judge) -> None:
         self._nodes = nodes
         self._judge = judge
         self._lock = threading.Lock()
         self._held: list[bytes] | None = []
-        """What other nodes have sent before the program has answered ``init``; None afterwards."""
+        """Messages from other nodes, buffered until the program answers ``init``; then None."""
         self._process = subprocess.Popen(  # noqa: S603 - the user's program
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE
         )
@@ -154,14 +154,14 @@ class Program:
         self._errors = start(self._pass_errors_on)
 
     def connect(self) -> None:
-        """Return when the clients can reach it."""
+        """Start receiving, and block until the clients' carrier has echoed a probe."""
         self._wire.open()
         while not self._is_connected.is_set():
             self._wire.send(CLIENTS, KNOCK)
             self._is_connected.wait(KNOCK_S)
 
     def run(self) -> int:
-        """Carry its messages until it ends. Return its exit code."""
+        """Relay the program's messages until it exits. Return its exit code."""
         assert self._process.stdout is not None
         while line := self._process.stdout.readline(LINE_BYTES_MAX + 1):
             self._send(line)
@@ -170,7 +170,7 @@ class Program:
         return code
 
     def _send(self, line: bytes) -> None:
-        """Send a line to the node that it names. Clients, and all that is wrong, are for the judge."""
+        """Route a line of stdout. The judge gets malformed lines, and copies of messages to nodes."""
         try:
             message = json.loads(line)
             destination, kind = message["dest"], message["body"]["type"]
@@ -184,7 +184,7 @@ class Program:
         return self._wire.send(destination if is_for_node else CLIENTS, line)
 
     def _begin(self) -> None:
-        """The program knows its name, so other nodes can reach it."""
+        """Deliver the buffered messages from other nodes, now that the program has answered ``init``."""
         with self._lock:
             held, self._held = self._held or [], None
             for line in held:
@@ -206,7 +206,7 @@ class Program:
             self._process.stdin.write(line)
             self._process.stdin.flush()
         except OSError:
-            return  # it does not read any more
+            return  # the program has closed its stdin
 
     def _pass_errors_on(self) -> None:
         assert self._process.stderr is not None
@@ -215,14 +215,14 @@ class Program:
 
 
 def start(work: Callable[..., None], *arguments: object) -> threading.Thread:
-    """Do something in a thread, which ends with the process."""
+    """Run ``work`` in a new daemon thread, and return the thread."""
     thread = threading.Thread(target=work, args=arguments, daemon=True)
     thread.start()
     return thread
 
 
 def carry_for_clients(judge: Judge) -> None:
-    """Send what the judge writes, and tell it what comes."""
+    """Act as the clients' carrier: send the judge's messages, and forward received ones to the judge."""
 
     def take(sender: str, line: bytes) -> None:
         if line == KNOCK:
@@ -238,7 +238,7 @@ def carry_for_clients(judge: Judge) -> None:
 
 
 def main(name: str, nodes: str, *command: str) -> int:
-    """Carry the messages of a program. ``nodes`` has the names of all nodes, with commas between them."""
+    """Run ``command`` as the node ``name``, and relay its messages. ``nodes`` is a comma-separated list."""
     judge = Judge()
     if name == CLIENTS:
         carry_for_clients(judge)

@@ -1,4 +1,4 @@
-"""What the judge hears from a carrier, and tells it, through a socket that no fault reaches."""
+"""The control connection between the judge and a carrier: a Unix socket, which faults do not affect."""
 
 from __future__ import annotations
 
@@ -12,18 +12,18 @@ from shoal.maelstrom.containers import carrier
 from shoal.maelstrom.programs.launcher import NoStart
 
 CONTENT_BYTES_MAX = 2 << 20
-"""Of one thing that the judge is told."""
+"""The largest payload of one report from a carrier."""
 
 
 class Channel:
-    """The judge's side, for one start of a container.
+    """The judge's end of the control socket, for one start of a container.
 
-    ``hear`` gets the kind and the content of all that the carrier tells, and ENDED without a content if the
-    connection breaks.
+    ``hear`` is called with the kind and payload of each report from the carrier, and with ENDED and an empty
+    payload if the connection breaks.
     """
 
     def __init__(self, folder: Path, hear: Callable[[bytes, bytes], None]) -> None:
-        """The container sees ``folder``, which has the carrier and the socket."""
+        """``folder`` is mounted into the container, and holds carrier.py and the socket."""
         self._folder = folder
         self._hear = hear
         self._server: asyncio.Server | None = None
@@ -31,7 +31,7 @@ class Channel:
         self._started: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     async def open(self) -> None:
-        """Make the folder, and wait for the carrier from now on."""
+        """Create the folder, copy carrier.py into it, and listen on the socket."""
         self._folder.mkdir(exist_ok=True)
         shutil.copy(carrier.__file__, self._folder)
         path = self._folder / carrier.JUDGE
@@ -39,17 +39,17 @@ class Channel:
         self._server = await asyncio.start_unix_server(self._listen, path)
 
     async def started(self, timeout_s: float) -> None:
-        """Return when the program runs, and the clients reach it. Raises NoStart, TimeoutError."""
+        """Wait until the program runs and the clients can reach it. Raises NoStart, TimeoutError."""
         async with asyncio.timeout(timeout_s):
             await self._started
 
     def write(self, line: bytes) -> None:
-        """Give the carrier a message to send."""
+        """Pass a message to the carrier, which sends it over the network."""
         assert self._writer is not None, "the carrier has started"
         self._writer.write(line)
 
     def close(self) -> None:
-        """Hear nothing more."""
+        """Close the socket, and stop calling ``hear``."""
         self._hear = lambda kind, content: None
         if self._server is not None:
             self._server.close()
@@ -57,7 +57,7 @@ class Channel:
             self._writer.close()
 
     async def _listen(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if self._writer is not None:  # the carrier is the first, and anybody else is the program
+        if self._writer is not None:  # the carrier connects first; later connections are the program's
             return writer.close()
         self._writer = writer
         with suppress(asyncio.IncompleteReadError, ConnectionError):

@@ -1,4 +1,4 @@
-"""Creates, starts and ends the containers of a run through the Engine API of their hosts."""
+"""Creates, starts and kills the containers of a run through the Engine API of their hosts."""
 
 from __future__ import annotations
 
@@ -16,30 +16,30 @@ from shoal.scenario.testbed import Outcome
 
 NETWORK = "maelstrom"
 CARRIER_AT = "/carrier"
-"""Where a container sees the carrier and the judge's socket."""
+"""The mount point, in a container, of the folder with carrier.py and the judge's socket."""
 HOME = "/data"
-"""Where a program starts. Its files are still there after a restart."""
+"""The program's working directory. Its files survive a restart."""
 NETWORK_S = 10.0
-"""How long a host may take to learn of the network."""
+"""The timeout for the overlay network to appear on a host."""
 POLL_S = 0.05
 
 
 class Requests:
-    """Sends requests to hosts. An interrupted run waits for the answers, and so leaves nothing behind."""
+    """Sends Engine API requests, shielded from cancellation so that an interrupted run can clean up."""
 
     def __init__(self, testbed: LiveTestbed) -> None:
         self._testbed = testbed
         self._running: dict[asyncio.Task[Outcome], None] = {}
 
     async def send(self, host: str, method: str, path: str, body: object = None) -> Outcome:
-        """Send a request."""
+        """Send a request to a host. It runs to completion even if the caller is cancelled."""
         task = asyncio.create_task(self._testbed.request(host, method, path, body))
         self._running[task] = None
         task.add_done_callback(self._running.pop)
         return await asyncio.shield(task)
 
     async def wait_for_network(self, host: str) -> None:
-        """Return when a host knows the network. Raises ClusterError."""
+        """Poll until the overlay network exists on a host. Raises ClusterError on timeout."""
         for _ in range(round(NETWORK_S / POLL_S)):
             if ok(await self.send(host, "GET", f"/networks/{NETWORK}")):
                 return
@@ -47,13 +47,13 @@ class Requests:
         raise ClusterError(f"{host} does not learn of the network {NETWORK}: is it cut off from the store?")
 
     async def finish(self) -> None:
-        """Wait until all requests are answered."""
+        """Wait for all requests in flight."""
         while self._running:
             await asyncio.wait(self._running)
 
 
 class Container:
-    """One container, on its host."""
+    """A handle for one container, which is controlled through its host's Engine API."""
 
     def __init__(self, requests: Requests, host: str, name: str) -> None:
         self._requests = requests
@@ -61,7 +61,7 @@ class Container:
         self.host = host
 
     async def create(self, files: str, folder: Path, command: Sequence[str]) -> None:
-        """Create it. It sees the program's ``files``, and the carrier's ``folder``. Raises ClusterError."""
+        """Create the container, and mount ``files`` and the carrier's ``folder``. Raises ClusterError."""
         spec = ScenarioContainer(
             on=self.host, image="python", command=tuple(command), files=files, network=NETWORK
         )
@@ -76,13 +76,13 @@ class Container:
             raise ClusterError(f"{self.host} cannot create container {self._name}: {error_message(outcome)}")
 
     async def do(self, verb: str) -> None:
-        """Start, pause or unpause it. Raises ClusterError."""
+        """Start, pause or unpause the container, as ``verb`` says. Raises ClusterError."""
         outcome = await self._ask(verb)
         if not ok(outcome):
             raise ClusterError(f"docker {verb} {self._name} has failed: {error_message(outcome)}")
 
     async def kill(self) -> None:
-        """End it, if it runs."""
+        """Kill the container if it is running, and wait for it to exit."""
         await self._ask("kill")
         await self._ask("wait")
 

@@ -1,11 +1,11 @@
-"""Starts the programs of nodes in containers of a live cluster, each in one of its own.
+"""Starts the program of each node in its own container on a live cluster.
 
     judge --requests--> container "clients" --datagrams--> container "n1": carrier <--lines--> program
       ^                                                          |
       '------------- unix socket: copies, standard error --------'
 
-The containers are on the hosts of the cluster in turn. What a program sends to another node goes there
-directly, and the judge only gets a copy.
+Containers are placed on the cluster's hosts round-robin. Messages between nodes travel directly, and the
+judge only gets copies.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ WHOLE = re.compile(r"-?\d{1,4}")
 
 
 def command_in_container(choice: Choice) -> tuple[str, ...]:
-    """Return what runs the program in a container, which sees its folder at /app."""
+    """Return the command that runs the program in a container, where its folder is mounted at /app."""
     program, *arguments = choice.command
     inside = f"{FILES_AT}/{Path(program).resolve().name}"
     if choice.language == "python":
@@ -56,7 +56,7 @@ def hosts_of(cluster: str) -> tuple[str, ...]:
 
 
 class ContainerProgram:
-    """See Program. It begins with each start of the container."""
+    """A Program that runs in a container. Each start of the container gets a new instance."""
 
     def __init__(self, container: Container, folder: Path, clients: Channel, output: Output) -> None:
         self._container = container
@@ -66,19 +66,18 @@ class ContainerProgram:
         self.channel = Channel(folder, self._hear)
 
     def give(self, line: bytes) -> None:
-        """See Program. The line takes the way through the network."""
+        """Send a line to the program over the network, through the clients' carrier."""
         self._clients.write(line)
 
     async def pause(self) -> None:
-        """See Program. Raises ClusterError."""
+        """Pause the container. Raises ClusterError."""
         await self._container.do("pause")
 
     async def resume(self) -> None:
-        """See Program. Raises ClusterError."""
+        """Unpause the container. Raises ClusterError."""
         await self._container.do("unpause")
 
     async def kill(self) -> None:
-        """See Program."""
         self.channel.close()
         await self._container.kill()
 
@@ -97,12 +96,12 @@ class ContainerProgram:
 
 
 class ContainerLauncher:
-    """See Launcher. ``open`` comes first."""
+    """A Launcher that runs each program in a container. Call ``open`` before ``start``."""
 
     def __init__(
         self, testbed: LiveTestbed, cluster: str, hosts: Mapping[str, str], choice: Choice, root: Path
     ) -> None:
-        """``hosts`` has the host of each node, and of the clients. ``root`` is an empty folder."""
+        """``hosts`` maps each node, and "clients", to its host. ``root`` is an empty folder."""
         self.command = command_in_container(choice)
         self.testbed = testbed
         self._requests = Requests(testbed)
@@ -132,7 +131,7 @@ class ContainerLauncher:
         await self._start(carrier.CLIENTS, self._clients, ())
 
     async def start(self, start: Start, output: Output) -> Program:
-        """See Launcher. Raises ClusterError, too."""
+        """Start a node's container, creating it the first time. Raises NoStart, ClusterError."""
         container = self._containers[start.name]
         program = ContainerProgram(container, self._root / start.name, self._clients, output)
         self._outputs[start.name] = output
@@ -141,12 +140,12 @@ class ContainerLauncher:
         return program
 
     def close(self) -> None:
-        """See Launcher. The testbed removes the containers."""
+        """Close the control sockets. The testbed removes the containers."""
         for channel in self._channels:
             channel.close()
 
     async def finish(self) -> None:
-        """Close, and wait until no request is on its way."""
+        """Close the launcher, and wait for the Engine API requests in flight."""
         self.close()
         await self._requests.finish()
 
@@ -167,7 +166,7 @@ class ContainerLauncher:
             ) from None
 
     def _hear_network(self, kind: bytes, content: bytes) -> None:
-        """A message for a client or a service has come through the network."""
+        """Pass a message that reached the clients' container to the Output of the node that sent it."""
         sender, _, line = content.partition(b" ")
         if kind == carrier.LINE and (output := self._outputs.get(sender.decode())):
             output.take_line(line.removesuffix(b"\n"))
@@ -177,7 +176,7 @@ class ContainerLauncher:
 async def containers_of(
     cluster: str, nodes: Sequence[str], choice: Choice, root: Path
 ) -> AsyncIterator[ContainerLauncher]:
-    """Prepare containers for these nodes on a live cluster, and remove them at the end.
+    """Yield a launcher for these nodes on a live cluster, and remove their containers on exit.
 
     Raises ClusterError.
     """

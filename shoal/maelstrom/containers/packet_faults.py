@@ -1,4 +1,4 @@
-"""Loses and doubles packets between the containers of nodes. Clients and services notice nothing."""
+"""Drops and duplicates packets between the containers of nodes. Clients and services are not affected."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from shoal.node.chaos.kinds import Duplicate, Kind, Loss, Partition, Plane
 from shoal.node.errors import NodeError
 
 MESSAGES = (IpProtocol.UDP, IpProtocol.TCP)
-"""What carries messages. So containers still find each other's addresses, also if a cut has one direction."""
+"""The protocols that faults affect. ARP is spared, so addresses still resolve during a one-way partition."""
 
 
 class PacketFaults:
     """Implements Wires (network.py) with faults of a live cluster. Every method raises ClusterError."""
 
     def __init__(self, testbed: LiveTestbed, hosts: Mapping[str, str]) -> None:
-        """``hosts`` has the host of each node."""
+        """``hosts`` maps each node to its host."""
         self._testbed = testbed
         self._hosts = hosts
         self._numbers = itertools.count(1)
@@ -30,7 +30,6 @@ class PacketFaults:
         self._lock = asyncio.Lock()
 
     async def cut(self, links: frozenset[Link]) -> None:
-        """See Wires."""
         sources = sorted({source for source, _ in links})
         await self._replace(
             "cut",
@@ -45,21 +44,19 @@ class PacketFaults:
         )
 
     async def lose(self, part: float) -> None:
-        """See Wires."""
         await self._replace("loss", self._everywhere(Loss(part)) if part else ())
 
     async def duplicate(self, part: float) -> None:
-        """See Wires."""
         await self._replace("duplicate", self._everywhere(Duplicate(part)) if part else ())
 
     def _everywhere(self, kind: Kind) -> Iterator[tuple[str, Kind, Scope]]:
-        """One fault for each host."""
+        """Yield one fault per host, which together cover all traffic between nodes."""
         for host in dict.fromkeys(self._hosts.values()):
             here = [node for node, its_host in self._hosts.items() if its_host == host]
             yield host, kind, _between(here, list(self._hosts))
 
     async def _replace(self, name: str, faults: Iterable[tuple[str, Kind, Scope]]) -> None:
-        """Begin the new faults of one kind, and end the old ones."""
+        """Inject the new faults of one kind, then heal the previous ones."""
         async with self._lock:
             old, self._active[name] = self._active.get(name, ()), ()
             try:
@@ -74,7 +71,7 @@ class PacketFaults:
 
 
 def _between(sources: Sequence[str], destinations: Sequence[str]) -> Scope:
-    """Select what these nodes send to these others."""
+    """Return the fault scope that matches messages from ``sources`` to ``destinations``."""
     return Scope(
         direction=Direction.OUTGOING,
         planes=(Plane.CONTAINERS,),

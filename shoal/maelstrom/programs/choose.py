@@ -1,4 +1,4 @@
-"""Finds out what can run a program: its first line and the end of its name say the language."""
+"""Detects a program's language and interpreter from its shebang line or file extension."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ FIRST_LINE_BYTES = 256
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """How a program is run."""
+    """How to run a program: its language, interpreter and command line."""
 
     language: Language
-    """"" if it can run only in real time."""
+    """Empty if the program can run only in real time."""
     interpreter: str
     """The path of python or node; "" if the program needs none, as in Go."""
     command: tuple[str, ...]
@@ -42,14 +42,14 @@ class Choice:
 
     @property
     def real_command(self) -> tuple[str, ...]:
-        """What runs it as an ordinary process."""
+        """The command line that runs the program as an ordinary process, with its interpreter."""
         return (self.interpreter, *self.command) if self.interpreter else self.command
 
 
 def choose(program: str, arguments: Sequence[str], *, trusts: bool = True) -> Choice:
-    """Look at a program, and decide. Raises NoStart.
+    """Detect how to run a program, and build it if it is Go source. Raises NoStart.
 
-    Python begins outside the jail. So a program that is not trusted names its language, but no interpreter.
+    Python starts outside the jail, so an untrusted shebang selects only the language, not the interpreter.
     """
     path = Path(program)
     if not path.is_file():
@@ -84,7 +84,7 @@ def _language_of(interpreter: str) -> Language:
 
 
 def _first_line(path: Path) -> str:
-    """Return the interpreter that the file names in its first line, or ""."""
+    """Return the interpreter that the file's shebang line names, or ""."""
     with path.open("rb") as file:
         line = file.read(FIRST_LINE_BYTES).split(b"\n")[0]
     if not line.startswith(b"#!"):

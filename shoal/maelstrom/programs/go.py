@@ -1,8 +1,8 @@
-"""Builds Go programs so that they can run on virtual time. shim.go says how they run.
+"""Builds Go programs so that they can run on virtual time, with shim.go linked in.
 
-The build changes a few lines of Go's own library, for this program alone (go test -overlay). So standard
-input and output can be replaced, and the next timer can be asked for. Time also goes on while a
-goroutine waits for a lock.
+The build patches a few lines of Go's standard library, for this program only (go test -overlay). The patches
+let the shim replace stdin and stdout and query the next timer, and let time advance while a goroutine is
+blocked on a lock.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from shoal.maelstrom.programs.launcher import NoStart
 
 SHIM = Path(__file__).with_name("shim.go")
 VERSION_MIN = (1, 25)
-"""The first with testing/synctest."""
+"""The first version with testing/synctest."""
 BUILD_S_MAX = 600.0
 ERROR_LINES = 10
 OTHERWISE = "or build the program yourself, and name the result: it then runs in real time"
@@ -54,7 +54,7 @@ CHANGES = {
         ),
     ),
 }
-"""By file: after which text which other text is inserted."""
+"""The patches to Go's standard library: file -> pairs of (anchor, text to insert after it)."""
 ADDITIONS = {
     "os/shoal.go": """package os
 
@@ -78,9 +78,9 @@ func shoalNextTimer() int64 {
 
 
 def build(program: Path) -> Path:
-    """Build the package of a Go file, and return the binary, which lasts as long as this process.
+    """Build the package of a Go file, and return the binary, which is deleted when this process exits.
 
-    It runs on virtual time if turns.py starts it, and otherwise as usual. Raises NoStart.
+    The binary runs on virtual time if turns.py starts it, and in real time otherwise. Raises NoStart.
     """
     go = shutil.which("go") or shutil.which("go", path=Path(sys.executable).parent)
     if go is None:
@@ -109,7 +109,7 @@ def build(program: Path) -> Path:
 
 
 def _changed(source: Path, version: str) -> dict[str, str]:
-    """Return the changed files of Go's library. Raises NoStart if this version is too different."""
+    """Return the patched and added files of Go's library. Raises NoStart if a patch does not apply."""
     files = dict(ADDITIONS)
     for name, changes in CHANGES.items():
         text = (source / name).read_text()
@@ -122,7 +122,7 @@ def _changed(source: Path, version: str) -> dict[str, str]:
 
 
 def _ask(go: str, folder: Path, *words: str) -> str:
-    """Run the go command, and return what it prints. Raises NoStart."""
+    """Run the go command, and return its stdout. Raises NoStart."""
     try:
         done = subprocess.run(  # noqa: S603 - the user's own Go
             [go, *words], cwd=folder, capture_output=True, text=True, timeout=BUILD_S_MAX, check=False

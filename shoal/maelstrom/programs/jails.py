@@ -1,8 +1,8 @@
-"""Gives each node a jail of its own. Nodes then share no process, no network, and no writable file.
+"""Gives each node its own jail, so that nodes share no processes, network or writable files.
 
-/        the node's folder; it outlives a crash
-/app     the folder of the program, read-only
-/usr     the programs of this machine, read-only
+/        the node's folder; it survives a crash
+/app     the program's folder, read-only
+/usr     the machine's /usr, read-only
 """
 
 from __future__ import annotations
@@ -24,16 +24,16 @@ from shoal.simulator.kernel.processes import ChildProcess, JailedProcess
 APP = "/app"
 ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/bin", "HOME": "/", "LANG": "C.UTF-8"}
 COPY_BYTES_MAX = 128 << 20
-"""Of a program's folder."""
+"""The largest program folder that is copied for a jail."""
 
 
 class Jails:
-    """The jails of one run. ``root`` is the place for the folders of its nodes."""
+    """The jails of one run. The nodes' folders are created under ``root``."""
 
     def __init__(self, choice: Choice, limits: Limits | None) -> None:
-        """With ``limits``, nobody trusts the program. Raises NoStart, and Failed for a broken Python.
+        """``limits`` marks the program as untrusted. Raises NoStart, or Failed for a broken Python.
 
-        Without them, it gets the user's environment, and also runs on a machine that permits no jails.
+        A trusted program inherits the user's environment, and runs even where jails are unavailable.
         """
         self.server = fork_server(choice.interpreter if choice.language == "python" else sys.executable)
         self.are_real = "files" not in self.server.missing
@@ -51,14 +51,14 @@ class Jails:
         self._folder = readable_folder(self._program, self.root / ".program", trusts=self._trusts)
 
     def inside(self, command: Sequence[str]) -> list[str]:
-        """Return a command with the path that the program has in its jail."""
+        """Return the command with the program's path replaced by its path inside the jail."""
         there = f"{APP}/{self._program.name}" if self.are_real else str(self._program)
         return [there if word == str(self._program) else word for word in command]
 
     def describe(self, start: Start, shown: Sequence[Path] | None = None) -> dict[str, object]:
-        """Return the jail of a node (Jail in shoal/linux/jail.py).
+        """Create a node's root directory, and return its jail spec (Jail in shoal/linux/jail.py).
 
-        ``shown`` is for a program that is no fork of the warm Python: the other files that it needs.
+        ``shown`` lists extra paths to mount read-only. It is None for a Python forked by the fork server.
         """
         make_root(start.directory)
         readable = {APP: self.server.inside(self._folder), **{str(path): str(path) for path in shown or ()}}
@@ -81,7 +81,7 @@ class Jails:
     def execute(
         self, start: Start, environment: Mapping[str, str], files: Sequence[int], needed: Sequence[Path]
     ) -> ChildProcess:
-        """See Execute (launcher.py)."""
+        """Start a process in its node's jail. This is an Execute function (launcher.py)."""
         shown = [*needed, *sorted(Path("/etc").glob("java*"))]
         if self._choice.language == "javascript":
             shown += node_js.files(self._choice.interpreter)
@@ -100,10 +100,10 @@ class Jails:
 
 
 def readable_folder(program: Path, copy: Path, *, trusts: bool = True) -> Path:
-    """Return the program's folder, or a copy of its plain files without hidden ones. Raises NoStart.
+    """Return the program's folder, or a copy of its regular, non-hidden files. Raises NoStart.
 
-    A program that is not trusted gets the copy: its folder may have keys in .git, or a server's socket. So
-    does one that only root can read, because programs never run as root.
+    An untrusted program gets the copy, as its folder may hold keys in .git, or a server's socket. So does
+    one that only root can read, because programs never run as root.
     """
     folder = program.parent
     if trusts and (os.geteuid() or (folder.stat().st_mode & 5 == 5 and program.stat().st_mode & 4)):
@@ -118,7 +118,7 @@ def readable_folder(program: Path, copy: Path, *, trusts: bool = True) -> Path:
         target.mkdir()
         target.chmod(0o755)
         for file in [Path(above, name) for name in names if not name.startswith(".")]:
-            if file.is_file() and file.resolve().is_relative_to(folder.resolve()):  # a link can lead anywhere
+            if file.is_file() and file.resolve().is_relative_to(folder.resolve()):  # symlinks may escape
                 if (size := size + file.stat().st_size) > COPY_BYTES_MAX:
                     raise NoStart(f"with more than {COPY_BYTES_MAX >> 20} MiB, {advice}")
                 shutil.copyfile(file, target / file.name)

@@ -1,4 +1,4 @@
-"""The interface between a node and the process that runs its program: lines in, lines out, and its end."""
+"""The interface between a node and the process that runs its program: stdin, stdout, stderr and exit."""
 
 from __future__ import annotations
 
@@ -26,22 +26,22 @@ class Start:
     name: str
     """The name of the node."""
     directory: Path
-    """Where it starts. Its files are still there after a restart."""
+    """The working directory. Its files survive a restart."""
     seed: str
-    """For its random numbers, if the clock is virtual."""
+    """The seed for the program's rng, if it runs on virtual time."""
 
 
 class Output(Protocol):
-    """Takes what a program writes, and learns of its end. A node implements it."""
+    """Receives a program's stdout, stderr and exit. Node implements it."""
 
     def take_line(self, line: bytes) -> None:
-        """The program has written a line on standard output. It comes without its newline."""
+        """Handle a line of the program's stdout, given without its newline."""
 
     def take_errors(self, text: bytes) -> None:
-        """The program has written something on standard error."""
+        """Handle a chunk of the program's stderr."""
 
     def end(self, how: str) -> None:
-        """The program has ended by itself, or broke a limit. ``how`` completes "the program ..."."""
+        """Handle the program's exit, or a limit that it exceeded. ``how`` completes "the program ..."."""
 
 
 class Program(Protocol):
@@ -51,13 +51,13 @@ class Program(Protocol):
         """Write a line, with its newline, to the program's standard input."""
 
     async def pause(self) -> None:
-        """Freeze the program."""
+        """Suspend the program until ``resume`` is called."""
 
     async def resume(self) -> None:
-        """Let a frozen program continue."""
+        """Resume a paused program."""
 
     async def kill(self) -> None:
-        """End the program, as a power failure does. Its output is not told of this end."""
+        """Kill the program abruptly, like a power failure. ``Output.end`` is not called."""
 
 
 class Launcher(Protocol):
@@ -67,22 +67,23 @@ class Launcher(Protocol):
         """Start a program. Raises NoStart."""
 
     def close(self) -> None:
-        """Free what all programs have shared."""
+        """Release the resources that the programs shared."""
 
 
 class NoStart(Exception):
-    """A program cannot start. The text says why, and what to do."""
+    """A program cannot be started. The message gives the reason and the remedy."""
 
 
 Execute = Callable[[Start, Mapping[str, str], Sequence[int], Sequence[Path]], ChildProcess]
-"""Starts a process. It gets more variables, its open files (the standard streams first), and the files of
-this machine that it needs. Raises NoStart."""
+"""Starts a process, given extra environment variables, its file descriptors (standard streams first), and
+the paths on this machine that it needs. Raises NoStart.
+"""
 
 
 def execute_plainly(
     start: Start, environment: Mapping[str, str], files: Sequence[int], needed: Sequence[Path]
 ) -> ChildProcess:
-    """See Execute. The process has no jail."""
+    """Start a process without a jail, but with a file size limit. This is an Execute function."""
     try:
         process = PlainProcess(start.command, start.directory, {**os.environ, **environment}, files)
     except OSError as error:
@@ -92,7 +93,7 @@ def execute_plainly(
 
 
 class Lines:
-    """Cuts output into lines, and ends a program that writes a line without end."""
+    """Splits a byte stream into lines, and calls ``too_long`` if a line exceeds LINE_BYTES_MAX."""
 
     def __init__(self, take: Callable[[bytes], None], too_long: Callable[[str], None]) -> None:
         self._take = take
@@ -100,7 +101,7 @@ class Lines:
         self._rest = bytearray()
 
     def feed(self, data: bytes) -> None:
-        """Take more output."""
+        """Buffer ``data``, and pass each complete line to the ``take`` callback."""
         searched = len(self._rest)
         self._rest += data
         while (end := self._rest.find(b"\n", searched)) >= 0:
@@ -116,7 +117,7 @@ class Lines:
 
 
 def ending(code: int) -> str:
-    """Say how a process has ended, from its exit code; a negative one is a signal."""
+    """Describe how a process exited. A negative ``code`` is the signal that killed it."""
     if code >= 0:
         return f"has ended by itself, with exit code {code}"
     try:

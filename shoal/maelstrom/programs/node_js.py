@@ -1,4 +1,4 @@
-"""Finds Node.js, and refuses one that is too old for the shim and the labs' starter."""
+"""Finds Node.js, and rejects versions too old for the shim and the labs' starter code."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from shoal.maelstrom.programs.launcher import NoStart
 from shoal.packages import install_command
 
 OLDEST = (12, 22)
-"""The version of Ubuntu 22.04 and Debian 11."""
+"""The oldest supported version, which Ubuntu 22.04 and Debian 11 ship."""
 MODERN = (14,)
 """The first version with the operators ?? and ?., which students' programs may use."""
 NEWER = "get a newer one from https://nodejs.org"
@@ -40,7 +40,7 @@ def checked_version(path: str) -> Version:
 
 
 def files(path: str) -> list[Path]:
-    """Return what a jail must show, so that this Node.js runs: nvm and conda keep it in the user's home."""
+    """Return the paths that a jail must mount for this Node.js; nvm and conda install it under $HOME."""
     libraries = Path(path).resolve().parent.parent / "lib"
     has_own = not libraries.is_relative_to("/usr") and any(libraries.glob("libnode.so*"))
     return [Path(path), *([libraries] if has_own else [])]

@@ -1,6 +1,6 @@
-"""Runs Python programs on virtual time, with the kernel that runs them in simulated containers.
+"""Runs Python programs on virtual time, on the simulator's kernel, as in simulated containers.
 
-Such a program has no network but its own loopback interface: it talks through standard input and output.
+Such a program has only a loopback interface, and communicates through stdin and stdout.
 """
 
 from __future__ import annotations
@@ -23,16 +23,16 @@ from shoal.simulator.kernel.inodes import Inodes
 
 
 class PythonLauncher:
-    """See Launcher. All programs are forks of one warm Python."""
+    """A Launcher for Python programs on virtual time. It forks them from one fork server."""
 
     def __init__(self, clock: Clock, jails: Jails) -> None:
         self._clock = clock
         self._jails = jails
         self._inodes: defaultdict[str, Inodes] = defaultdict(Inodes)
-        """By node: one counter for all would let them signal to each other."""
+        """An inode counter per node: a shared one would be a covert channel between nodes."""
 
     async def start(self, start: Start, output: Output) -> Program:
-        """See Launcher. The first word of the command is the program's file."""
+        """Start a program. ``start.command[0]`` is its Python file."""
         jails = self._jails
         description = PythonRequest(
             arguments=jails.inside(start.command),
@@ -48,11 +48,11 @@ class PythonLauncher:
         return VirtualPython(self._clock, start, output, running, self._inodes[start.name])
 
     def close(self) -> None:
-        """See Launcher. The warm Python stays for the next run."""
+        """Do nothing: the fork server is reused by the next run."""
 
 
 class VirtualPython:
-    """See Program. It looks like the program of a container to the kernel."""
+    """A Python Program on virtual time. The simulator's kernel treats it as a container's process."""
 
     def __init__(
         self, clock: Clock, start: Start, output: Output, running: ProgramProcess, inodes: Inodes
@@ -82,19 +82,15 @@ class VirtualPython:
         self._task.add_done_callback(self._ended)
 
     def give(self, line: bytes) -> None:
-        """See Program."""
         self._stdin.feed(line)
 
     async def pause(self) -> None:
-        """See Program."""
         self._userland.pause_switch.freeze()
 
     async def resume(self) -> None:
-        """See Program."""
         self._userland.pause_switch.thaw()
 
     async def kill(self) -> None:
-        """See Program."""
         self._is_over = True
         await self.resume()
         self._task.cancel()

@@ -11,19 +11,18 @@ from shoal.maelstrom.programs.launcher import Execute, Lines, Output, Program, S
 from shoal.simulator.kernel.processes import ChildProcess
 
 UNREAD_BYTES_MAX = 64 << 20
-"""Input that a program has not read. One with more has stopped reading."""
+"""The most stdin to buffer for a program. Beyond this, it counts as having stopped reading."""
 PIECE_BYTES = 1 << 16
-"""What a pipe holds (pipe(7))."""
+"""The capacity of a pipe (pipe(7))."""
 
 
 class RealTimeLauncher:
-    """See Launcher. It needs an ordinary event loop."""
+    """A Launcher for ordinary processes in real time. It needs a real-time event loop."""
 
     def __init__(self, execute: Execute) -> None:
         self._execute = execute
 
     async def start(self, start: Start, output: Output) -> Program:
-        """See Launcher."""
         with ExitStack() as theirs, ExitStack() as ours:
             its_input, writing = os.pipe()
             theirs.callback(os.close, its_input)
@@ -39,11 +38,11 @@ class RealTimeLauncher:
             return RealTimeProgram(process, output, given, (lines, errors), ours.pop_all())
 
     def close(self) -> None:
-        """See Launcher."""
+        """Do nothing: the programs share no resources."""
 
 
 class RealTimeProgram:
-    """See Program. Its children end with it."""
+    """A Program in real time, connected by pipes. Its child processes are killed with it."""
 
     def __init__(
         self,
@@ -53,7 +52,7 @@ class RealTimeProgram:
         written: tuple[int, int],
         pipes: ExitStack,
     ) -> None:
-        """``given`` is its input, ``written`` its output and errors. ``pipes`` closes them."""
+        """``given`` is its stdin, ``written`` its stdout and stderr. ``pipes`` closes all three."""
         self._process = process
         self._output = output
         self._input = given
@@ -69,7 +68,6 @@ class RealTimeProgram:
             self._loop.add_reader(pipe, self._read, pipe)
 
     def give(self, line: bytes) -> None:
-        """See Program."""
         if self._is_over or self._input.is_closing():
             return
         self._input.write(line)
@@ -77,17 +75,14 @@ class RealTimeProgram:
             self._break_off(f"has not read the last {UNREAD_BYTES_MAX >> 20} MiB of its input")
 
     async def pause(self) -> None:
-        """See Program."""
         if not self._is_over:
             self._process.signal(signal.SIGSTOP)
 
     async def resume(self) -> None:
-        """See Program."""
         if not self._is_over:
             self._process.signal(signal.SIGCONT)
 
     async def kill(self) -> None:
-        """See Program."""
         if not self._is_over:
             self._end()
 
@@ -102,13 +97,13 @@ class RealTimeProgram:
             self._loop.remove_reader(pipe)
 
     def _exited(self) -> None:
-        for pipe in self._take:  # its last words
+        for pipe in self._take:  # drain its remaining output
             self._read(pipe)
         if not self._is_over:
             self._output.end(ending(self._end()))
 
     def _break_off(self, how: str) -> None:
-        """Report a broken limit, once, and take nothing more."""
+        """Kill the program for exceeding a limit, and report that once."""
         if not self._is_over:
             self._end()
             self._output.end(how)

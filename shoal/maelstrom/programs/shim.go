@@ -1,6 +1,6 @@
-// Runs a Go program on virtual time: go.py builds it together with this file. turns.py is the other side.
+// Runs a Go program on virtual time. go.py compiles this file into the program, and turns.py drives it.
 //
-// The program lives in a bubble of testing/synctest, whose time moves only when all goroutines wait.
+// The program runs in a testing/synctest bubble, whose clock advances only when all goroutines are blocked.
 
 //go:build go1.25
 
@@ -30,7 +30,7 @@ type shoalStart struct {
 	Pid     int
 }
 
-// shoalInput is what the program reads from standard input. Reading waits until there is something.
+// shoalInput replaces the program's stdin. A read blocks until data is available.
 type shoalInput struct {
 	sync.Mutex
 	filled *sync.Cond
@@ -56,7 +56,7 @@ func (input *shoalInput) write(line string) {
 }
 
 func TestMain(m *testing.M) {
-	if os.Getenv("SHOAL_START") == "" { // in real time, it is an ordinary program
+	if os.Getenv("SHOAL_START") == "" { // real time: run as an ordinary program
 		main()
 		syscall.Exit(0)
 	}
@@ -80,7 +80,7 @@ func TestShoal(t *testing.T) {
 }
 
 func shoalTurns(start shoalStart, judge *os.File) {
-	// The clocks of two programs differ by some nanoseconds: many take the time as a seed.
+	// Offset each program's clock by a few nanoseconds, because many seed their rng with the time.
 	begin := time.Now().Add(time.Duration(start.Pid))
 	time.Sleep(time.Until(begin.Add(time.Duration(start.Now * 1e9))))
 	input := &shoalInput{}
@@ -107,7 +107,7 @@ func shoalTurns(start shoalStart, judge *os.File) {
 		output = []byte(lines[len(lines)-1])
 		var wake any
 		if next := os.ShoalNextTimer(); next != 0 {
-			// A timer that was stopped may still be there, so that time must always go on.
+			// A stopped timer may still be queued, so always advance the clock by at least a microsecond.
 			wake = max(time.Unix(0, next).Sub(begin), now+time.Microsecond).Seconds()
 		}
 		turn, _ := json.Marshal([]any{now.Seconds(), lines[:len(lines)-1], wake, ends})

@@ -1,9 +1,9 @@
 // Runs an unmodified JavaScript program on virtual time: node --require shim.js PROGRAM
 //
-//   simulation --[now, lines]--> the program runs until it waits --[now, lines, wake, ends]--> simulation
+//   simulation --[now, lines]--> the program runs until idle --[now, lines, wake, ends]--> simulation
 //
 // Each message is a line of JSON on a socket. Virtual time stands still while the program computes.
-// It must run on Node.js 12, which Ubuntu 22.04 has (node_js.py).
+// This file must run on Node.js 12, which Ubuntu 22.04 ships (node_js.py).
 'use strict'
 
 const fs = require('fs')
@@ -16,9 +16,9 @@ const START = JSON.parse(process.env.SHOAL_START)
 delete process.env.SHOAL_START
 const real = { setImmediate, readSync: fs.readSync, writeSync: fs.writeSync }
 
-// How far each look at the clock moves it, in seconds. So a loop that waits for a time comes to its end.
+// How far each read of the clock advances it, in seconds, so that a busy-wait loop terminates.
 const LOOK_S = 1e-6
-// These keep a program busy although no timer is due. They end soon, in real time.
+// Async resources that keep a program busy while no timer is due. They complete quickly in real time.
 const BUSY = /^(Immediate|TickObject|FS|FileHandle|CloseReq|GetAddrInfo|.*Request|RandomBytes|Zlib|ScryptJob|PBKDF2Job)/
 
 let now = START.now
@@ -41,7 +41,7 @@ global.Date = class Date extends RealDate {
 
   static now () { return wall() }
 }
-// Date() without "new" returns a text.
+// Date() without "new" returns a string.
 global.Date = new Proxy(global.Date, { apply: () => new RealDate(wall()).toString() })
 performance.now = () => look() * 1000
 const hrtime = before => {
@@ -186,14 +186,14 @@ const next = () => {
   }
   return first
 }
-// Returns what stands in for process.getActiveResourcesInfo before Node.js 16.14.
+// Returns a polyfill of process.getActiveResourcesInfo, for Node.js before 16.14.
 const watchResources = () => {
   const immediates = new Map()
   require('async_hooks').createHook({
     init: (id, type, trigger, resource) => { if (type === 'Immediate') immediates.set(id, resource) }
   }).enable()
   return () => {
-    // An immediate loses its reference when it begins to run, and when it is cleared.
+    // An immediate is unref'd when it starts to run, or is cleared.
     for (const [id, immediate] of immediates) if (!immediate.hasRef()) immediates.delete(id)
     return [...immediates.values(), ...process._getActiveRequests()].map(resource => resource.constructor.name)
   }
@@ -201,7 +201,7 @@ const watchResources = () => {
 const activeResources = process.getActiveResourcesInfo || watchResources()
 const isBusy = () => activeResources().some(name => BUSY.test(name))
 
-// Everything that is ready runs first: promises, immediates, and what reads files.
+// Calls `then` once all pending work has run: promises, immediates and file I/O.
 const settle = then => real.setImmediate(() => isBusy() ? settle(then) : then())
 
 const turn = () => {
@@ -214,7 +214,7 @@ const turn = () => {
     return
   }
   const listens = input.listenerCount('data') + input.listenerCount('readable') > 0
-  if (!listens && ![...timers.values()].some(timer => timer.isReferenced)) return // Node.js ends here, too
+  if (!listens && ![...timers.values()].some(timer => timer.isReferenced)) return // Node.js would exit here
   const lines = written
   written = []
   report([now, lines, timer ? timer.at : null, false])

@@ -1,7 +1,7 @@
-"""Runs JavaScript and Go programs on virtual time. A shim in the program's process is the other side.
+"""Runs JavaScript and Go programs on virtual time, through a shim inside the program's process.
 
-A program runs in turns. Each turn begins with the time and the lines that have come. It ends when the program
-waits: then it says what it has printed, and until when it waits.
+A program runs in turns. A turn starts when it is sent the current time and its new input lines. It ends when
+the program is idle, and the shim reports its output lines and the time of its next timer.
 """
 
 from __future__ import annotations
@@ -25,51 +25,51 @@ from shoal.simulator.kernel.processes import has_ended
 
 JAVASCRIPT_SHIM = Path(__file__).with_name("shim.js")
 GO_SETTINGS = "asynctimerchan=0,randseednop=0"
-"""Timers of old modules can have virtual time, too, and random numbers follow from the seed."""
+"""GODEBUG settings that put old modules' timers on virtual time, and keep rand.Seed effective."""
 SHORTEST_S = 0.001
-"""The shortest timer of JavaScript. So a program that never waits lets time pass, too."""
+"""JavaScript's shortest timer. As the minimum sleep, it keeps a busy program from stalling the clock."""
 TURN_BYTES_MAX = 64 << 20
-"""What a program may print in one turn."""
+"""The most output that a program may write in one turn."""
 PIECE_BYTES = 1 << 18
 
 
 class Turn(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """What a program says when it waits."""
+    """The shim's report at the end of a turn, when the program is idle."""
 
     now: Annotated[float, msgspec.Meta(ge=0)]
-    """Its own time in seconds. Each look at the clock takes a microsecond."""
+    """The program's clock, in seconds. In JavaScript, each read advances it by a microsecond."""
     lines: list[str]
     wake: float | None
-    """Until when it waits, if no line comes."""
+    """When its next timer is due; None if it has no timer."""
     ends: bool
-    """Whether these are its last words."""
+    """Whether the program is exiting."""
 
 
 class Broken(Exception):
-    """The program has ended, or has broken a limit. The text completes "the program ..."."""
+    """The program has exited or exceeded a limit. The message completes "the program ..."."""
 
 
 class TurnLauncher:
-    """See Launcher."""
+    """A Launcher for JavaScript and Go programs on virtual time."""
 
     def __init__(self, clock: Clock, node: str, execute: Execute, timeout_s: float) -> None:
-        """``node`` is the path of Node.js; "": the program has its shim inside."""
+        """``node`` is the path of Node.js, or "" for a Go binary, which has its shim compiled in."""
         self._clock = clock
         self._execute = execute
         self._timeout_s = timeout_s
         self._prefix = (node, "--require", str(JAVASCRIPT_SHIM)) if node else ()
 
     async def start(self, start: Start, output: Output) -> Program:
-        """See Launcher. The first word of the command is the program's file."""
+        """Start a program with its shim. ``start.command[0]`` is the program's file."""
         start = replace(start, command=(*self._prefix, *start.command))
         return TurnProgram(self._clock, start, output, self._execute, self._timeout_s)
 
     def close(self) -> None:
-        """See Launcher."""
+        """Do nothing: the programs share no resources."""
 
 
 class TurnProgram:
-    """See Program."""
+    """A Program on virtual time, which is driven turn by turn over a socket to its shim."""
 
     def __init__(
         self, clock: Clock, start: Start, output: Output, execute: Execute, timeout_s: float
@@ -97,7 +97,7 @@ class TurnProgram:
         self._is_over = False
         self._is_paused = False
         self._is_due = False
-        """A turn will begin at once."""
+        """Whether a turn is already scheduled on the event loop."""
         self._timer: Timer | None = None
         self._begins = True
         self._wake()
@@ -105,21 +105,17 @@ class TurnProgram:
     # -- Program ----------------------------------------------------------------------------------
 
     def give(self, line: bytes) -> None:
-        """See Program."""
         self._given.append(line)
         self._wake()
 
     async def pause(self) -> None:
-        """See Program."""
         self._is_paused = True
 
     async def resume(self) -> None:
-        """See Program."""
         self._is_paused = False
         self._wake()
 
     async def kill(self) -> None:
-        """See Program."""
         self._end()
 
     # -- turns ------------------------------------------------------------------------------------
@@ -130,7 +126,7 @@ class TurnProgram:
             asyncio.get_running_loop().call_soon(self._take_turn)
 
     def _take_turn(self) -> None:
-        """Let the program run until it waits again."""
+        """Run the program until it is idle again, then schedule its output and its next wake-up."""
         self._is_due = False
         if self._is_over or self._is_paused:
             return
@@ -141,7 +137,7 @@ class TurnProgram:
             self._output.end(str(broken))
             return
         self._pass_errors_on()
-        # The program's clock can be a little ahead of the others.
+        # The program's clock can be slightly ahead of the simulation's.
         self._clock.call_at(max(turn.now, self._clock.now()), lambda: self._pass_on(turn))
         if self._timer is not None:
             self._timer.cancel()
@@ -159,15 +155,15 @@ class TurnProgram:
             self._output.end(self._wait_for_end())
 
     def _wait_for_end(self) -> str:
-        """The program speaks no more. Return how it has ended."""
+        """Wait for the program to exit, killing it on timeout. Return a description of how it ended."""
         by_itself = has_ended(self._process, self._timeout_s)
         code = self._end()
         return ending(code) if by_itself else "has stopped speaking to the simulation, and still runs"
 
     def _exchange(self) -> Turn:
-        """Give the program its lines, and wait for the end of its turn. Raises Broken."""
+        """Send the program its input lines, and block until its turn ends. Raises Broken."""
         try:
-            if self._begins:  # it speaks first
+            if self._begins:  # the first turn needs no request
                 self._begins = False
             else:
                 lines, self._given = self._given, []
@@ -198,14 +194,14 @@ class TurnProgram:
         return turn
 
     def _pass_errors_on(self) -> None:
-        """Pass on what the program has written to standard error, and empty the file."""
+        """Forward the program's buffered stderr to the Output, and truncate the buffer file."""
         size = os.fstat(self._errors.fileno()).st_size
         if size:
             self._output.take_errors(os.pread(self._errors.fileno(), PIECE_BYTES, max(0, size - PIECE_BYTES)))
             os.ftruncate(self._errors.fileno(), 0)
 
     def _end(self) -> int:
-        """End the program, and return its exit code; 0 if it is over already."""
+        """Kill the program, and return its exit code; 0 if it was already cleaned up."""
         if self._is_over:
             return 0
         self._is_over = True

@@ -1,4 +1,4 @@
-"""The ten workloads: what clients ask, and how their answers are judged (Maelstrom, doc/workloads.md).
+"""The ten workloads: the clients' requests, and how responses are judged (Maelstrom, doc/workloads.md).
 
-workload.py is what they share, and catalogue.py lists them.
+workload.py has their base class, and catalogue.py lists them.
 """

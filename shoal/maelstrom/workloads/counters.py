@@ -1,4 +1,4 @@
-"""g-counter and pn-counter: in the end, every node shows the sum of all that was added."""
+"""g-counter and pn-counter: eventually, every node must return the sum of all increments."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ DELTA_MAX = 5
 
 
 class GrowingCounter(Workload):
-    """The g-counter workload: clients add numbers that are not negative, and read the sum."""
+    """The g-counter workload: clients add non-negative numbers, and read the sum."""
 
     has_last_requests = True
 
@@ -35,23 +35,20 @@ class GrowingCounter(Workload):
         self._has_read: set[str] = set()
 
     def next_request(self, client: str) -> Request:
-        """See Workload."""
         if self.rng.random() < 0.5:
             return _read("read")
         delta = self.rng.randint(self.delta_min, DELTA_MAX)
         return Request("add", {"type": "add", "delta": delta}, argument=delta)
 
     def follow_up(self, client: str, request: Request, answer: Any) -> None:
-        """See Workload."""
         if request.function == "last read":
             self._has_read.add(client)
 
     def last_request(self, client: str) -> Request | None:
-        """See Workload."""
         return None if client in self._has_read else _read("last read")
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """See Workload."""
+        """Check that each final read equals the acknowledged adds plus a subset of the indefinite ones."""
         sure = sum(one.argument for one in answered(operations, "add"))
         unsure = [one.argument for one in perhaps(operations, "add")]
         sums = SubsetSums(unsure)
@@ -75,7 +72,7 @@ class GrowingCounter(Workload):
 
 
 class Counter(GrowingCounter):
-    """The pn-counter workload: numbers can be negative."""
+    """The pn-counter workload: like g-counter, but increments can be negative."""
 
     delta_min = -DELTA_MAX
 

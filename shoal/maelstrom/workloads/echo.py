@@ -1,4 +1,4 @@
-"""echo: a node sends back what it gets. unique-ids: it gives each request an id that nobody else has got."""
+"""The two simplest workloads: echo and unique-ids."""
 
 from __future__ import annotations
 
@@ -20,16 +20,14 @@ from shoal.maelstrom.workloads.workload import (
 
 
 class Echo(Workload):
-    """See the module."""
+    """The echo workload: a node must return the text that it was sent."""
 
     def next_request(self, client: str) -> Request:
-        """See Workload."""
         text = f"Please echo {self.rng.randrange(128)}"
         body = {"type": "echo", "echo": text}
         return Request("echo", body, argument=text, read_answer=lambda answer: field_of(answer, "echo"))
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """See Workload."""
         wrong = [one for one in answered(operations, "echo") if one.result != one.argument]
         if not wrong:
             return Judgement(undecided=unjudged(operations, "echo"))
@@ -39,14 +37,12 @@ class Echo(Workload):
 
 
 class UniqueIds(Workload):
-    """See the module."""
+    """The unique-ids workload: nodes must generate ids that are unique across the cluster."""
 
     def next_request(self, client: str) -> Request:
-        """See Workload."""
         return Request("generate", {"type": "generate"}, read_answer=lambda answer: field_of(answer, "id"))
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """See Workload."""
         given: dict[str, Operation] = {}
         twice: list[tuple[Operation, Operation]] = []
         for one in answered(operations, "generate"):

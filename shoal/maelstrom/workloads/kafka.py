@@ -1,4 +1,4 @@
-"""kafka: logs by key. Clients append messages, read them in order, and commit how far they have come.
+"""kafka: one append-only log per key. Clients append messages, poll them in order, and commit offsets.
 
 new client --list_committed_offsets--> poll --> commit_offsets, send, poll ...
 """
@@ -14,7 +14,7 @@ from shoal.maelstrom.workloads.kafka_judge import judge
 from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, short
 
 KEY_COUNT = 4
-"""How many logs are in use at the same time, unless --key-count says it."""
+"""How many logs are in use at a time: the default of --key-count."""
 KEYS_OF_A_CLIENT_MAX = 3
 
 Offsets = dict[str, int]
@@ -23,7 +23,7 @@ Records = dict[str, list[list[Any]]]
 
 
 class Kafka(Workload):
-    """See the module."""
+    """The kafka workload: generates sends, polls and offset commits, which kafka_judge.py checks."""
 
     has_last_requests = True
 
@@ -31,16 +31,15 @@ class Kafka(Workload):
         super().__init__(*given)
         count = self.options.key_count or KEY_COUNT
         self._keys = [str(number) for number in range(count)]
-        """The logs in use. A log that has enough messages is replaced by a new one."""
+        """The keys of the logs in use. A full log is replaced by a new one."""
         self._written: dict[str, int] = dict.fromkeys(self._keys, 0)
         self._next_message = 0
         self._positions: dict[str, Offsets] = {}
-        """Where each client reads next."""
+        """The offsets that each client polls next."""
         self._last_polls: dict[str, int] = {}
-        """How many messages the last polls of a client have brought; at first 1."""
+        """Per client in its final reads: how many logs its latest poll returned data for; at first 1."""
 
     def next_request(self, client: str) -> Request:
-        """See Workload."""
         positions = self._positions.get(client)
         if positions is None or self.rng.random() < 0.05:
             count = min(len(self._keys), self.rng.randint(1, KEYS_OF_A_CLIENT_MAX))
@@ -50,7 +49,7 @@ class Kafka(Workload):
         return self._send()
 
     def follow_up(self, client: str, request: Request, answer: Any) -> Request | None:
-        """See Workload. A client commits what it has read."""
+        """Update the client's offsets. After a poll, except a final one, commit what it has read."""
         if request.function == "assign":
             self._positions[client] = {key: answer.get(key, 0) for key in request.argument}
             return None
@@ -65,7 +64,7 @@ class Kafka(Workload):
         return Request("commit", {"type": "commit_offsets", "offsets": read}, argument=read) if read else None
 
     def last_request(self, client: str) -> Request | None:
-        """See Workload. At the end, every client reads all logs from their beginning."""
+        """Return the next final poll: each client reads all logs from offset 0 until a poll is empty."""
         if client not in self._last_polls:
             self._last_polls[client] = 1
             self._positions[client] = dict.fromkeys(self._written, 0)
@@ -73,7 +72,6 @@ class Kafka(Workload):
         return _poll(self._positions[client]) if self._last_polls[client] else None
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """See Workload."""
         return judge(operations)
 
     def _send(self) -> Request:

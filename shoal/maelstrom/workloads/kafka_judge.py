@@ -1,7 +1,7 @@
-"""Finds messages of logs that are lost, skipped, doubled, or that come in the wrong order.
+"""Finds log messages that are lost, skipped, duplicated or out of order.
 
-As in Maelstrom, a node may show a new message as late as it likes. But whoever has read a message has also
-read all earlier ones.
+As in Maelstrom, a new message may take arbitrarily long to become visible. But a client that has read a
+message must also have read all earlier ones.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from shoal.maelstrom.workloads.workload import Judgement, answered, moment, shor
 Place = tuple[str, int]
 """A key and an offset."""
 Mistakes = dict[str, Finding]
-"""The first that was found of each kind."""
+"""The first finding of each kind."""
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """A message in a log, and the first operation that has shown it."""
+    """A message in a log, and the first operation that observed it."""
 
     key: str
     offset: int
@@ -51,7 +51,7 @@ def judge(operations: Sequence[Operation]) -> Judgement:
 
 
 def _never_shown(known: dict[Place, Record], shown: set[Place]) -> tuple[str, ...]:
-    """Return why nothing is decided if the ends of the logs were never read: they may be late, or lost."""
+    """Return a reason for "undecided" if some messages were never polled: they may be late, or lost."""
     if not (hidden := [record for place, record in known.items() if place not in shown]):
         return ()
     first = hidden[0]
@@ -105,7 +105,7 @@ def _find_doubled(records: Iterable[Record], mistakes: Mistakes) -> None:
 
 
 def _find_lost(known: dict[Place, Record], shown: set[Place], mistakes: Mistakes) -> None:
-    """Find messages that no poll has ever shown, although polls have shown later ones."""
+    """Find messages that no poll returned, although polls returned later offsets of the same log."""
     last: dict[str, int] = {}
     for key, offset in shown:
         last[key] = max(offset, last.get(key, offset))
@@ -128,7 +128,7 @@ def _find_lost(known: dict[Place, Record], shown: set[Place], mistakes: Mistakes
 
 
 def _find_disorder(polls: Sequence[Operation], known: dict[Place, Record], mistakes: Mistakes) -> None:
-    """Find polls whose offsets go back, or leave out a message that other polls show."""
+    """Find polls whose offsets go backwards, or that skip a message which other polls returned."""
     offsets: dict[str, list[int]] = {}
     for key, offset in sorted(known):
         offsets.setdefault(key, []).append(offset)

@@ -1,4 +1,4 @@
-"""broadcast and g-set: what one node has accepted must be on every node in the end."""
+"""broadcast and g-set: every value that a node has acknowledged must eventually be on all nodes."""
 
 from __future__ import annotations
 
@@ -37,10 +37,9 @@ class GrowingSet(Workload):
         super().__init__(*given)
         self._next = 0
         self._has_read: set[str] = set()
-        """The clients that have made their last read."""
+        """The clients that have completed their final read."""
 
     def next_request(self, client: str) -> Request:
-        """See Workload."""
         if self.rng.random() < 0.5:
             return self._read("read")
         element = self._next
@@ -48,12 +47,10 @@ class GrowingSet(Workload):
         return Request("add", {"type": self.add_type, self.element_field: element}, argument=element)
 
     def follow_up(self, client: str, request: Request, answer: Any) -> None:
-        """See Workload."""
         if request.function == "last read":
             self._has_read.add(client)
 
     def last_request(self, client: str) -> Request | None:
-        """See Workload."""
         return None if client in self._has_read else self._read("last read")
 
     def _read(self, function: str) -> Request:
@@ -64,7 +61,7 @@ class GrowingSet(Workload):
         return Request(function, {"type": "read"}, read_answer=elements)
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """See Workload."""
+        """Check for invented, refused, duplicated and lost elements, and measure propagation time."""
         adds = {key_of(one.argument): one for one in operations if one.function == "add"}
         reads = answered(operations, "read") + answered(operations, "last read")
         seen = {id(one): [key_of(element) for element in one.result] for one in reads}
@@ -76,26 +73,26 @@ class GrowingSet(Workload):
 
 
 class Broadcast(GrowingSet):
-    """The broadcast workload: the same in other words, and nodes are told who their neighbours are."""
+    """The broadcast workload: g-set with other field names, plus a `topology` request to each node."""
 
     add_type = "broadcast"
     element_field = "message"
     elements_field = "messages"
 
     def preparation(self) -> Request:
-        """See Workload."""
+        """Return the `topology` request, which lists the neighbours of each node."""
         topology = TOPOLOGIES[self.options.topology](self.options.nodes)
         return Request("topology", {"type": "topology", "topology": topology})
 
 
 Adds = dict[str, Operation]
-"""The addition of each element, by its text."""
+"""The add operation of each element, keyed by the element's canonical JSON."""
 Seen = dict[int, list[str]]
-"""The elements of each read as texts, by the id() of the operation."""
+"""The elements that each read returned, as canonical JSON, keyed by the id() of the operation."""
 
 
 def _wrong_element(adds: Adds, reads: list[Operation], seen: Seen) -> Iterator[Finding]:
-    """Find the first element that no client has sent, that was refused, or that a read shows twice."""
+    """Find the first element that was never added, whose add was refused, or that a read returns twice."""
     allowed = {text for text, one in adds.items() if one.outcome is not Outcome.FAILED}
     for read in reads:
         if len(allowed.intersection(seen[id(read)])) == len(read.result):
@@ -117,7 +114,7 @@ def _wrong_element(adds: Adds, reads: list[Operation], seen: Seen) -> Iterator[F
 
 
 def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Finding]:
-    """Find what was accepted, or shown by any node at the end, and is missing on a node."""
+    """Find elements that were acknowledged or appear in some final read, but are missing on a node."""
     expected = {text: one for text, one in adds.items() if one.outcome is Outcome.OK}
     for read in last_reads:
         expected |= {text: adds[text] for text in seen[id(read)] if text in adds}
@@ -146,7 +143,7 @@ def _lost(adds: Adds, last_reads: list[Operation], seen: Seen) -> Iterator[Findi
 
 
 def _spread(adds: Adds, reads: list[Operation], seen: Seen) -> Judgement:
-    """Measure how long values took until every read showed them."""
+    """Measure how long after its acknowledgement each element was still missing from some read."""
     known = {text: one.end for text, one in adds.items() if one.outcome is Outcome.OK}
     last_absent = dict.fromkeys(known, 0.0)
     for read in reads:

@@ -1,7 +1,7 @@
-"""lin-kv: a key-value store that behaves as if there was one copy, and one request at a time.
+"""lin-kv: a linearizable key-value store.
 
-Each key gets a limited number of requests, and then a new key takes its place. So the judge has short
-histories.
+Each key gets a limited number of requests, and is then replaced by a new key. This keeps the history of each
+key short enough to check.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from shoal.maelstrom.messages import Body
 from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of
 
 KEY_COUNT = 2
-"""How many keys are in use at the same time, unless --key-count says it."""
+"""How many keys are in use at a time: the default of --key-count."""
 REQUESTS_PER_KEY = 30
 VALUE_MAX = 4
 """Values are small numbers, so that a compare-and-set often finds the value that it expects."""
 ABSENT, DIFFERENT = 20, 22
-"""The codes of "key does not exist" and "precondition failed"."""
+"""The error codes for "key does not exist" and "precondition failed"."""
 
 
 class LinearizableStore(Workload):
-    """See the module."""
+    """The lin-kv workload: random reads, writes and compare-and-sets, checked for linearizability."""
 
     def __init__(self, *given: Any) -> None:
         super().__init__(*given)
@@ -34,7 +34,6 @@ class LinearizableStore(Workload):
         self._timeout_s = max(10 * self.options.latency_s, 1.0)
 
     def next_request(self, client: str) -> Request:
-        """See Workload."""
         key = self._choose_key()
         kind = self.rng.choice(("read", "write", "cas"))
         value, other = self.rng.randint(0, VALUE_MAX), self.rng.randint(0, VALUE_MAX)
@@ -53,7 +52,6 @@ class LinearizableStore(Workload):
         )
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """See Workload."""
         verdict = linearizable(operations, CasRegister())
         return Judgement(verdict.findings, verdict.undecided, {"keys": f"{len(self._requests)}"})
 

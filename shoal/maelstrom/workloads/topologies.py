@@ -9,12 +9,12 @@ Topology = dict[str, list[str]]
 
 
 def line(nodes: Sequence[str]) -> Topology:
-    """Each node has the one before it and the one after it."""
+    """Return a chain: each node's neighbours are its predecessor and its successor."""
     return {node: [*nodes[max(0, at - 1) : at], *nodes[at + 1 : at + 2]] for at, node in enumerate(nodes)}
 
 
 def grid(nodes: Sequence[str]) -> Topology:
-    """Nodes are in rows of equal length, and have those above, below and beside them."""
+    """Return a square grid: each node's neighbours are those above, below and beside it."""
     width = math.ceil(math.sqrt(len(nodes)))
     place = {divmod(at, width): node for at, node in enumerate(nodes)}
     beside = ((1, 0), (-1, 0), (0, 1), (0, -1))
@@ -29,7 +29,7 @@ def grid(nodes: Sequence[str]) -> Topology:
 
 
 def tree(children: int) -> Callable[[Sequence[str]], Topology]:
-    """Each node has one parent, and at most so many children."""
+    """Return a function that builds a tree with at most ``children`` children per node."""
 
     def build(nodes: Sequence[str]) -> Topology:
         found: Topology = {node: [] for node in nodes}
@@ -43,7 +43,7 @@ def tree(children: int) -> Callable[[Sequence[str]], Topology]:
 
 
 def total(nodes: Sequence[str]) -> Topology:
-    """Each node has all others."""
+    """Return a full mesh: each node is a neighbour of all others."""
     return {node: [other for other in nodes if other != node] for node in nodes}
 
 

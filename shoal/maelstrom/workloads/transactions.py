@@ -1,7 +1,7 @@
-"""txn-list-append and txn-rw-register: transactions of several operations on a map of keys.
+"""txn-list-append and txn-rw-register: multi-operation transactions on a key-value map.
 
-An operation is ["r", key, null], ["w", key, value] or ["append", key, value]. The answer has the same
-operations, with the values that were read. Each value is written only once to its key.
+An operation is ["r", key, null], ["w", key, value] or ["append", key, value]. The response repeats the
+operations, with the values that were read filled in. Each value is written to its key only once.
 """
 
 from __future__ import annotations
@@ -21,27 +21,27 @@ from shoal.maelstrom.messages import Body, Malformed
 from shoal.maelstrom.workloads.workload import Judgement, Request, Workload, field_of, short
 
 KEY_COUNT = 5
-"""How many keys are in use at the same time, unless --key-count says it."""
+"""How many keys are in use at a time: the default of --key-count."""
 
 STRICT = frozenset({"strict-serializable", "strong-serializable"})
-"""Two names of the strongest model. It implies all others."""
+"""Two names for the strongest consistency model, which implies all others."""
 UNCOMMITTED = "read-uncommitted"
 WEAK = frozenset({UNCOMMITTED, "read-committed"})
-"""The models that need no search."""
+"""The models that can be checked without searching for a serial order."""
 STEPS_MAX = 300_000
-"""Of the search for one order of all transactions."""
+"""The step limit of the search for a serial order of all transactions."""
 FINDINGS_MAX = 3
 DIRTY_READS = frozenset({"aborted read", "intermediate read"})
-"""Mistakes that "read uncommitted" allows."""
+"""The anomalies that "read uncommitted" allows."""
 
 Step = tuple[str, Any, Any]
 Steps = tuple[Step, ...]
 
 
 class Database(Model):
-    """All keys together, for one transaction after the other.
+    """A sequential model of the whole database, in which each transaction is one atomic step.
 
-    The state leaves out the keys that these operations do not read any more, so it stays small.
+    To stay small, the state omits keys that no later operation reads.
     """
 
     initial: Hashable = frozenset()
@@ -54,7 +54,7 @@ class Database(Model):
         }
 
     def step(self, state: Any, operation: Operation) -> Hashable:
-        """See Model."""
+        """Apply a transaction. Return the new state, or IMPOSSIBLE if its reads do not match ``state``."""
         is_answered = operation.outcome is Outcome.OK
         pairs = dict(state)
         for kind, key, value in operation.result if is_answered else operation.argument:
@@ -70,7 +70,7 @@ class Database(Model):
         )
 
     def relevant(self, unanswered: Sequence[Operation], answered: Sequence[Operation]) -> Sequence[Operation]:
-        """See Model. A transaction of which nobody has read a value explains nothing."""
+        """Return the unanswered transactions with a write that was read. The others can be ignored."""
         seen = {
             (key, value)
             for _, key, read in _reads(answered)
@@ -84,7 +84,7 @@ class Database(Model):
 
 
 def _reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, Any, Any]]:
-    """Yield each read of the answered transactions, with its key and value."""
+    """Yield (transaction, key, value) for each read in the successful transactions."""
     for one in operations:
         for kind, key, value in one.result if one.outcome is Outcome.OK else ():
             if kind == "r":
@@ -92,7 +92,7 @@ def _reads(operations: Sequence[Operation]) -> Iterator[tuple[Operation, Any, An
 
 
 class Transactions(Workload):
-    """What both workloads share."""
+    """The base class of both transaction workloads: generates random transactions, and judges them."""
 
     write = ""
     """The name of the operation that writes."""
@@ -105,7 +105,6 @@ class Transactions(Workload):
         """How many values were written to each key."""
 
     def next_request(self, client: str) -> Request:
-        """See Workload."""
         steps = tuple(self._choose() for _ in range(self.rng.randint(1, self.options.max_txn_length)))
 
         def completed(answer: Body) -> Steps:
@@ -114,7 +113,7 @@ class Transactions(Workload):
         return Request("txn", {"type": "txn", "txn": steps}, argument=steps, read_answer=completed)
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
-        """See Workload."""
+        """Check the values read, then dependency cycles or a serial order, as the models require."""
         models = frozenset(self.options.consistency_models)
         is_dirty = models == {UNCOMMITTED}
         verdict = self.judge_by_value(operations)
@@ -173,7 +172,7 @@ def _without_cycles(operations: Sequence[Operation], *, with_reads: bool) -> Ver
 
 
 def _in_one_order(operations: Sequence[Operation], models: frozenset[str]) -> Verdict:
-    """Search for a strict order. It proves every model; that there is none refutes only the strict one."""
+    """Check strict serializability. Success proves every model; failure refutes only the strict one."""
     strict = linearizable(operations, Database(operations), steps_max=STEPS_MAX)
     if strict.undecided:
         count = len(operations)
@@ -192,7 +191,7 @@ def _in_one_order(operations: Sequence[Operation], models: frozenset[str]) -> Ve
 
 
 def _explained(found: Finding) -> Finding:
-    """Tell in the words of transactions which answers contradict each other."""
+    """Reword a linearizability finding in terms of the transactions that contradict each other."""
     *others, last = found.operations
     against = ", ".join(map(_describe, others[-NAMED_MAX:])) or "what was there before"
     if len(others) > NAMED_MAX:
@@ -214,7 +213,7 @@ def _describe(operation: Operation) -> str:
 
 
 def _completed(asked: Steps, answered: list[Any]) -> Steps:
-    """Compare an answer with what was asked. Raises Malformed."""
+    """Return the operations of a response, after validating them against the request. Raises Malformed."""
     if len(answered) != len(asked):
         raise Malformed(f"the transaction had {len(asked)} operations, and the answer has {len(answered)}")
     steps: list[Step] = []

@@ -1,4 +1,4 @@
-"""What all workloads share: requests, how an answer is read, and what the judge says.
+"""The base class of workloads, their requests and verdicts, and helpers to parse responses.
 
 next_request --> client --> node --> read_answer --> history --> judge --> findings
      ^                                    |
@@ -17,9 +17,9 @@ from shoal.judge.verdict import Verdict
 from shoal.maelstrom.messages import Body, Malformed
 
 TIMEOUT_S = 5.0
-"""How long a client waits for an answer."""
+"""The default timeout of a client's request."""
 SHOWN_MAX = 5
-"""How many values a finding names."""
+"""The most values that a finding lists."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,77 +28,77 @@ class Options:
 
     nodes: tuple[str, ...]
     concurrency: int
-    """How many clients there are."""
+    """The number of clients."""
     topology: str = "grid"
     latency_s: float = 0.0
     """The mean latency of the network."""
     key_count: int | None = None
     """How many keys are in use at the same time."""
     max_txn_length: int = 4
-    """The most operations of a transaction."""
+    """The most operations in one transaction."""
     max_writes_per_key: int = 16
     consistency_models: tuple[str, ...] = ("strict-serializable",)
 
 
 def nothing(body: Body) -> None:
-    """Read nothing from an answer that only says "ok"."""
+    """Ignore a response's body: the default for ``Request.read_answer``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """One request, and what the judge has to know of it."""
+    """A client's request, and how to record it and its response in the history."""
 
     function: str
-    """What the history calls it."""
+    """The operation's name in the history."""
     body: Body
     key: Hashable = ""
     argument: Any = None
     read_answer: Callable[[Body], Any] = nothing
-    """Takes from the answer what the history keeps. Raises Malformed."""
+    """Extracts the operation's result from the response's body. Raises Malformed."""
     timeout_s: float = TIMEOUT_S
     refusals: Mapping[int, Any] = field(default_factory=dict)
-    """Errors that are answers, too: what the history keeps, by the error's code."""
+    """Error codes that count as a successful operation, each with the result to record."""
 
     @property
     def answer_type(self) -> str:
-        """The type of the right answer."""
+        """The message type of a successful response."""
         return f"{self.body['type']}_ok"
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Judgement(Verdict):
-    """The verdict on a workload, and its figures."""
+    """The verdict on a workload, with its statistics."""
 
     figures: Mapping[str, str] = field(default_factory=dict)
-    """Remarkable numbers, by what they measure."""
+    """Statistics for the report, as text, by label."""
     measures: Mapping[str, float] = field(default_factory=dict)
-    """Those for which a lab can set a limit."""
+    """Numeric statistics, on which a lab can set limits."""
 
 
 class Workload:
-    """The base of all workloads. One object serves one run."""
+    """The base class of workloads, which generate requests and judge the history. One instance per run."""
 
     has_last_requests = False
-    """Whether clients ask once more at the end, when all faults are over."""
+    """Whether clients make final reads after all faults are healed."""
 
     def __init__(self, options: Options, rng: random.Random) -> None:
         self.options = options
         self.rng = rng
 
     def preparation(self) -> Request | None:
-        """Return what each node is asked once after ``init``, before anything else."""
+        """Return the setup request that each node gets right after ``init``, if there is one."""
         return None
 
     def next_request(self, client: str) -> Request:
-        """Choose what a client asks next."""
+        """Return the client's next request."""
         raise NotImplementedError
 
     def follow_up(self, client: str, request: Request, answer: Any) -> Request | None:
-        """Return what the client asks at once after this answer."""
+        """Handle a response, and return the request that the client sends right after it, if any."""
         return None
 
     def last_request(self, client: str) -> Request | None:
-        """Return what a client asks at the end; None if it knows all."""
+        """Return the client's next request in the final reads, or None when it is done."""
         return None
 
     def judge(self, operations: Sequence[Operation]) -> Judgement:
@@ -107,7 +107,7 @@ class Workload:
 
 
 def field_of(body: Body, name: str, kind: type | tuple[type, ...] = object) -> Any:
-    """Return a field of an answer. Raises Malformed if it is missing, or of another type."""
+    """Return a field of a response. Raises Malformed if it is missing, or not of type ``kind``."""
     if name not in body:
         raise Malformed(f'the answer {body.get("type")} has no "{name}": {short(body)}')
     value = body[name]
@@ -117,37 +117,37 @@ def field_of(body: Body, name: str, kind: type | tuple[type, ...] = object) -> A
 
 
 def answered(operations: Sequence[Operation], function: str) -> list[Operation]:
-    """Return the operations of this kind that were answered."""
+    """Return the successful operations with this function name."""
     return [one for one in operations if one.function == function and one.outcome is Outcome.OK]
 
 
 def unjudged(operations: Sequence[Operation], *functions: str) -> tuple[str, ...]:
-    """Return why nothing is decided if no operation of one of these kinds was answered.
+    """Return a reason for "undecided" if one of these functions has no successful operation.
 
-    Without any operation, the run is a script, which has checks of its own.
+    An empty history gives no reason: such a run is only a script, which has its own checks.
     """
     missing = [name for name in functions if operations and not answered(operations, name)]
     return tuple(f'no "{name}" has succeeded, so there is nothing to judge' for name in missing[:1])
 
 
 def perhaps(operations: Sequence[Operation], function: str) -> list[Operation]:
-    """Return the operations of this kind of which nobody knows whether they happened."""
+    """Return the indefinite operations with this function name: they may or may not have taken effect."""
     return [one for one in operations if one.function == function and one.outcome is Outcome.UNKNOWN]
 
 
 def short(value: object) -> str:
-    """Return a value as text of limited length."""
+    """Return the repr of a value, truncated to 100 characters."""
     text = repr(value)
     return text if len(text) <= 100 else f"{text[:97]}..."
 
 
 def listed(values: Sequence[object]) -> str:
-    """Return the first values as text, and how many more there are."""
+    """Format the first SHOWN_MAX values, followed by "and N more" if there are others."""
     rest = len(values) - SHOWN_MAX
     text = ", ".join(short(value) for value in values[:SHOWN_MAX])
     return f"{text} and {rest} more" if rest > 0 else text
 
 
 def moment(seconds: float) -> str:
-    """Return a time of the run as text."""
+    """Format a time in the run, such as "1.25 s"."""
     return f"{seconds:.2f} s"

@@ -1,4 +1,4 @@
-// Shows what the user has selected, with all that can be done to it; and the lists of faults, drops and events.
+// The details panel, with the selected item and its actions, and the lists of faults, drops and events.
 import { html, nothing } from "./vendor/lit-html.js";
 import { containerRow, kindOf, stateOf, problemOf } from "./drawing.js";
 import { action, byName, choice, command } from "./parts.js";

@@ -1,9 +1,9 @@
-// Draws the swarm: a column for each host, and below them a lane for each network. And the same as a table.
+// Draws the swarm: a column for each host, and below them a lane for each network. Also its table view.
 import { html, nothing } from "./vendor/lit-html.js";
 import { byName, table } from "./parts.js";
 import { counted, figure, groupedBy, listed, withoutIds } from "./swarm.js";
 
-const CARDS_MAX = 8; // more hosts are narrow strips, which only count their containers
+const CARDS_MAX = 8; // beyond this, hosts are narrow strips that only show container counts
 const STATES = { alive: "✓ alive", silent: "? silent", frozen: "❄ frozen", dead: "✕ dead" };
 
 export function stateOf(host) {
@@ -52,7 +52,7 @@ function card(page, host, isSmall) {
   </div>`;
 }
 
-/** Returns the sign and the word that stand where a host meets a lane. */
+/** Returns the [symbol, label] shown where a host's column crosses a network's lane. */
 function markOf(network, host) {
   if (host.state !== "alive") return STATES[host.state].split(" ");
   if (network.cutAt.has(host.name)) return ["✂", network.cutAt.get(host.name)];

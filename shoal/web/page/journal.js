@@ -1,8 +1,8 @@
-// Keeps the records of ../journal.py, and says what held at any moment. It needs no browser.
+// Stores the records of ../journal.py, and looks up the state at any time. It uses no browser APIs.
 
 const PACKETS_MAX = 10000;
 
-/** Returns how many entries of a sorted list are not later than a moment. */
+/** Returns how many entries of a list sorted by time are at or before `at` (binary search). */
 function countUntil(entries, at) {
   let low = 0, high = entries.length;
   while (low < high) {
@@ -16,14 +16,14 @@ function countUntil(entries, at) {
 export class Journal {
   begin = 0;
   now = 0;
-  #histories = new Map(); // kind -> key -> [{at, value}]; what happens, and does not hold, has the key ""
+  #histories = new Map(); // kind -> key -> [{at, value}]; events, unlike states, have the key ""
 
   #of(kind) {
     if (!this.#histories.has(kind)) this.#histories.set(kind, new Map());
     return this.#histories.get(kind);
   }
 
-  /** Takes a message of the server, and forgets what the server has forgotten. */
+  /** Adds the records of a server message, and evicts those that the server has evicted. */
   take({ begin, now, records }) {
     this.begin = begin ?? now;
     this.now = now;
@@ -46,7 +46,7 @@ export class Journal {
     return [...this.#histories.values()].flatMap((one) => [...one.values()]).reduce((sum, one) => sum + one.length, 0);
   }
 
-  /** Returns all of one kind that held at a moment, by key. */
+  /** Returns the states of one kind at a given time, as a Map by key. */
   at(kind, moment) {
     const found = new Map();
     for (const [key, entries] of this.#of(kind)) {
@@ -56,13 +56,13 @@ export class Journal {
     return found;
   }
 
-  /** Returns what happened after one moment, up to another. */
+  /** Returns the events of one kind in the interval (after, until]. */
   between(kind, after, until) {
     const entries = this.#of(kind).get("") ?? [];
     return entries.slice(countUntil(entries, after), countUntil(entries, until));
   }
 
-  /** Returns each time in which something held: {from, until, value}. */
+  /** Returns the intervals in which states of one kind held: {from, until, value}. */
   spans(kind) {
     return [...this.#of(kind).values()].flatMap((entries) =>
       entries.flatMap(({ at, value }, n) => (value === null ? [] : [{ from: at, until: entries[n + 1]?.at ?? this.now, value }])));

@@ -1,4 +1,4 @@
-// The player: it takes the journal from the server or from this file, and shows one moment of it.
+// The player: loads the journal from the server or from the HTML file, and renders it at one point in time.
 import { html, nothing, render } from "./vendor/lit-html.js";
 import { details, lists } from "./details.js";
 import { asTable, drawing } from "./drawing.js";
@@ -9,9 +9,9 @@ import { counted, headline, swarmAt } from "./swarm.js";
 import { connectTerminal, socketTo } from "./terminal.js";
 import { timeline } from "./timeline.js";
 
-const RENDER_MS = 150; // the drawing changes at most so often; the canvas with each frame
-const LATE_S = 0.7; // live packets are drawn so much later, when all nodes have reported them
-const FIRST_S = 0.3; // a run opens here, when each host has been asked since the start
+const RENDER_MS = 150; // the minimum interval between DOM updates; the canvas is redrawn every frame
+const LATE_S = 0.7; // live packets are drawn with this delay, so that all nodes have reported them
+const FIRST_S = 0.3; // a run opens at this time, by which every host has been polled once
 const NOTICE_MS = 8000;
 const LANES_MAX = 500;
 const SIGNS = { good: "✓", warning: "⚠", bad: "✕" };
@@ -25,7 +25,7 @@ class Page {
   watched = "";
   span = [-Infinity, Infinity];
   duration = 20;
-  lanes = []; // the names of networks, in the order in which they came: so none changes its place
+  lanes = []; // network names in order of first appearance, so that lanes keep their positions
   notice = "";
   sparks = new Sparks();
 
@@ -66,14 +66,14 @@ class Page {
 
   connect() {
     sessionStorage.token = new URLSearchParams(location.search).get("token") ?? sessionStorage.token;
-    history.replaceState(null, "", "/"); // a projector must not show it
+    history.replaceState(null, "", "/"); // hide the token, as the screen may be projected
     this.socket = socketTo("journal");
     this.socket.onopen = document.onvisibilitychange = () => this.send();
     this.socket.onmessage = ({ data }) => this.take(JSON.parse(new TextDecoder().decode(data)));
     this.socket.onclose = () => (this.about ? this.change({ isLost: true }) : document.body.append("Open the whole address that Shoal has printed, with its token."));
   }
 
-  /** Sends the server what this page needs, and perhaps a command. */
+  /** Sends the server the page's visibility and watched network, and an optional command. */
   send(command = "") {
     if (this.socket?.readyState !== WebSocket.OPEN) return;
     this.socket.send(JSON.stringify({ is_visible: !document.hidden, watched: this.watched, command }));
@@ -88,7 +88,7 @@ class Page {
     Object.assign(this, { notice: text, isStale: true });
   }
 
-  // -- what the user does
+  // -- user actions
 
   select(selection) {
     if (document.activeElement.closest(".board")) this.cameFrom = document.activeElement;
@@ -130,11 +130,11 @@ class Page {
     (await this.terminal?.connected)?.();
     this.change({ terminal: node ? { title: container ? `Terminal in ${container}` : `Docker on ${node}` } : null });
     if (!node) return document.getElementById("details").focus();
-    scrollTo(0, 0); // the drawing shows what the commands do
+    scrollTo(0, 0); // keep the drawing in view, to show the effects of commands
     this.terminal.connected = connectTerminal(document.getElementById("terminal"), node, container);
   }
 
-  // -- showing
+  // -- rendering
 
   change(changes) {
     Object.assign(this, changes, { isStale: false, renderedAt: performance.now() });
@@ -146,16 +146,16 @@ class Page {
     this.sparks.measure(document.querySelector(".board"));
   }
 
-  /** One frame, so many seconds after the one before. */
+  /** Renders one animation frame. `passed` is the time since the previous frame, in seconds. */
   animate(passed) {
     const { journal } = this;
     if (this.mode === "playing") {
       Object.assign(this, { moment: this.moment + passed * this.speed, isStale: true });
       if (this.moment >= journal.now && (this.about.run || this.speed >= 1)) this.mode = this.about.run ? "paused" : "live";
     }
-    // A pressed button keeps its place and its meaning until it is released.
+    // Don't re-render during a click, or the button could move or change before it is released.
     if (this.isStale && performance.now() - this.renderedAt > RENDER_MS && !document.querySelector("button:active")) this.change({});
-    // Live, the sparks have a clock of their own, because the journal's goes in steps.
+    // In live mode, the packet animation has its own smooth clock, because the journal's time jumps.
     const smooth = this.sparksAt + passed, late = journal.now - LATE_S, isVirtual = this.about.origin !== null;
     this.sparksAt = this.mode !== "live" ? this.moment : Math.abs(smooth - late) < 0.3 || (isVirtual && journal.now === this.seenNow) ? smooth : late;
     this.seenNow = journal.now;
@@ -163,7 +163,7 @@ class Page {
   }
 }
 
-/** A scenario expects what its faults do. So a fork that misses an expectation has not failed. */
+/** Returns a run's failures. A fork omits a fault, so its unmet step expectations do not count. */
 function failuresOf({ run, is_fork: isFork }) {
   return run?.result.failures.filter((one) => one.kind !== "undecided" && !(isFork && one.kind === "step")) ?? [];
 }

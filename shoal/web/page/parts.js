@@ -1,19 +1,19 @@
-// Small parts that several views use. `page` is the Page of main.js. lit-html shows every value as text.
+// Small components shared by the views. `page` is the Page of main.js. lit-html escapes every value.
 import { html, nothing } from "./vendor/lit-html.js";
 import { repeat } from "./vendor/repeat.js";
 
-/** Renders a keyed list: an element, and so the focus, stays with its name when others come and go. */
+/** Renders a list keyed by name, so that elements keep the focus when others are added or removed. */
 export function byName(items, view) {
   return repeat(items, (one) => one.name, view);
 }
 
-/** Shows a command that can be copied. */
+/** Renders a command with a Copy button. */
 export function command(page, text) {
   const copy = () => navigator.clipboard.writeText(text).then(() => "Copied.", () => "The browser does not permit to copy.").then((text) => page.notify(text));
   return html`<span class="command"><code>${text}</code> <button class="quiet" aria-label="Copy ${text}" @click=${copy}>Copy</button></span>`;
 }
 
-/** Shows a button, and the `shoal` command that it runs. */
+/** Renders a button, and the `shoal` command that it runs. */
 export function action(page, label, words) {
   if (!page.canAct) return nothing;
   return html`<div class="action"><button @click=${() => page.send(words)}>${label}</button>${command(page, page.shoal(words))}</div>`;

@@ -1,4 +1,4 @@
-// Shows what only a run has: its verdict, its failures with what led there, its steps, and its forks.
+// The views specific to a recorded run: its verdict, its failures with their context, its steps and forks.
 import { html, nothing } from "./vendor/lit-html.js";
 import { repeat } from "./vendor/repeat.js";
 import { command, table } from "./parts.js";
@@ -10,7 +10,7 @@ function lines(title, story, isOpen = false) {
   return story.length ? html`<details ?open=${isOpen}><summary>${title}</summary><pre tabindex="0">${story.map(line).join("\n")}</pre></details>` : nothing;
 }
 
-/** It does not change with the moment, so it is made once. */
+/** Renders a run's result. It does not depend on the playback time, so it is rendered only once. */
 export function report(page) {
   const { origin, run } = page.about, { failures, steps, story, versions, replay_differs: differs } = run.result;
   const jump = (at) => html`<button @click=${() => { page.goTo(origin + at); scrollTo(0, 0); }}>${at.toFixed(2)} s</button>`;

@@ -1,9 +1,9 @@
-// Draws what moves, on a canvas above the drawing: packets, drops, and the line that a user drags between hosts.
+// Animates packets, drops, and the line that a user drags between hosts, on a canvas over the drawing.
 import { isLoss } from "./swarm.js";
 
 export const FLIGHT_S = 0.6; // a real packet is too fast to see
 const BURST_S = 1.2, NEAR_PIXELS = 14, SPARKS_MAX = 400;
-const LINE_PIXELS = 12; // the line of a lane lies so far above its lower edge, as in page.css
+const LINE_PIXELS = 12; // the distance of a lane's line from its bottom edge, as in page.css
 const isStill = matchMedia("(prefers-reduced-motion: reduce)");
 
 export class Sparks {
@@ -12,10 +12,10 @@ export class Sparks {
   #columns = new Map();
   #rows = new Map();
 
-  /** Finds where hosts and lanes are. Call it after each change of the drawing. */
+  /** Measures the positions of hosts and lanes. Call it after each change of the drawing. */
   measure(board) {
     this.canvas = board.querySelector("canvas");
-    // The canvas covers only the part that is seen, for each frame paints all its pixels.
+    // The canvas covers only the visible part, because each frame repaints all its pixels.
     const scale = devicePixelRatio, { scrollLeft, clientWidth } = board.parentElement, seen = Math.min(clientWidth, board.offsetWidth);
     const left = Math.min(scrollLeft, board.offsetWidth - seen), width = Math.round(seen * scale), height = Math.round(board.offsetHeight * scale);
     Object.assign(this.canvas.style, { left: `${left}px`, width: `${seen}px` });
@@ -34,7 +34,7 @@ export class Sparks {
   draw(journal, moment, shows, chosen) {
     if (this.isDirty) this.pen.clearRect(0, 0, 1e6, 1e6);
     this.drawn = [];
-    const bursts = new Map(); // one for each host, or their names would cover each other
+    const bursts = new Map(); // one per host, or their labels would overlap
     if (!isStill.matches) {
       for (const { at, value } of journal.between("drops", moment - BURST_S, moment)) {
         if (isLoss(value) && !bursts.has(value.node)) bursts.set(value.node, [value.network, value.reason, moment - at]);
@@ -58,14 +58,14 @@ export class Sparks {
     return this.drawn.filter((one) => distance(one) < NEAR_PIXELS).sort((a, b) => distance(a) - distance(b))[0]?.packet;
   }
 
-  // Down from its host, along its lane, and up to the other host. A lost one stays in the lane.
+  // A packet moves down from its source, along the lane, and up to its target. A lost one stays in the lane.
   #spark(packet, part) {
     const { source, target, network, lost } = packet.value;
     const from = this.#columns.get(source) - 3, to = this.#columns.get(target) + 3, depth = this.#rows.get(network) - this.top;
     const across = Math.abs(to - from), way = part * (depth + across + (lost ? 0 : depth));
     const x = from + Math.sign(to - from) * Math.min(across, Math.max(0, way - depth));
     const y = this.top + Math.min(depth, way) - Math.max(0, way - depth - across);
-    if (!Number.isNaN(x + y)) this.drawn.push({ x, y, packet }); // else its host or network has gone
+    if (!Number.isNaN(x + y)) this.drawn.push({ x, y, packet }); // NaN: its host or network is gone
   }
 
   #squares(sparks, color, pixels) {
@@ -82,7 +82,7 @@ export class Sparks {
     pen.arc(x, y, 8 + (14 * age) / BURST_S, 0, 2 * Math.PI);
     pen.stroke();
     Object.assign(pen, { strokeStyle: this.paper, lineWidth: 6 });
-    const left = x - 8 - pen.measureText(reason).width, above = this.#rows.has(network) ? y - 13 : y + 8; // the mark of the lane is on the right
+    const left = x - 8 - pen.measureText(reason).width, above = this.#rows.has(network) ? y - 13 : y + 8; // the lane's mark is on the right
     pen.strokeText(reason, left, above);
     pen.fillText(reason, left, above);
   }

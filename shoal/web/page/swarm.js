@@ -1,7 +1,7 @@
-// Says what the records of one moment mean: who reaches whom, and what the worst thing is. It needs no browser.
+// Derives reachability and the worst problem of the swarm from the journal. It uses no browser APIs.
 
-export const LOST_S = 10; // drops count for so long
-// A healthy swarm has these, too: an announcement that nobody needs, a closed port, a late answer.
+export const LOST_S = 10; // the time window in which drops are counted
+// Drop reasons that a healthy swarm also has: an unneeded announcement, a closed port, a late response.
 const ROUTINE = new Set(["no_such_neighbor", "no_listener", "not_for_me", "unknown_protocol"]);
 const ABSENT = { dead: "dead", frozen: "frozen", silent: "not answering" };
 const inOrder = new Intl.Collator("en", { numeric: true }).compare;
@@ -16,7 +16,7 @@ export function counted(count, noun) {
   return `${figure(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** Takes the long ids out of the names of tasks. */
+/** Strips the long ids from task names. */
 export function withoutIds(text) {
   return text.replace(/(\.\w+)\.[a-z0-9]{25}\b/g, "$1");
 }
@@ -25,7 +25,7 @@ export function isLoss(drop) {
   return !ROUTINE.has(drop.reason);
 }
 
-/** Returns the whole swarm at a moment. */
+/** Returns the state of the whole swarm at a given time. */
 export function swarmAt(journal, moment) {
   const faults = [...journal.at("fault", moment).values()];
   const hosts = [...journal.at("host", moment)].map(([name, host]) => ({ ...host, name })).sort((a, b) => inOrder(a.name, b.name));
@@ -52,7 +52,7 @@ export function swarmAt(journal, moment) {
   };
 }
 
-/** Returns for each host those that get none of its packets. */
+/** Returns a Map from each host to the set of hosts that its packets cannot reach. */
 function cutsOf(hosts, faults) {
   const cuts = new Map(hosts.map((host) => [host.name, new Set()]));
   for (const fault of faults.filter((one) => one.cuts)) {
@@ -82,7 +82,7 @@ function networksOf(hosts, faults, traffic) {
   });
 }
 
-/** Says where a lane is cut. `carries[n]` is whether packets pass on the left of the host n. */
+/** Returns where a lane is cut. `carries[n]` is whether packets pass on the left of host n. */
 function waysOf(hosts, cuts) {
   const carries = new Array(hosts.length + 1).fill(false), cutAt = new Map();
   const living = hosts.filter((one) => one.state === "alive");
@@ -91,7 +91,7 @@ function waysOf(hosts, cuts) {
     const talks = (one) => one !== host && !(lost.has(one.name) && cuts.get(one.name).has(host.name));
     const furthest = living.findLast(talks);
     if (furthest) carries.fill(true, column + 1, hosts.indexOf(furthest) + 1);
-    // The mark stands at the smaller side, whose hosts have lost the most.
+    // Mark the smaller side of a partition, whose hosts have lost the most peers.
     if ([...lost].some((peer) => cuts.get(peer).size <= lost.size)) cutAt.set(host.name, furthest ? "partly" : "cut");
   }
   return { carries, cutAt };
@@ -104,7 +104,7 @@ function servicesOf(living) {
     ({ name, wanted, running: count(living, name), cutOff: count(living.filter((host) => host.isCutOff), name) }));
 }
 
-/** Says in a few words what one fault does, from its parts on all hosts. */
+/** Returns a short description of one fault, given its per-host parts. */
 export function faultText(parts) {
   const first = parts.reduce((a, b) => (b.peers.length > a.peers.length ? b : a));
   return `${listed(parts.filter((one) => one.text === first.text).map((one) => one.node).sort(inOrder))}: ${first.text}`;
@@ -120,7 +120,7 @@ export function groupedBy(items, keyOf) {
   return groups;
 }
 
-/** Returns the worst thing: "bad", "warning" or "good", and a message. */
+/** Returns [level, message] for the most severe problem. The level is "bad", "warning" or "good". */
 export function headline({ hosts, faults, drops, services, change, isUnseen }) {
   const are = (some, what) => `${listed(some.map((one) => one.name))} ${some.length > 1 ? "are" : "is"} ${what}.`;
   let found;

@@ -1,4 +1,4 @@
-// A terminal to a container, or to the docker command of a host. ../terminals.py is its other end.
+// A terminal for a container, or for a host's docker command. ../terminals.py is the server side.
 
 const ROWS = 10, FONT_PIXELS = 16, CHARACTER_PIXELS = 9.8;
 
@@ -7,7 +7,7 @@ export function socketTo(path, query = {}) {
   return Object.assign(new WebSocket(address), { binaryType: "arraybuffer" });
 }
 
-/** Opens it in an element, and returns a function that closes it. */
+/** Opens a terminal in `element`, and returns a function that closes it. */
 export async function connectTerminal(element, node, container) {
   const { Terminal } = await import("./xterm.mjs");
   const terminal = new Terminal({ rows: ROWS, fontSize: FONT_PIXELS, screenReaderMode: true, minimumContrastRatio: 4.5 });
@@ -21,7 +21,7 @@ export async function connectTerminal(element, node, container) {
   socket.onmessage = ({ data }) => terminal.write(new Uint8Array(data));
   socket.onclose = () => terminal.write("\r\nThe terminal has ended.");
   terminal.onData((keys) => send(new TextEncoder().encode(keys)));
-  terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === "Tab" && shiftKey)); // the way out by keyboard
+  terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === "Tab" && shiftKey)); // lets the focus leave
   terminal.open(element);
   terminal.focus();
   return () => {

@@ -1,4 +1,4 @@
-// Draws the timeline: faults as bars, events as ticks, drops as a graph. And the controls of the player.
+// Draws the player's controls and the timeline: faults as bars, events as ticks, drops as a graph.
 import { html, nothing } from "./vendor/lit-html.js";
 import { action, choice } from "./parts.js";
 import { faultText, groupedBy, isLoss } from "./swarm.js";
@@ -6,7 +6,7 @@ import { faultText, groupedBy, isLoss } from "./swarm.js";
 const COLUMNS = 200, ROWS_MAX = 4, BARS_MAX = 200;
 const SPEEDS = [4, 1, 0.25, 0.1, 0.01].map((speed) => [speed, `${speed} ×`]);
 
-/** Puts faults and absent hosts into as few rows as they need. */
+/** Packs the bars for faults, absent hosts and recording gaps into as few rows as possible. */
 function faultRows(journal) {
   const bars = [...groupedBy(journal.spans("fault"), (one) => one.value.id).values()].map((parts) => ({
     from: Math.min(...parts.map((one) => one.from)),
