@@ -35,7 +35,7 @@ def test_every_package_is_on_the_map() -> None:
         f"{package}/{entry.name}/"
         for package in ("node", "shoal")
         for entry in (ROOT / package).iterdir()
-        if (entry / "__init__.py").exists()
+        if (entry / "__init__.py").exists() and not entry.is_symlink()
     }
     assert packages - set(drawn()) == set()
 

@@ -30,6 +30,7 @@ SHOWN_OTHERWISE = r"/Runtime: was 'shoal', is 'simulated'|/IPAM/Options: was Non
 """Since 0.1.0: the name of the runtime, the form of no options, and logs, which it did not store."""
 COUNTED_OTHERWISE = r"/chaos list/\d/hits: was 10, is 5"
 """Since c56313d1: a delay no longer counts the answers to calls that it does not delay."""
+REWORDED = r"/chaos list/\d/what: was 'delays by 9 ms(.*)', is 'traffic is delayed by 9ms\1'"
 
 
 def lost(before, now, path=""):
@@ -145,7 +146,7 @@ def test_recordings_and_saved_moments_play_to_the_same_state(place):
             now["node-1"] = shown(place.path / "home/old/node-1/engine.sock")
             now |= {command: json.loads(place.shoal(f"{command} --json")) for command in ("ps", "chaos list")}
             changed = lost(place.json(f"simulated/{moment}.json"), now)
-            assert [one for one in changed if not re.fullmatch(COUNTED_OTHERWISE, one)] == []
+            assert [one for one in changed if not re.fullmatch(f"{COUNTED_OTHERWISE}|{REWORDED}", one)] == []
 
 
 def test_layers_and_the_files_of_real_containers_open(place, layers):

@@ -23,7 +23,7 @@ PACKAGES = {"greeter": "Depends: greeter-words\n", "greeter-words": "", "busybox
 NETSHOOT = """
 import asyncio, sys
 from pathlib import Path
-from shoal.node.edge.oci import root_trees
+from shoal.node.edge.builtin_images import root_trees
 from shoal.node.edge.builtin_images import tools
 from shoal.node.runtime.catalogue import find
 tools.NETWORK_TOOLS = {"a program that no machine has": sys.argv[2]}
