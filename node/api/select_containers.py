@@ -155,7 +155,7 @@ def _wanted(shown: ContainerDetails, listing: ListOptions, parsed: _ParsedFilter
     return (
         by.matches(filters, "name", container.name, f"/{container.name}")
         and by.begins(filters, "id", container.id)
-        and parsed.is_task in (None, False)
+        and parsed.is_task in (None, bool(container.spec.task))
         and by.labelled(filters, container.spec.labels)
         and by.exactly(filters, "isolation", "default", "")
         and (not parsed.exit_codes or (has_exited and state.exit_code in parsed.exit_codes))
