@@ -199,7 +199,8 @@ class Balancer:
 def is_whole_and_plain(packet: bytes) -> bool:
     """Whether a packet can be translated as it is: no fragment, no options, no padding."""
     return (
-        packet[0] == _PLAIN_HEADER
+        len(packet) >= ipv4.HEADER_BYTES
+        and packet[0] == _PLAIN_HEADER
         and not int.from_bytes(packet[6:8], "big") & _FRAGMENT_BITS
         and int.from_bytes(packet[2:4], "big") == len(packet)
     )

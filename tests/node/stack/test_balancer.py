@@ -308,3 +308,13 @@ def test_no_task_takes_new_conversations() -> None:
     back_ends.set(parse_ipv4("10.0.1.5"), takes_new=False)
     with pytest.raises(NoBackEnd):
         balancer.translate(packet(TCP(sport=1, dport=80)), 0.0)
+
+
+@pytest.mark.parametrize("packet", [b"", b"\x45\x00\x00\x04", b"\x45\x00\x00\x08\x00\x00\x00\x00"])
+def test_a_packet_shorter_than_its_header_is_a_counted_drop(packet: bytes) -> None:
+    async def scenario(service: Service) -> None:
+        frame = bytes.fromhex("02420a000104 02420a000103 0800") + packet
+        service.balancing.receiver("eth0")(frame, service.clock.now())
+        assert service.counters.drops == {("", Drop.MALFORMED_PACKET): 1}
+
+    with_service(scenario)
