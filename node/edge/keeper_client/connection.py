@@ -97,7 +97,7 @@ class KeeperClient:
             async with asyncio.timeout(timeout_s):
                 answer, opened = await future
         except TimeoutError:
-            raise KeeperError(f"no answer within {ANSWER_S:g} s") from None
+            raise KeeperError(f"no answer within {timeout_s:g} s") from None
         finally:
             self._waiting.pop(number, None)
         if "error" in answer:
