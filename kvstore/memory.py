@@ -54,7 +54,7 @@ class MemoryStore(StoreWrapper):
         self._away = f"{self._name} {reason}"
         self._watches.end(StoreUnavailable(self._away))
 
-    def mend(self) -> None:
+    def reconnect(self) -> None:
         """Undo ``cut``, unless the client is closed."""
         if not self._closed:
             self._away = ""

@@ -75,7 +75,7 @@ from .observe.captures import Captures
 from .observe.latency import Stopwatch, TimedControl, TimedStore
 from .observe.metrics import MetricsReader
 from .observe.overview import OverviewReader
-from .observe.status import CheckerStateReader, StatusReader
+from .observe.status import InvariantStateReader, StatusReader
 from .observe.system import System
 from .plugins.compensations import Compensations
 from .plugins.plugin import PluginTable
@@ -259,7 +259,7 @@ class Agent:
         self.container_networks = ContainerNetworks(
             self.controller.find, self.container_records, self.instances, sandboxes, clock
         )
-        self.checker_state = CheckerStateReader(
+        self.checker_state = InvariantStateReader(
             self.own,
             self.swarm_cache,
             self.container_records,

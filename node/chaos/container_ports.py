@@ -59,7 +59,7 @@ class ContainerFaults:
         transit: Transit,
     ) -> None:
         self.listeners: list[Callable[[], None]] = []
-        """Called when disturbed_ports() has changed although the faults have not."""
+        """Called when faulted_ports() has changed although the faults have not."""
         self._board = board
         self._table = table
         self._clock = clock
@@ -89,7 +89,7 @@ class ContainerFaults:
         in_force = (seen.fault for seen in self._table.list(self._clock.now()))
         return [fault for fault in in_force if Plane.CONTAINERS in fault.scope.planes]
 
-    def disturbed_ports(self) -> frozenset[str]:
+    def faulted_ports(self) -> frozenset[str]:
         """Return the ports that must stay off the fast path, because a fault may apply to their frames."""
         named = [set(fault.scope.containers) for fault in self._faults()]
         ports = self._places.names_by_port() if named else {}
@@ -99,9 +99,9 @@ class ContainerFaults:
         return self._disturbed
 
     def containers_changed(self) -> None:
-        """Notify the listeners if a change of containers has changed disturbed_ports()."""
+        """Notify the listeners if a change of containers has changed faulted_ports()."""
         before = self._disturbed
-        if self.listeners and self._board.intercept is not None and self.disturbed_ports() != before:
+        if self.listeners and self._board.intercept is not None and self.faulted_ports() != before:
             for listener in self.listeners:
                 listener()
 
@@ -132,7 +132,7 @@ class ContainerFaults:
     def _arrival_verdict(self, place: Place, port: Port, frame: bytes) -> Verdict:
         source = read_ends(frame)[0]
         arrival = _traffic(Direction.INCOMING, place, NO_PLACE, port, frame)
-        judged, senders = self._senders_of(self._places.at_address(source, place), place, port, frame)
+        applied_by, senders = self._senders_of(self._places.at_address(source, place), place, port, frame)
         views = []
         for sent in senders:
             both = sent.ports + arrival.ports  # a published port has another number at each end
@@ -142,7 +142,7 @@ class ContainerFaults:
         def met_as(scope: Scope) -> Traffic | None:
             if not scope.is_between:
                 return arrival if scope.covers(arrival) else None
-            if any(scope.covers(sent) for sent in judged):
+            if any(scope.covers(sent) for sent in applied_by):
                 return None
             return next((view for view in views if scope.covers(view)), None)
 

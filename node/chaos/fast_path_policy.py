@@ -89,7 +89,7 @@ class FastPathPolicy:
         """Return the ports and peers that may use the fast path now."""
         if self._board.observers.emit is not None:
             return NONE
-        ports, nodes, disturbed = {}, {}, self._of_containers.disturbed_ports()
+        ports, nodes, disturbed = {}, {}, self._of_containers.faulted_ports()
         for segment in self._board.segments.values():
             if segment.vtep is not None and segment.vtep.flood:
                 continue  # the hosts' LAN, where the switchboard must see frames to learn addresses

@@ -36,7 +36,7 @@ async def _stop(identity: str, instances: Instances, supervisor: ContainerSuperv
     if instance.task is not None:
         signal = stop_signal(container)
         # A program that ignores the signal would be killed after the timeout: kill it at once.
-        timeout_s = STOP_TIMEOUT_S if await instance.task.heeds(signal) else 0
+        timeout_s = STOP_TIMEOUT_S if await instance.task.handles_signal(signal) else 0
         await supervisor.stop(container, instance, signal, timeout_s)
         supervisor.emit(container, "stop")
 

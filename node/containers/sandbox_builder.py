@@ -58,7 +58,7 @@ class SandboxBuilder:
         self._instances = instances
         self._endpoints = endpoints
         self._port_mapper = port_mapper
-        self._name_gate = name_failpoint
+        self._name_failpoint = name_failpoint
         self._rng = rng
         self.host_names = HostNames()
 
@@ -105,7 +105,12 @@ class SandboxBuilder:
             return RunningSandbox(host, container.id, self._rng, shared=True)
         sandbox = self._instances.runtimes.of(container).new_sandbox(short(container.id))
         return RunningSandbox(
-            sandbox, container.id, self._rng, shared=False, name_failpoint=self._name_gate, host=self._host
+            sandbox,
+            container.id,
+            self._rng,
+            shared=False,
+            name_failpoint=self._name_failpoint,
+            host=self._host,
         )
 
     def _join_container(self, container: ContainerRecord) -> RunningSandbox:

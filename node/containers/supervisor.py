@@ -121,7 +121,7 @@ class ContainerSupervisor:
             files=instance.files,
             sandbox=running.sandbox,
             console=instance.console,
-            processes_of=self._instances.joined_task(container),
+            pid_namespace_of=self._instances.joined_task(container),
         )
         return await self._instances.runtimes.of(container).start(program)
 

@@ -68,8 +68,8 @@ class Firewall:
         """Published ports that the host's own containers reach by DNAT instead of through docker-proxy."""
         self._direct: dict[tuple[int, End], None] = {}
         """Container ports that are reachable directly, without NAT."""
-        self._port_gate = port_failpoint
-        self._tracking_gate = tracking_failpoint
+        self._port_failpoint = port_failpoint
+        self._tracking_failpoint = tracking_failpoint
         self.translator = Translator(self._find_published, self._is_taken)
         rules = host.stack.rules
         rules.admit = self.admit
@@ -114,7 +114,7 @@ class Firewall:
         self._for_containers.pop(key, None)
         if not self._published[key]:
             del self._published[key]
-        if not self._tracking_gate().lost:
+        if not self._tracking_failpoint().lost:
             self.translator.forget(serving[0])
 
     def let_through(self, protocol: str, serving: End) -> None:
@@ -143,7 +143,7 @@ class Firewall:
                 )
         if packet.fragment_offset or not self.is_published(packet.protocol, (packet.destination, number)):
             return None
-        passage = self._port_gate(packet.source, _is_established(packet))
+        passage = self._port_failpoint(packet.source, _is_established(packet))
         if passage.lost or passage.refused:
             return Rejection(Drop.PORT_CLOSED, sends_icmp=passage.refused)
         return None

@@ -55,7 +55,7 @@ from .sockets.internet import RealInternet
 from .sockets.underlay import UdpUnderlay
 from .swarm_stores import EtcdStores
 from .telemetry.event_log import LogTelemetry
-from .telemetry.exporters import Watchers
+from .telemetry.exporters import Exporters
 from .telemetry.log_output import LogOutput
 from .telemetry.output_journal import OutputJournals
 from .tls.authorization import Admission
@@ -101,7 +101,7 @@ async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
         output = LogOutput(config.log_path)
         log = LogTelemetry(config.name, output, clock, config.log_level, config.log_format)
         opened.callback(log.close)
-        telemetry = Watchers(config, clock, log, output)
+        telemetry = Exporters(config, clock, log, output)
         asyncio.get_running_loop().set_exception_handler(_bug_handler(telemetry))
         parts = AsyncExitStack()
         opened.push_async_callback(_close_in_time, parts, telemetry)
@@ -124,7 +124,7 @@ async def serve(config: NodeConfig, *, ready: Callable[[], None]) -> int:
 
 
 async def _start(
-    config: NodeConfig, clock: SystemClock, telemetry: Watchers, parts: AsyncExitStack
+    config: NodeConfig, clock: SystemClock, telemetry: Exporters, parts: AsyncExitStack
 ) -> Store | None:
     """Start all parts of the node, and return the swarm's store; ``parts`` closes them again."""
     own = SqliteStore(config.directory / "state.db", clock.now)
@@ -194,7 +194,7 @@ def _services(
     agent: Agent,
     control: GrpcControl,
     clock: SystemClock,
-    telemetry: Watchers,
+    telemetry: Exporters,
     underlay: UdpUnderlay,
     journals: OutputJournals,
 ) -> Services:

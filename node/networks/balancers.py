@@ -92,10 +92,10 @@ class Balancers:
             self._wakeup.clear()
             for network, reason in (await self._update()).items():
                 telemetry.emit("balancer.not_connected", node=self._node, reason=reason)
-                self._rest(network, clock)
+                self._back_off(network, clock)
             await self._wakeup.wait()
 
-    def _rest(self, network: str, clock: Clock) -> None:
+    def _back_off(self, network: str, clock: Clock) -> None:
         """Back off from a network. The delay doubles with each failure, up to RETRY_MAX_S."""
 
         def end() -> None:

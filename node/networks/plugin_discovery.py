@@ -86,10 +86,10 @@ class PluginDiscovery:
     async def _notify_loop(self, driver: RemoteDriver, pending: asyncio.Event) -> None:
         while True:
             pending.clear()
-            await self._emit(driver, dict(self._caches["swarm"].view.members))
+            await self._announce(driver, dict(self._caches["swarm"].view.members))
             await pending.wait()
 
-    async def _emit(self, driver: RemoteDriver, members: Mapping[str, Member]) -> None:
+    async def _announce(self, driver: RemoteDriver, members: Mapping[str, Member]) -> None:
         announced = self._announced.setdefault(driver.name, {})
         gone = [
             ("DiscoverDelete", member) for name, member in announced.items() if members.get(name) != member

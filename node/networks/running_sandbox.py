@@ -57,7 +57,7 @@ class RunningSandbox:
         """Environment variables from the container's legacy links (--link)."""
         self.link_hosts: tuple[tuple[str, str], ...] = ()
         """Names and address of each linked container, for /etc/hosts."""
-        self._name_gate = name_failpoint
+        self._name_failpoint = name_failpoint
         self._name_server: NameServer | None = None
 
     @property
@@ -126,7 +126,7 @@ class RunningSandbox:
         named = sorted((one for one in self.attachments.values() if one.zone is not None), key=_naming_order)
         self.resolver.zone_links = tuple(_zone_link(attachment) for attachment in named)
         if named and self._name_server is None:
-            self._name_server = NameServer(self.sandbox, self.resolver, self._name_gate, self._host)
+            self._name_server = NameServer(self.sandbox, self.resolver, self._name_failpoint, self._host)
 
     async def apply(self) -> None:
         """Wait until the container's programs see all changes. Raises Failed."""

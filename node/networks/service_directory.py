@@ -148,7 +148,7 @@ class ServiceDirectory:
         """Undo balance."""
         del self.balancing[network]
         for binding in self._bindings.get(network, {}).values():
-            self._update_balancer(binding)
+            self._notify_listeners(binding)
 
     @property
     def open_ports(self) -> frozenset[OpenPort]:
@@ -163,7 +163,7 @@ class ServiceDirectory:
             balancing.take_address(binding.address, binding.back_ends)
         for port in binding.ports:
             balancing.balancer.published[_key(port)] = binding.back_ends, port.serving
-        self._update_balancer(binding)
+        self._notify_listeners(binding)
 
     def _withdraw(self, balancing: BalancingSandbox, binding: ServiceBinding) -> None:
         if binding.address:
@@ -173,9 +173,9 @@ class ServiceDirectory:
             served = published.get(_key(port))
             if served is not None and served[0] is binding.back_ends:  # else another service took it over
                 del published[_key(port)]
-        self._update_balancer(binding)
+        self._notify_listeners(binding)
 
-    def _update_balancer(self, binding: ServiceBinding) -> None:
+    def _notify_listeners(self, binding: ServiceBinding) -> None:
         if binding.ports:
             for listener in self.listeners:
                 listener()

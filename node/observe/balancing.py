@@ -20,7 +20,7 @@ def rows(balancer: Balancer, now: float) -> tuple[BackEndRow, ...]:
     for (protocol, port), (back_ends, _) in balancer.published.items():
         services[f"{port}/{PROTOCOLS[protocol]}"] = back_ends
     connections: Counter[tuple[str, bytes]] = Counter()
-    for one in balancer.conversations(now):
+    for one in balancer.connections(now):
         address, port = one.original.destination
         is_virtual = address in balancer.virtual
         called = format_ipv4(address) if is_virtual else f"{port}/{PROTOCOLS[one.original.protocol]}"

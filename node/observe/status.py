@@ -172,7 +172,7 @@ def _tables(segment: Segment, now: float) -> SegmentTables:
 
 
 @dataclass(frozen=True, slots=True)
-class CheckerStateReader:
+class InvariantStateReader:
     """Reads a node's in-memory state, so that invariants can compare it with the stores and other nodes."""
 
     own: StoreCache

@@ -125,7 +125,7 @@ class Compensations:
             return False
         self._in_flight.add(record.number)
         try:
-            await self._plugins[call.plugin].emit(call)
+            await self._plugins[call.plugin].call_once(call)
         except (PluginRefused, PluginMethodMissing) as error:
             # The plugin has nothing to undo, or cannot: calling it again would not help.
             self._telemetry.emit("plugin.refused", plugin=call.plugin, method=call.method, reason=str(error))

@@ -130,7 +130,7 @@ class Plugin:
         scheme, _, location = self._address.partition("://")
         return location if scheme == "tcp" else UNIX_HOST
 
-    async def emit(self, call: Call) -> None:
+    async def call_once(self, call: Call) -> None:
         """Make a call without retries. Raises PluginUnavailable, and whatever ``ask`` raises."""
         _read(call.method, await self._post(call.method, call.body, UNDO_TIMEOUT_S), Response)
 

@@ -107,7 +107,7 @@ async def conntrack(process: Process) -> int:
         raise Refusal(" ".join((action, *words)))
     translator, now = process.sandbox.stack.rules.translator, process.sandbox.clock.now()
     count = 0
-    for row in translator.conversations(now) if translator is not None else ():
+    for row in translator.connections(now) if translator is not None else ():
         name = next(name for name, number in PROTOCOLS.items() if number == row.flow.protocol)
         to = str(row.flow.destination[1])
         if wanted.get("-p", name) != name or wanted.get("--dport", to) != to or row.other is None:

@@ -11,7 +11,7 @@ import contextlib
 
 from ..stack.sockets import UdpSocket
 from ..stack.streams import TcpStream
-from .options import MissingWord, Options, Refusal, read, whole
+from .options import MissingArgument, Options, Refusal, read, whole
 from .process import Process
 from .resolve import address_of
 
@@ -29,7 +29,7 @@ async def netcat(process: Process) -> int:
         listen = _listen_udp if "-u" in options else _listen_tcp
         return await listen(process, own, idle_s, is_for_all="-k" in options)
     if len(options.words) != 2:
-        raise MissingWord
+        raise MissingArgument
     to = await address_of(process, options.words[0]), whole(options.words[1], PORT_MAX, "the port")
     if "-u" in options:
         socket = process.sandbox.udp_socket()

@@ -20,12 +20,12 @@ class Refusal(Exception):
         return f"{program}: {self} is not known to this small simulated {program}: {REAL_ONES}"
 
 
-class MissingWord(Refusal):
+class MissingArgument(Refusal):
     """A required argument is missing from the command line."""
 
     def message(self, program: str) -> str:
         """Return the error message that ``program`` prints."""
-        return f"{program}: a word is missing: docs/simulation.md shows what this small {program} knows"
+        return f"{program}: an argument is missing: docs/simulation.md shows what this small {program} knows"
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +72,7 @@ def read(
         option = f"-{error.opt}" if len(error.opt) == 1 else f"--{error.opt}"
         raise Refusal(f"{option} without a value" if "argument" in error.msg else option) from None
     if len(words) > most:
-        raise Refusal(f"the word {words[most]!r}")
+        raise Refusal(f"the argument {words[most]!r}")
     if len(words) < least:
-        raise MissingWord
+        raise MissingArgument
     return Options(dict(given), tuple(words))

@@ -129,7 +129,7 @@ class SimulatedTask:
         self._killed_by = signal
         self._work.cancel()
 
-    async def heeds(self, signal: int) -> bool:
+    async def handles_signal(self, signal: int) -> bool:
         """Whether a signal has any effect on the program."""
         return self.process.signals.handles(signal) or (
             self.process.pid != 1 and signal not in IGNORED_BY_DEFAULT

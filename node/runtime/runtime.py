@@ -125,7 +125,7 @@ class ProgramSpec:
     files: ContainerFiles
     sandbox: Sandbox
     console: Console
-    processes_of: Task | None
+    pid_namespace_of: Task | None
     """The task of another container whose PID namespace it joins; None for a namespace of its own."""
 
 
@@ -154,7 +154,7 @@ class Task(Protocol):
     def kill(self, signal: int) -> None:
         """Deliver a signal."""
 
-    async def heeds(self, signal: int) -> bool:
+    async def handles_signal(self, signal: int) -> bool:
         """Return whether a signal would have any effect on the program."""
 
     def pause(self) -> None:

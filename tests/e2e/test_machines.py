@@ -224,7 +224,7 @@ def test_a_node_without_a_valid_certificate_does_not_start(room: Room) -> None:
     machine = room.machines[1]
     certificates, elsewhere = certificates_of(machine), machine.directory / "elsewhere"
     subject = Subject("intruder", "manager", (), (machine.address,))
-    store = "the swarm's store is not to be had: "
+    store = "the swarm's store is unavailable: "
     assert refused(machine, certificates=None).startswith(
         f"{store}10.231.0.1:2379 wants to see a certificate"
     )

@@ -150,8 +150,8 @@ def namespaces() -> None:
 @pytest.fixture(scope="session")
 def further_ids() -> None:
     """Subordinate ids, with which containers have other users than root."""
-    if lacking := user_ids.find().lacking:
-        pytest.skip(f"containers of this user have only the user root: {lacking}")
+    if remedy := user_ids.find().remedy:
+        pytest.skip(f"containers of this user have only the user root: {remedy}")
 
 
 @pytest.fixture(scope="session")

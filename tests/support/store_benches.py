@@ -46,7 +46,7 @@ class MemoryBench(Bench):
     async def drop_connection(self) -> None:
         """Cut it off for an instant."""
         self.store.cut()
-        self.store.mend()
+        self.store.reconnect()
 
 
 class Reopened:

@@ -216,7 +216,7 @@ class Server:
             try:
                 ids = user_ids.find()
                 _enter_namespaces(ids.maps)
-                self._fast_path = FastPath(ids.lacking)
+                self._fast_path = FastPath(ids.remedy)
             except OSError as error:
                 self._error = error.strerror or str(error)
         if self._fast_path is None:

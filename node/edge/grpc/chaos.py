@@ -13,7 +13,7 @@ from ...chaos.table import ActiveFault, FaultCount
 from ...interfaces import Clock, Telemetry, Timer
 from ...model.container import ContainerRecord
 from ...rpc.v1 import chaos_pb2
-from .errors import errors_told
+from .errors import errors_as_status
 from .messages import active_fault_message, fault_count_message, injection
 
 IN_FORCE_S = 2.0
@@ -61,7 +61,7 @@ class ChaosService:
 
     async def Inject(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         response = chaos_pb2.InjectResponse()
-        async with errors_told(context):
+        async with errors_as_status(context):
             fault = self._table.inject(injection(request), self._clock.now())
             response.fault_id = fault.id
             if fault.is_hidden:

@@ -24,7 +24,7 @@ _UNREACHABLE = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
 
 
 @asynccontextmanager
-async def errors_told(context: Any) -> AsyncIterator[None]:
+async def errors_as_status(context: Any) -> AsyncIterator[None]:
     """End a call with a status code and message when its handler raises a NodeError."""
     try:
         yield

@@ -24,7 +24,7 @@ from ...observe.status import StatusReader
 from ...rpc.v1 import inspection_pb2 as rpc
 from ...rpc.v1 import log_pb2
 from ..telemetry.event_log import LogTelemetry
-from .errors import errors_told
+from .errors import errors_as_status
 from .messages import (
     active_fault_message,
     caught_message,
@@ -73,7 +73,7 @@ class InspectionService:
 
     async def Tables(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         response = rpc.TablesResponse()
-        async with errors_told(context):
+        async with errors_as_status(context):
             segments = self._status.tables(request.segment)
             response.segments.extend(message_of(rpc.SegmentTables, segment) for segment in segments)
         return response
@@ -91,12 +91,12 @@ class InspectionService:
             await context.abort(grpc.StatusCode.UNAVAILABLE, str(error))
 
     async def Capture(self, request: Any, context: Any) -> AsyncIterator[Any]:  # noqa: N802
-        async with errors_told(context):
+        async with errors_as_status(context):
             self._check_room()
             capture = await self._captures.begin(record_of(CaptureFilter, request))
         self._observers += 1
         try:
-            async with errors_told(context):
+            async with errors_as_status(context):
                 await self._wait_for_fast_path()
             await context.send_initial_metadata(())
             left_out, pauses, told_until = dict[str, int](), SILENT_PAUSES_MAX, 0.0
@@ -152,13 +152,13 @@ class LogService:
 
     async def SetLevel(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         response = log_pb2.SetLevelResponse()
-        async with errors_told(context):
+        async with errors_as_status(context):
             response.before = self._log.set_level(request.level)
             self._telemetry.emit("log.level", level_from=response.before, level_to=request.level)
         return response
 
     async def SyncOutput(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
-        async with errors_told(context):
+        async with errors_as_status(context):
             if self._sync_output is None:
                 raise Unavailable("a simulated node has no output journals")
             self._sync_output()

@@ -94,10 +94,10 @@ class JoinServer:
     async def _answer_certificate(self, request: web.BaseRequest) -> web.Response:
         caller = request.remote or ""
         try:
-            self._check_timeout(caller)
+            self._check_rate_limit(caller)
             async with asyncio.timeout(BODY_S):
                 asked = await _read_request(request)
-            self._check_timeout(caller)  # other requests of this caller may have failed meanwhile
+            self._check_rate_limit(caller)  # other requests of this caller may have failed meanwhile
             welcome = await self._sign(asked)
         except _Exhausted as error:
             return _response(429, str(error))
@@ -114,7 +114,7 @@ class JoinServer:
         now = self._clock.now()
         return [at for at in self._refusals.get(caller, ()) if now - at < REFUSALS_S]
 
-    def _check_timeout(self, caller: str) -> None:
+    def _check_rate_limit(self, caller: str) -> None:
         if len(self._recent(caller)) >= REFUSALS_MAX:
             raise _Exhausted(f"too many wrong attempts from {caller}: wait a minute")
 

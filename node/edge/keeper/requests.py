@@ -185,7 +185,7 @@ class ProgramRequests:
         self._programs.resume(pid)
         reply.send(None)
 
-    def heeds(self, reply: Reply[bool], pid: int, signal: int) -> None:
+    def handles_signal(self, reply: Reply[bool], pid: int, signal: int) -> None:
         """Reply whether a container's main program has a handler for a signal; PID 1 ignores all others."""
         reply.send(handles(pid, signal))
 

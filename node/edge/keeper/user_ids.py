@@ -31,7 +31,7 @@ class UserIds:
 
     users: Map
     groups: Map
-    lacking: str = ""
+    remedy: str = ""
     """The command that would give containers more users than root; "" if they have them."""
 
     @property
@@ -52,12 +52,12 @@ def find(folder: Path = Path("/etc")) -> UserIds:
     if users is None or groups is None:
         free = max(_free(text) for text in texts)
         ids = f"{free}-{free + IDS - 1}"
-        lacking = f"sudo usermod --add-subuids {ids} --add-subgids {ids} {name}"
+        remedy = f"sudo usermod --add-subuids {ids} --add-subgids {ids} {name}"
     elif user and shutil.which("newuidmap") is None:
-        lacking = install_command("uidmap")
+        remedy = install_command("uidmap")
     else:
         return UserIds(((0, user, 1), (1, users, IDS - 1)), ((0, group, 1), (1, groups, IDS - 1)))
-    return UserIds(((0, user, 1),), ((0, group, 1),), lacking)
+    return UserIds(((0, user, 1),), ((0, group, 1),), remedy)
 
 
 def read(file: Path) -> str:

@@ -97,16 +97,16 @@ async def start(directory: Path) -> tuple[socket.socket, str]:
             ids,
             users=ids.users[:1],
             groups=ids.groups[:1],
-            lacking=f"{install_command('uidmap', again=True)} ({found.words})",
+            remedy=f"{install_command('uidmap', again=True)} ({found.words})",
         )
         found = await _start_by_python(directory, ids.maps)
     if isinstance(found, socket.socket):
-        return found, ids.lacking
+        return found, ids.remedy
     crun_error = ""
     if found.step not in _STEPS_INSIDE:
         second = await _start_by_crun(directory, ids)
         if isinstance(second, socket.socket):
-            return second, ids.lacking
+            return second, ids.remedy
         found, crun_error = second if second.step in _STEPS_INSIDE else found, second.words
     raise Unavailable(explained(found, Path("/proc/sys"), crun_error))
 

@@ -54,7 +54,7 @@ def config(program: ProgramSpec, prepared: Prepared) -> dict[str, Any]:
     spec, directory = program.container.spec, prepared.directory
     host = spec.host_config
     rights = confinement(spec, prepared.machine)
-    shares_processes = program.processes_of is not None or host.get("PidMode") == "host"
+    shares_processes = program.pid_namespace_of is not None or host.get("PidMode") == "host"
     return {
         "ociVersion": "1.0.2",
         "hostname": program.hostname,
@@ -92,7 +92,7 @@ def _process_namespace(program: ProgramSpec) -> list[dict[str, str]]:
     """Return the PID namespace entry: new, another container's, or none for `--pid host` (the keeper's)."""
     if program.container.spec.host_config.get("PidMode") == "host":
         return []
-    other = program.processes_of
+    other = program.pid_namespace_of
     return [{"type": "pid", **({"path": f"/proc/{other.pid}/ns/pid"} if other is not None else {})}]
 
 

@@ -61,7 +61,7 @@ async def run_one(directory: Path, cache: Path) -> str:
             files=runtime.files(container, image),
             sandbox=sandbox,
             console=Console(clock),
-            processes_of=None,
+            pid_namespace_of=None,
         )
         task = await runtime.start(program)
         if code := await task.wait():

@@ -22,7 +22,7 @@ DEVICES = ("/dev/net/tun", "/dev/fuse")
 PROCESSES_MAX = 2048
 """The default `--pids-limit`, for processes and threads, so that a fork bomb spares other containers."""
 CPU_PERIOD_US = 100_000
-RESERVED_NUMBERS = 300
+RESERVED_PIDS = 300
 """The kernel does not reuse PIDs below this after it wraps around (kernel/pid.c, RESERVED_PIDS)."""
 
 _REFUSED = (
@@ -77,7 +77,7 @@ def process_limit(host_config: Mapping[str, Any], machine: Machine) -> dict[str,
     """Return a hook that enforces `--pids-limit` by pid_max, if there is no pids cgroup controller."""
     if "pids" in machine.controllers or "pids" not in machine.limits:
         return {}
-    highest = RESERVED_NUMBERS + (host_config.get("PidsLimit") or PROCESSES_MAX)
+    highest = RESERVED_PIDS + (host_config.get("PidsLimit") or PROCESSES_MAX)
     command = f"read -r state; echo {highest} >{SETTINGS}/kernel/pid_max"  # hooks get the state on stdin
     return {"createContainer": [{"path": "/bin/sh", "args": ["sh", "-c", command]}]}
 

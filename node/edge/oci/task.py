@@ -132,9 +132,9 @@ class KernelTask:
     def kill(self, signal: int) -> None:
         self._notify(ProgramRequests.kill, self.pid, signal)
 
-    async def heeds(self, signal: int) -> bool:
+    async def handles_signal(self, signal: int) -> bool:
         try:
-            return await self._keeper.ask(ProgramRequests.heeds, pid=self.pid, signal=signal)
+            return await self._keeper.ask(ProgramRequests.handles_signal, pid=self.pid, signal=signal)
         except KeeperError:
             return False
 

@@ -23,7 +23,7 @@ from .metrics import MetricsServer, password_in
 from .mqtt import MqttTelemetry
 
 
-class Watchers:
+class Exporters:
     """Sends events to the log and the broker, and metrics to the broker and Prometheus."""
 
     def __init__(self, config: NodeConfig, clock: Clock, log: LogTelemetry, output: LogOutput) -> None:

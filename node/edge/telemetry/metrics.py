@@ -70,7 +70,7 @@ def _of_the_swarm(snapshot: NodeMetrics) -> Iterator[Metric]:
     yield GaugeMetricFamily("shoal_view_revision", revision, snapshot.revision)
     behind = "Revisions between the node's view and the newest that any member has announced."
     yield GaugeMetricFamily("shoal_view_revisions_behind", behind, snapshot.revisions_behind)
-    connected = "Whether the node hears of the swarm's store."
+    connected = "Whether the node is connected to the swarm's store."
     yield GaugeMetricFamily("shoal_store_connected", connected, int(snapshot.store_connected))
     yield GaugeMetricFamily("shoal_members", "Nodes that this one counts as alive.", len(snapshot.members))
     yield from _latency("shoal_store_operation", "operations on the swarm's store", snapshot.store)

@@ -65,7 +65,7 @@ async def check_store(endpoints: Sequence[str], credentials: Credentials | None,
     """Raise Unavailable if the store refuses this node; a store that does not answer may come back."""
     for endpoint in endpoints:
         if reason := await refusal(endpoint, credentials, now, SERVER_NAME):
-            raise Unavailable(f"the swarm's store is not to be had: {reason}")
+            raise Unavailable(f"the swarm's store is unavailable: {reason}")
 
 
 def _context(credentials: Credentials | None) -> ssl.SSLContext:

@@ -14,7 +14,7 @@ import struct
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from .super_frames import NOTE_BYTES
+from .super_frames import VIRTIO_HEADER_BYTES
 
 SLOT_BYTES = 2048
 """Enough for the frames of most networks. Larger ones take the slow path, through the socket."""
@@ -35,8 +35,8 @@ _RECEIVED = struct.Struct("=IIIH22xI")
 """tp_status, length on the wire, length in the slot, offset of the frame, and the interface index."""
 _TO_SEND = struct.Struct("=I26xH")
 """From the slot's second word on: tp_len, which includes the virtio header, and that header's hdr_len."""
-_SEND_NOTE = 32
-_SEND_FRAME = _SEND_NOTE + NOTE_BYTES
+_SEND_VIRTIO_HEADER = 32
+_SEND_FRAME = _SEND_VIRTIO_HEADER + VIRTIO_HEADER_BYTES
 SENT_BYTES_MAX = SLOT_BYTES - _SEND_FRAME
 
 
@@ -71,16 +71,19 @@ class PacketRing:
                 return
             status, size, captured, start, interface = _RECEIVED.unpack_from(memory, begin)
             start += begin
-            note, frame = memory[start - NOTE_BYTES : start], memory[start : start + captured]
+            virtio_header, frame = (
+                memory[start - VIRTIO_HEADER_BYTES : start],
+                memory[start : start + captured],
+            )
             words[begin >> 2] = _FREE
             self._next_received = (self._next_received + 1) % RECEIVE_SLOTS
             if status & _HAS_LOST:
                 self._lost(struct.unpack("=II", self._socket.getsockopt(_SOL_PACKET, _STATISTICS, 8))[1])
             if captured == size:
-                yield interface, note, frame
+                yield interface, virtio_header, frame
             elif status & _IS_IN_SOCKET:
-                whole = self._socket.recv(NOTE_BYTES + size)
-                yield interface, whole[:NOTE_BYTES], whole[NOTE_BYTES:]
+                whole = self._socket.recv(VIRTIO_HEADER_BYTES + size)
+                yield interface, whole[:VIRTIO_HEADER_BYTES], whole[VIRTIO_HEADER_BYTES:]
             else:
                 self._lost(1)
 
@@ -91,7 +94,7 @@ class PacketRing:
         if size > SENT_BYTES_MAX or self._words[begin >> 2] != _FREE:
             return False
         # The kernel copies only hdr_len bytes and keeps referring to the rest, so hdr_len covers the frame.
-        _TO_SEND.pack_into(self._memory, begin + 4, size + NOTE_BYTES, size)
+        _TO_SEND.pack_into(self._memory, begin + 4, size + VIRTIO_HEADER_BYTES, size)
         self._memory[begin + _SEND_FRAME : begin + _SEND_FRAME + size] = frame
         self._words[begin >> 2] = _SEND
         self._next_sent = (self._next_sent + 1) % SEND_SLOTS

@@ -1,7 +1,7 @@
 """Segments the kernel's GSO super-frames into the frames that a wire carries.
 
 The kernel offloads work to the network hardware: it passes up to 64 KB of one TCP connection as one frame,
-and leaves checksums unfinished. A virtio-net header (``note``) before each frame says what is left to do
+and leaves checksums unfinished. A virtio-net header before each frame says what is left to do
 (OASIS virtio 1.2, section 5.1.6):
 
  0       1          2               4               6               8              10
@@ -20,20 +20,20 @@ from ...wire.ethernet import HEADER_BYTES
 from ...wire.malformed import Malformed
 from ...wire.tcp import FIN, PSH
 
-NOTE_BYTES = 10
-NOTHING_LEFT = bytes(NOTE_BYTES)
+VIRTIO_HEADER_BYTES = 10
+NOTHING_LEFT = bytes(VIRTIO_HEADER_BYTES)
 """The virtio header of a frame that needs neither segmentation nor a checksum."""
 
-_NOTE = struct.Struct("=BBHHHH")
+_VIRTIO_HEADER = struct.Struct("=BBHHHH")
 _NEEDS_CHECKSUM = 1
 _WHOLE, _TCP, _UDP = 0, 1, 5
 _KIND_MASK = 0x7F
 """Masks out the ECN bit of gso_type, which only says that the first segment has CWR set."""
 
 
-def cut(note: bytes, frame: bytes) -> Iterator[bytes]:
+def cut(virtio_header: bytes, frame: bytes) -> Iterator[bytes]:
     """Yield the frames that a wire carries for one frame of the kernel. Raises Malformed."""
-    flags, kind, _, size, start, place = _NOTE.unpack(note)
+    flags, kind, _, size, start, place = _VIRTIO_HEADER.unpack(virtio_header)
     kind &= _KIND_MASK
     if kind == _WHOLE:
         yield _finish(frame, start, start + place) if flags & _NEEDS_CHECKSUM else frame

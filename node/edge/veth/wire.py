@@ -21,7 +21,7 @@ from ...stack.interface import Interface, Transmit
 from ...wire.malformed import Malformed
 from ..sockets.send_batching import CLOSE_S
 from .packet_ring import SENT_BYTES_MAX, PacketRing
-from .super_frames import NOTE_BYTES, NOTHING_LEFT, cut
+from .super_frames import NOTHING_LEFT, VIRTIO_HEADER_BYTES, cut
 
 READ_MAX = 128
 """Frames read in a row, before timers and other sockets get their turn."""
@@ -124,7 +124,7 @@ class Wires:
     def _read_ring(self) -> None:
         """Transmit waiting frames; if some are left, the event loop calls again."""
         now, ends, known = self._now(), self.ends, self.destinations
-        for number, note, frame in self._ring.read(READ_MAX):
+        for number, virtio_header, frame in self._ring.read(READ_MAX):
             end = ends.get(number)
             if end is None:
                 continue  # the interface is being made or removed
@@ -134,22 +134,22 @@ class Wires:
             if self.noticed is not None and (number, frame[:6]) not in known:
                 known[number, frame[:6]] = None
                 self.noticed()
-            if note == NOTHING_LEFT:
+            if virtio_header == NOTHING_LEFT:
                 end.transmit(frame, now)
             else:
-                self._finish(end, note, frame, now)
+                self._finish(end, virtio_header, frame, now)
 
     def _read_arp(self) -> None:
         with suppress(BlockingIOError):
             data, source = self._arp.recvfrom(FRAME_BYTES_MAX)
             if end := self.ends.get(self.numbers.get(source[0], 0)):
-                end.interface.sent.count(len(data) - NOTE_BYTES)
-                self._finish(end, data[:NOTE_BYTES], data[NOTE_BYTES:], self._now())
+                end.interface.sent.count(len(data) - VIRTIO_HEADER_BYTES)
+                self._finish(end, data[:VIRTIO_HEADER_BYTES], data[VIRTIO_HEADER_BYTES:], self._now())
 
-    def _finish(self, end: End, note: bytes, frame: bytes, now: float) -> None:
+    def _finish(self, end: End, virtio_header: bytes, frame: bytes, now: float) -> None:
         """Segment and checksum a frame as the network hardware would, and transmit the results."""
         try:
-            for exact in cut(note, frame):
+            for exact in cut(virtio_header, frame):
                 end.transmit(exact, now)
         except Malformed:
             self._drop(Drop.MALFORMED_PACKET)

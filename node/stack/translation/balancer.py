@@ -122,7 +122,7 @@ class Balancer:
         row = self._rows.get(_key(leaving.reversed))
         return leaving if row is None else row.translated.reversed
 
-    def conversations(self, now: float) -> list[TrackedConnection]:
+    def connections(self, now: float) -> list[TrackedConnection]:
         """Return the connections that have not expired, oldest first."""
         return [
             row.conversation

@@ -138,7 +138,7 @@ class Translator:
         row = self._rows.get(leaving.reversed)
         return leaving if row is None or row.other is None else row.other.flow
 
-    def conversations(self, now: float) -> list[FlowEntry]:
+    def connections(self, now: float) -> list[FlowEntry]:
         """Return the original direction of each unexpired connection, oldest first."""
         return [row for row in self._rows.values() if not row.is_answer and row.expiry > now]
 

@@ -302,7 +302,7 @@ def test_the_store_goes_away_in_the_middle(moment_ms: float) -> None:
         for error in await asyncio.gather(*asked, return_exceptions=True):
             assert not isinstance(error, BaseException) or isinstance(error, (Unavailable, tuple)), error
         await settle(world, LEASE_S + 2.0)
-        session.mend()
+        session.reconnect()
         await settle(world, LEASE_S + 2.0)
         for container in agent.containers.list():
             await agent.containers.remove(container.id, force=True)

@@ -74,7 +74,7 @@ def test_what_a_store_does_not_take_it_is_given_again() -> None:
         store.cut()
         files.write("/root/a", b"1")
         await world.clock.sleep(SOON_S)
-        store.mend()
+        store.reconnect()
         await world.clock.sleep(RETRY_S + SOON_S)
         assert (await disk(world, store, tasks))[1].read("/root/a") == b"1"
         await tasks.close()

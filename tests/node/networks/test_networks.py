@@ -318,7 +318,7 @@ def test_a_change_while_the_store_is_away_is_refused_in_time_and_locals_go_on() 
         assert await start(world, "node-1", "local", "mine") == "172.19.0.2"
         await settle(world, 10.0)
         for name in world.hosts:
-            world.running(name).session.mend()
+            world.running(name).session.reconnect()
         await settle(world, 3.0)
         await overlay(world, "more")
         assert await reaches(world, "node-2", "web-2", first)

@@ -27,7 +27,7 @@ def test_the_example_works_as_it_stands() -> None:
         done = await run(world, "node-1", "mine", "sh", "-c", "echo hello | nc loud 7")
         assert (done.code, done.text) == (0, "HELLO\n")
         assert await log_of(world, "node-1", "loud") == "172.18.0.3 says hello\n"
-        assert (await run(world, "node-1", "mine", "shout")).text.startswith("shout: a word is missing")
+        assert (await run(world, "node-1", "mine", "shout")).text.startswith("shout: an argument is missing")
 
     try:
         exec(compile(example[1], str(GUIDE), "exec"), {"__name__": "example"})

@@ -259,8 +259,8 @@ def test_conversations_are_remembered_as_long_as_by_linux(flags: list[str], seco
         ends = ("10.0.1.5", "10.0.1.4") if direction else (CLIENT, SERVICE)
         ports = (80, 5000) if direction else (5000, 80)
         assert balancer.translate(packet(TCP(sport=ports[0], dport=ports[1], flags=flag), *ends), 0.0)
-    assert balancer.conversations(seconds - 0.1)
-    assert not balancer.conversations(seconds)
+    assert balancer.connections(seconds - 0.1)
+    assert not balancer.connections(seconds)
     late = packet(TCP(sport=5000, dport=80, flags="A"))
     assert balancer.translate(late, seconds) is None
 

@@ -105,7 +105,7 @@ def test_a_node_that_was_frozen_longer_than_its_lease_is_met_again() -> None:
         session.cut()
         await settle(world, LEASE_S + 2.0)
         assert not await reaches(world, "node-1", "web-1", addresses[2])
-        session.mend()
+        session.reconnect()
         await settle(world, 3.0)
         assert await reaches(world, "node-1", "web-1", addresses[2])
         assert address_of(world, "node-3", "web-3") == addresses[2]

@@ -25,7 +25,7 @@ from shoal.node.dependencies import Dependencies
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
 from shoal.node.edge.telemetry.event_log import LogTelemetry
-from shoal.node.edge.telemetry.exporters import Watchers
+from shoal.node.edge.telemetry.exporters import Exporters
 from shoal.node.edge.telemetry.log_output import LogOutput
 from shoal.node.interfaces import Channel
 from shoal.simulator.transport import Transport
@@ -88,7 +88,7 @@ async def play(directory: Path, broker: str) -> float:
         parts.callback(underlay.close)
         transport = Transport(clock, random.Random(1))
         own = MemoryCluster(clock.now).session("node-1")
-        watchers = Watchers(config, clock, log, output)
+        watchers = Exporters(config, clock, log, output)
         parts.push_async_callback(watchers.close)
         deps = Dependencies(clock, underlay, transport.control(address), None, own, watchers)
         agent = Agent(config, deps, random.Random(1))

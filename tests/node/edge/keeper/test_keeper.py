@@ -132,7 +132,7 @@ def test_further_ids_are_asked_for_behind_those_of_others(tmp_path: Path) -> Non
     if os.geteuid() == 0:
         assert ids.users == ((0, 0, 1), (1, 300_001, 65_535)), "root needs nobody's permission"
     else:
-        assert "--add-subuids 165536-231071" in ids.lacking
+        assert "--add-subuids 165536-231071" in ids.remedy
     (tmp_path / "subuid").write_text(f"{os.geteuid()}:200000:65536\n")
     (tmp_path / "subgid").write_text(f"{os.geteuid()}:500000:65536\n")
     ids = find(tmp_path)
