@@ -64,7 +64,7 @@ SECTIONS = {
     },
 }
 """All subcommands with their summaries, under the headings of `shoal --help`."""
-VERBS = {name: summary for verbs in SECTIONS.values() for name, summary in verbs.items()}
+COMMANDS = {name: summary for commands in SECTIONS.values() for name, summary in commands.items()}
 SHARED_MODULES = {
     **dict.fromkeys(("kill", "pause", "resume", "restart"), "nodes"),
     **dict.fromkeys(("wait", "save", "rewind"), "virtual_time"),
@@ -74,28 +74,28 @@ OTHER_WORDS = {"start": "up", "stop": "down", "list": "status", "ls": "status", 
 """Names that other tools use for a subcommand, to suggest ours in the error message."""
 
 
-class Verbs(click.Group):
+class LazyGroup(click.Group):
     """A click group that imports its subcommands lazily from shoal/cli/commands."""
 
     def list_commands(self, context: click.Context) -> list[str]:
         """Return the subcommands in the order of the help."""
-        return list(VERBS)
+        return list(COMMANDS)
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """List the subcommands under their headings, without importing any."""
-        width = max(map(len, VERBS))
-        for heading, verbs in SECTIONS.items():
+        width = max(map(len, COMMANDS))
+        for heading, commands in SECTIONS.items():
             with formatter.section(heading):
-                formatter.write_dl([(name.ljust(width), summary) for name, summary in verbs.items()])
+                formatter.write_dl([(name.ljust(width), summary) for name, summary in commands.items()])
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
         """Import and return a subcommand; None if the name is unknown."""
-        if name not in VERBS:
+        if name not in COMMANDS:
             return None
         module = import_module(f"shoal.cli.commands.{SHARED_MODULES.get(name, name)}")
         command = getattr(module, name if name in SHARED_MODULES else "command")
         assert isinstance(command, click.Command)
-        command.short_help = VERBS[name]
+        command.short_help = COMMANDS[name]
         return command
 
     def resolve_command(
@@ -105,14 +105,14 @@ class Verbs(click.Group):
         word = args[0]
         if word.endswith("/maelstrom"):  # as courses write it: ./maelstrom test
             word, args = "maelstrom", ["maelstrom", *args[1:]]
-        if word in VERBS or word.startswith("-"):
+        if word in COMMANDS or word.startswith("-"):
             return super().resolve_command(context, args)
-        meant = [OTHER_WORDS[word]] if word in OTHER_WORDS else get_close_matches(word, VERBS)
+        meant = [OTHER_WORDS[word]] if word in OTHER_WORDS else get_close_matches(word, COMMANDS)
         which = f" Did you mean {' or '.join(meant)}?" if meant else ""
         raise click.UsageError(f'There is no command "{word}".{which}', context)
 
 
-@click.group(cls=Verbs, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="shoal")
 def shoal() -> None:
     """Run a swarm of simulated Docker hosts on this machine.

@@ -28,7 +28,7 @@ START_S = 5.0
 RETAINED_S = 3.0
 """The timeout for retained messages. It allows for nodes that have only just connected to the broker."""
 POLL_S = 0.05
-HEARD_MAX = 10_000
+SEEN_MAX = 10_000
 """How many events to remember for deduplication. Nodes republish their last 50."""
 
 
@@ -84,7 +84,7 @@ class _Subscription:
     def __init__(self, client: aiomqtt.Client, cluster: str) -> None:
         self._client = client
         self._cluster = cluster
-        self._heard: dict[tuple[str, str, int], None] = {}
+        self._seen: dict[tuple[str, str, int], None] = {}
         """The node, time and sequence number of each event seen, oldest first."""
         self._status: dict[str, str] = {}
         self._silent: set[str] = set()
@@ -131,10 +131,10 @@ class _Subscription:
 
     def _new(self, events: tuple[TelemetryEvent, ...]) -> list[TelemetryEvent]:
         new = {(event.node, event.at, event.sequence): event for event in events}
-        new = {mark: event for mark, event in new.items() if mark not in self._heard}
-        self._heard.update(dict.fromkeys(new))
-        while len(self._heard) > HEARD_MAX:
-            del self._heard[next(iter(self._heard))]
+        new = {mark: event for mark, event in new.items() if mark not in self._seen}
+        self._seen.update(dict.fromkeys(new))
+        while len(self._seen) > SEEN_MAX:
+            del self._seen[next(iter(self._seen))]
         return list(new.values())
 
     def _state_change(self, state: NodeState) -> list[TelemetryEvent]:

@@ -46,7 +46,7 @@ _supervisors: list[subprocess.Popen[bytes]] = []
 
 def start(options: ClusterOptions, progress: Progress) -> Cluster:
     """Start a cluster and wait until all nodes are ready. On failure, stop it and raise ClusterError."""
-    make_room(options.name)
+    remove_dead_cluster(options.name)
     claimed = claim(options.block, name=options.name, last=options.temporary)
     with claimed.held:
         cluster = layout(options, claimed.block)
@@ -54,7 +54,7 @@ def start(options: ClusterOptions, progress: Progress) -> Cluster:
         return supervise(cluster, "shoal.cluster.live.supervisor", progress, claimed.held.fileno())
 
 
-def make_room(name: str) -> None:
+def remove_dead_cluster(name: str) -> None:
     """Clean up after a dead cluster of this name. Raises ClusterError if it is still running."""
     standing = load(name)
     if standing is not None:

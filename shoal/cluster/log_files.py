@@ -23,7 +23,7 @@ from shoal.node.edge.telemetry.log_output import OLDER, STANDARD_OUTPUT
 
 LOG_BYTES_MAX = 10 * 1024 * 1024
 """The largest size of a log; one older file of the same size is kept beside it."""
-LOOK_S = 1.0
+POLL_S = 1.0
 """The interval between size checks, during which a log can exceed the limit."""
 INHERITED = ("supervisor.log", "broker.log", "etcd*/etcd.log", "*/output.log")
 
@@ -92,7 +92,7 @@ def rotate_until_gone(directory: Path) -> None:
     """Rotate a cluster's logs periodically, for as long as its directory exists."""
     while directory.exists():
         rotate(directory)
-        time.sleep(LOOK_S)
+        time.sleep(POLL_S)
 
 
 def rotate(directory: Path, bytes_max: int = LOG_BYTES_MAX) -> None:

@@ -20,7 +20,7 @@ from shoal.course import formats, pages
 from shoal.course.exports import Submission
 from shoal.course.grade import Grade
 from shoal.course.grading import TIME_LIMIT_S, Job
-from shoal.course.isolation import grade_apart
+from shoal.course.isolation import grade_in_subprocess
 from shoal.course.lab import LabError
 from shoal.course.load import LabFile
 from shoal.course.students import STUDENT, is_same_name, seed_of, student_file
@@ -69,9 +69,9 @@ class Classroom:
                 processor = free.get()
                 try:
                     grade = (
-                        machines.submit(grade_apart, job).result()
+                        machines.submit(grade_in_subprocess, job).result()
                         if machines
-                        else grade_apart(job, processor, stop)
+                        else grade_in_subprocess(job, processor, stop)
                     )
                 finally:
                     free.put(processor)

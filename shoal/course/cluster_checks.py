@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from msgspec.structs import replace
 
-from shoal.cluster.simulated.recording import Beginning
+from shoal.cluster.simulated.recording import InitialState
 from shoal.course.grade import Outcome, fits, shown, unmet
 from shoal.course.lab import Condition, Inspection, Lab
 from shoal.judge.verdict import Verdict
@@ -25,11 +25,11 @@ from shoal.scenario.testbed import Testbed
 VALUE_CHARACTERS_MAX = 200
 
 
-def beginning_of(lab: Lab, seed: int) -> Beginning:
+def initial_state_of(lab: Lab, seed: int) -> InitialState:
     """Return the initial state of a lab's simulated cluster, the same for student and grader."""
     cluster = lab.cluster
     assert cluster is not None, "only labs of docker commands have a cluster"
-    return Beginning(
+    return InitialState(
         seed=seed, nodes=cluster.nodes, settings=cluster.settings, set_up=written(cluster), is_sealed=True
     )
 

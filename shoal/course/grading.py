@@ -81,7 +81,7 @@ def grade(job: Job, show: Callable[[bytes], None] = lambda text: None) -> Grade:
         missing = fork_server(sys.executable).missing
         if "files" in missing and not job.trusts:
             raise LabError(
-                f"this machine permits no jails ({missing['files']}), so a submission could reach your "
+                f"this machine does not allow jails ({missing['files']}), so a submission could reach your "
                 f"{', '.join(missing)}: grade on another one, or add --trust"
             )
         return _commands(job, lab, show) if lab.cluster else _program(job, lab)
@@ -90,8 +90,8 @@ def grade(job: Job, show: Callable[[bytes], None] = lambda text: None) -> Grade:
 
 
 def _commands(job: Job, lab: Lab, show: Callable[[bytes], None]) -> Grade:
-    beginning = cluster_checks.beginning_of(lab, job.seeds[0])
-    with closing(Driver(beginning, (), lambda _: None, hurries=True)) as driver:
+    initial = cluster_checks.initial_state_of(lab, job.seeds[0])
+    with closing(Driver(initial, (), lambda _: None, is_script=True)) as driver:
         notes, remark = list[str](), ""
         if SCRIPT not in job.files:
             remark = f"The submission has no file {SCRIPT}."

@@ -31,7 +31,7 @@ from shoal.simulator.kernel.fork_server import end_fork_servers
 
 MEMORY_BYTES_MAX = 2 << 30
 """The limit on the resident memory of a judge and all its descendants together."""
-LOOK_S = 0.2
+POLL_S = 0.2
 STOP_S = 2.0
 """How long to wait for ``stop`` after a judge dies: a signal to the whole grader may reach it first."""
 TIME_LIMITS = 5
@@ -39,7 +39,7 @@ TIME_LIMITS = 5
 JUDGE_FAILED = "the judge has failed"
 
 
-def grade_apart(job: Job, processor: int | None = None, stop: Event | None = None) -> Grade:
+def grade_in_subprocess(job: Job, processor: int | None = None, stop: Event | None = None) -> Grade:
     """Grade a submission in a subprocess, pinned to ``processor`` if one is given.
 
     Raises LabError if the lab cannot run here, and KeyboardInterrupt on Ctrl-C or when ``stop`` is set.
@@ -54,7 +54,7 @@ def grade_apart(job: Job, processor: int | None = None, stop: Event | None = Non
             judge.start()
         try:
             deadline = time.monotonic() + limit_s
-            while not ours.poll(LOOK_S):
+            while not ours.poll(POLL_S):
                 if stop is not None and stop.is_set():
                     raise KeyboardInterrupt
                 if time.monotonic() > deadline:
@@ -65,7 +65,7 @@ def grade_apart(job: Job, processor: int | None = None, stop: Event | None = Non
                     )
             outcome: Grade | str = msgspec.json.decode(ours.recv_bytes(), type=Grade | str)
         except EOFError:
-            judge.join(LOOK_S)
+            judge.join(POLL_S)
             if judge.exitcode == -signal.SIGINT or (stop is not None and stop.wait(STOP_S)):
                 raise KeyboardInterrupt from None  # an interrupted judge must not produce a grade
             return _unfinished(job, f"{JUDGE_FAILED}: its process has ended")

@@ -112,7 +112,7 @@ class Workplace:
                 lifecycle.stop(name)
                 raise LabError(f"{self.source.name}: {problem}")
         else:
-            launch.start(name, cluster_checks.beginning_of(lab, self.seed))
+            launch.start(name, cluster_checks.initial_state_of(lab, self.seed))
         label.write_text(str(self.seed))
 
     def check_cluster(self, name: str) -> Grade:

@@ -44,7 +44,7 @@ class Cluster:
     async def start(self) -> None:
         """Start all nodes, and send them ``init`` and the setup request. Raises NoStart, Failure."""
         await asyncio.gather(*(self._start(node) for node in self._nodes.values()))
-        await asyncio.gather(*(self._greet(node) for node in self._nodes.values()))
+        await asyncio.gather(*(self._initialize(node) for node in self._nodes.values()))
         await asyncio.gather(*(self._prepare(node) for node in self._nodes.values()))
 
     async def crash(self, name: str) -> None:
@@ -55,7 +55,7 @@ class Cluster:
         """Restart and initialize a crashed node. Raises NoStart, Failure."""
         node = self._nodes[name]
         await self._start(node)
-        await self._greet(node)
+        await self._initialize(node)
         await self._prepare(node)
 
     async def pause(self, name: str) -> None:
@@ -78,9 +78,9 @@ class Cluster:
         seed = f"{self._seed}/{node.name}/{self._starts[node.name]}"
         await node.start(Start(self._command, node.name, directory, seed))
 
-    async def _greet(self, node: Node) -> None:
+    async def _initialize(self, node: Node) -> None:
         client = self._new_client()
-        await node.greet(client, list(self._nodes))
+        await node.initialize(client, list(self._nodes))
         client.close()
 
     async def _prepare(self, node: Node) -> None:

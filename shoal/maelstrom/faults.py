@@ -50,7 +50,11 @@ class RandomFaults:
         if kind in ("partition", "one-way") and (cut := self._cut(kind)):
             yield cut
             yield self._wait()
-            text = "the network is whole again" if kind == "partition" else "all hear each other again"
+            text = (
+                "the network is whole again"
+                if kind == "partition"
+                else "all links work in both directions again"
+            )
             yield steps.Cut(name=kind, links=frozenset(), text=text)
         elif kind in ("loss", "duplicate"):
             step = steps.Loss if kind == "loss" else steps.Duplicate
@@ -86,7 +90,7 @@ class RandomFaults:
                 for apart, other in enumerate(names[at + 1 :], 1)
                 if min(apart, len(names) - apart) > reach
             }
-            text = "each node hears another majority"
+            text = "each node reaches a different majority"
         else:
             size = 1 if shape == "one" else len(names) // 2
             cut = {(one, other) for one in names[:size] for other in names[size:]}
@@ -96,5 +100,5 @@ class RandomFaults:
     def _one_way(self, first: str, *others: str) -> tuple[set[Link], str]:
         """Return the links to cut so that ``first`` cannot send, or cannot receive, and a description."""
         if self._rng.random() < 0.5:
-            return {(first, other) for other in others}, f"nobody hears {first}"
-        return {(other, first) for other in others}, f"{first} hears nobody"
+            return {(first, other) for other in others}, f"all messages from {first} are lost"
+        return {(other, first) for other in others}, f"all messages to {first} are lost"

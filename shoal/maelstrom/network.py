@@ -64,7 +64,7 @@ def _watch_nothing(event: str, message: Message) -> None:
     """Do nothing: the default for ``Network.watch``."""
 
 
-def busiest(nodes: int, rate: float) -> int:
+def flood_limit(nodes: int, rate: float) -> int:
     """Return the flood limit, in messages a second, for this node count and request rate."""
     return max(MESSAGES_PER_S_MIN, int(MESSAGES_PER_REQUEST * nodes * nodes * rate))
 

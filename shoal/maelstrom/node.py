@@ -59,7 +59,7 @@ class Node:
         self._program = await self._launcher.start(start, self)
         self._network.join(self.name, self._receive)
 
-    async def greet(self, client: Client, names: list[str]) -> None:
+    async def initialize(self, client: Client, names: list[str]) -> None:
         """Send ``init``, await ``init_ok``, then deliver the buffered messages. Raises Failure."""
         body = {"type": "init", "node_id": self.name, "node_ids": names}
         try:

@@ -24,7 +24,7 @@ from shoal.maelstrom.clients import Clients
 from shoal.maelstrom.cluster import Cluster
 from shoal.maelstrom.faults import RandomFaults
 from shoal.maelstrom.messages import Message
-from shoal.maelstrom.network import Network, Wires, busiest
+from shoal.maelstrom.network import Network, Wires, flood_limit
 from shoal.maelstrom.node import Failure, Node
 from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.programs.jails import Jails
@@ -191,7 +191,7 @@ class Run:
         """The first fatal finding, which aborts the run."""
         self._changes: list[Change] = []
         self._scope = TaskScope(self._report_bug)
-        limit = busiest(len(settings.options.nodes), settings.rate)
+        limit = flood_limit(len(settings.options.nodes), settings.rate)
         self._network = Network(
             clock, self._rng("network"), settings.latency, partial(self._fail, kind=FLOOD), limit
         )

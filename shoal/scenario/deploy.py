@@ -92,14 +92,14 @@ def problems(name: str, service: Service, placed: str, hosts: Sequence[str]) -> 
             f"{name} has {foreign[0]} in deploy.placement, but a project's hosts are only told apart by "
             f"the names node-1, node-2 ...: say which one is meant, as in place: {{{name}: node-1}}"
         )
-    way_out = "all containers of a service run on one host here: write one service for each host"
+    hint = "all containers of a service run on one host here: write one service for each host"
     spreads = len(permitted) > 1 and not foreign  # with those, `place` names the only host that meets them
     if service.get("deploy", {}).get("mode", "").startswith("global") and spreads:
-        yield f"{name} has deploy.mode {service['deploy']['mode']}, but {way_out}"
+        yield f"{name} has deploy.mode {service['deploy']['mode']}, but {hint}"
     if 0 < (most := placement.get("max_replicas_per_node", 0)) < count:
-        yield f"{name} has {count} replicas and deploy.placement.max_replicas_per_node {most}, but {way_out}"
+        yield f"{name} has {count} replicas and deploy.placement.max_replicas_per_node {most}, but {hint}"
     if placement.get("preferences") and count > 1 and spreads:
-        yield f"{name} spreads {count} replicas with deploy.placement.preferences, but {way_out}"
+        yield f"{name} spreads {count} replicas with deploy.placement.preferences, but {hint}"
 
 
 def _placement(service: Service) -> Mapping[str, Any]:

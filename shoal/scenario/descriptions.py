@@ -18,7 +18,7 @@ def describe(step: Step) -> str:
     if isinstance(step, swarm.SwarmStep):
         return (f"{step.on}: " if step.on else "") + _swarm(step)
     match step:
-        case model.LifeStep():
+        case model.LifecycleStep():
             return _life(step)
         case model.DiskStep():
             slow = f"{span(step.delay)} slower" if step.delay else ""
@@ -46,7 +46,7 @@ def describe(step: Step) -> str:
     raise AssertionError(f"{type(step).__name__} has no description")
 
 
-def _life(step: model.LifeStep) -> str:
+def _life(step: model.LifecycleStep) -> str:
     match step:
         case model.KillStep():
             what = f"{step.node} loses its power" if step.node else f"docker kill {step.container}"

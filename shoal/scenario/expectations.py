@@ -14,7 +14,7 @@ from shoal.scenario.recovery import MAY_NOT_PING, Convergence
 from shoal.scenario.swarm_client import SwarmClient
 from shoal.scenario.testbed import Testbed
 
-AGAIN_S = 0.1
+RETRY_S = 0.1
 """The retry interval of an expectation with `within`."""
 _ADDRESS = re.compile(r"^Address(?: \d+)?:\s*(\d+\.\d+\.\d+\.\d+)\s*$", re.MULTILINE)
 
@@ -46,9 +46,9 @@ class Expectations:
         deadline = self._testbed.now() + step.within
         while True:
             problem = await self._once(step)
-            if not problem or self._testbed.now() + AGAIN_S > deadline:
+            if not problem or self._testbed.now() + RETRY_S > deadline:
                 return problem
-            await self._testbed.sleep_until(self._testbed.now() + AGAIN_S)
+            await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
 
     async def _once(self, step: ExpectStep) -> str:
         if step.reachable is not None:

@@ -133,8 +133,8 @@ class FaultCounter:
         """Record a fault that no node counts: a disk fault, or the loss of a store member."""
         self._fault(number, step).touched = touched
 
-    async def life_step(
-        self, number: int, step: model.LifeStep, do: Callable[[model.LifeStep], Awaitable[str]]
+    async def lifecycle_step(
+        self, number: int, step: model.LifecycleStep, do: Callable[[model.LifecycleStep], Awaitable[str]]
     ) -> str:
         """Run a lifecycle step through ``do`` and record it as a fault. Return its error message, or ""."""
         if isinstance(step, model.StartStep):
@@ -227,7 +227,7 @@ def _of_others(fault: _Fault, subject: Subject, now: float) -> FaultEffect:
     if isinstance(step, model.DiskStep):
         effect = _effect(fault, "disk call", touched, _NO_DISK_CALL)
         return replace(effect, is_over=now >= fault.at + step.lasts - ROUNDING_S)
-    if not isinstance(step, model.LifeStep):
+    if not isinstance(step, model.LifecycleStep):
         return _effect(fault, "store member", touched, "")
     if fault.warnings:
         return _effect(fault, "container", 0, fault.warnings[0])

@@ -65,7 +65,7 @@ class ScenarioRule(Struct, frozen=True, kw_only=True):
 def describe_rule(rule: ScenarioRule) -> str:
     """Describe a rule in a few words."""
     if rule.model:
-        return f"the answers fit to one {rule.model}"
+        return f"the history is linearizable as a {rule.model}"
     limits = (("at most", rule.at_most), ("at least", rule.at_least))
     counts = " and ".join(f"{words} {number}" for words, number in limits if number is not None)
     return f'{counts} {rule.counted} with "{rule.printed}"'

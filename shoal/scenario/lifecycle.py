@@ -13,7 +13,7 @@ from shoal.scenario.testbed import Testbed
 
 CONFLICT = 409
 
-NotReturned = Callable[[model.LifeStep, str], None]
+NotReturned = Callable[[model.LifecycleStep, str], None]
 """A callback for a step with `for` whose node or container failed to come back: (step, error message)."""
 
 
@@ -39,7 +39,7 @@ class Lifecycle:
         self._away: dict[str, model.KillStep | model.PauseStep] = {}
         """Name of a node or container -> the step whose `for` has not expired yet."""
 
-    async def do(self, step: model.LifeStep) -> str:
+    async def do(self, step: model.LifecycleStep) -> str:
         """Execute a step, and schedule its undoing if it has `for`. Return an error message, or ""."""
         if not (isinstance(step, model.PauseStep) or (isinstance(step, model.KillStep) and step.lasts)):
             return await self._change(step)
@@ -53,13 +53,13 @@ class Lifecycle:
         self._tasks.start(self._return_at(step, until), f"return of {step.subject}")
         return ""
 
-    async def _change(self, step: model.LifeStep) -> str:
+    async def _change(self, step: model.LifecycleStep) -> str:
         try:
             return await (self._change_container(step) if step.container else self._change_node(step))
         except NodeError as error:
             return str(error)
 
-    async def _change_node(self, step: model.LifeStep) -> str:
+    async def _change_node(self, step: model.LifecycleStep) -> str:
         node = step.node
         if isinstance(step, model.StartStep) == (node in self._living):
             return f"{node} runs already" if node in self._living else f"{node} is down"
@@ -78,7 +78,7 @@ class Lifecycle:
                 await self._testbed.pause(node)
         return ""
 
-    async def _change_container(self, step: model.LifeStep) -> str:
+    async def _change_container(self, step: model.LifecycleStep) -> str:
         name = step.container
         if name not in self._docker.containers:
             return f'there is no container "{name}"'

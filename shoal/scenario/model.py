@@ -39,7 +39,7 @@ DURATION_S_MAX = 86_400.0
 # -- the timeline ---------------------------------------------------------------------------------
 
 
-class LifeStep(Step, frozen=True, kw_only=True):
+class LifecycleStep(Step, frozen=True, kw_only=True):
     """The base of the steps that kill, pause, start or restart a node or a single container."""
 
     node: str = ""
@@ -53,24 +53,24 @@ class LifeStep(Step, frozen=True, kw_only=True):
         return self.node or self.container
 
 
-class KillStep(LifeStep, tag="kill", frozen=True, kw_only=True):
+class KillStep(LifecycleStep, tag="kill", frozen=True, kw_only=True):
     """A node dies as in a power failure, or a container is killed as by `docker kill`."""
 
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """It starts again after this time; 0: it does not."""
 
 
-class StartStep(LifeStep, tag="start", frozen=True, kw_only=True):
+class StartStep(LifecycleStep, tag="start", frozen=True, kw_only=True):
     """A node or a container that was killed starts again."""
 
 
-class PauseStep(LifeStep, tag="pause", frozen=True, kw_only=True):
+class PauseStep(LifecycleStep, tag="pause", frozen=True, kw_only=True):
     """A node or a container is frozen, and continues after the given time."""
 
     lasts: Seconds = msgspec.field(name="for")
 
 
-class RestartStep(LifeStep, tag="restart", frozen=True, kw_only=True):
+class RestartStep(LifecycleStep, tag="restart", frozen=True, kw_only=True):
     """A node or a container stops gracefully and starts again."""
 
     loses_files: bool = False
@@ -201,9 +201,9 @@ class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
 if TYPE_CHECKING:
     AnyStep: TypeAlias = Step
 else:  # msgspec chooses one of these by its tag
-    _groups = (FaultStep, LifeStep, SwarmStep)
+    _groups = (FaultStep, LifecycleStep, SwarmStep)
     _others = (kind for kind in Step.__subclasses__() if kind not in _groups)
-    AnyStep = Union[(*FAULT_STEPS, *LifeStep.__subclasses__(), *_others, *SwarmStep.__subclasses__())]
+    AnyStep = Union[(*FAULT_STEPS, *LifecycleStep.__subclasses__(), *_others, *SwarmStep.__subclasses__())]
 
 
 class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

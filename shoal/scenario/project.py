@@ -177,7 +177,7 @@ class Project:
         for key, network in self.model.get("networks", {}).items():
             if network.get("enable_ipv6"):
                 yield ("compose",), f"the network {key} has enable_ipv6, and IPv6 is not offered"
-        yield from self._ties()
+        yield from self._dependency_problems()
         homes: dict[str, str] = {}
         for name, service in self.services.items():
             if name in scenario.containers:
@@ -200,7 +200,7 @@ class Project:
             yield ("chaos",), "lose-files is not offered for the services of a project"
         yield from problems(replace(whole, compose="", place={}, containers=own | whole.containers))
 
-    def _ties(self) -> Iterator[Problem]:
+    def _dependency_problems(self) -> Iterator[Problem]:
         """Yield errors for namespaces or volumes shared across hosts, and for clashing link aliases."""
         for name, service in self.services.items():
             for key, other in _partners(service):

@@ -15,7 +15,7 @@ from shoal.scenario.docker_client import DockerClient, ok
 from shoal.scenario.result import Outage, ServiceResult
 from shoal.scenario.testbed import Outcome, Testbed
 
-LOOK_S = 0.25
+POLL_S = 0.25
 ANSWER_S = 3.0
 """The timeout of a poll. A host that takes longer counts as down."""
 STATES_MAX = 100
@@ -85,7 +85,7 @@ class ProjectHistory:
 
     async def _follow(self, node: str) -> None:
         while True:
-            await self._testbed.sleep_until(self._testbed.now() + LOOK_S)
+            await self._testbed.sleep_until(self._testbed.now() + POLL_S)
             await self._look(node)
 
     async def _look(self, node: str) -> None:

@@ -56,7 +56,7 @@ class RecoveryMeter:
 
     def _disturbed_until(self, number: int, step: model.AnyStep, began: float) -> float | None:
         """Return when the disturbance by a step ends; None if it has no such end."""
-        if self._faults > MEASURED_MAX or (isinstance(step, model.LifeStep) and step.container):
+        if self._faults > MEASURED_MAX or (isinstance(step, model.LifecycleStep) and step.container):
             return None
         if isinstance(step, (FaultStep, model.PauseStep)):
             return end_of(self._scenario.timeline, number) + began - step.at

@@ -207,10 +207,10 @@ class ScenarioRunner:
             problem, said = str(error), error.output
             who, at = getattr(step, "container", ""), self._testbed.now()
             self._outputs += [Line(at=at, who=who, what=line) for line in said.splitlines()]
-        if said and isinstance(step, FaultStep | model.LifeStep):
+        if said and isinstance(step, FaultStep | model.LifecycleStep):
             self._say(said)  # what the fault does not reach, or why a drawn step was not done
         self._record(number, step, began, problem, said)
-        if not (isinstance(step, model.LifeStep) and (problem or said)):  # else it has disturbed nothing
+        if not (isinstance(step, model.LifecycleStep) and (problem or said)):  # else it has disturbed nothing
             self._meter.step_done(number, step, began)
 
     def _record(self, number: int, step: model.AnyStep, began: float, problem: str, said: str) -> None:
@@ -268,7 +268,7 @@ class ScenarioRunner:
         packets, exchanges = self._invariants.packets.lines(), self._invariants.exchanges.lines()
         self._add(Verdict((Finding(kind, text, at, subject=name, packets=packets, exchanges=exchanges),)))
 
-    def _not_returned(self, step: model.LifeStep, text: str) -> None:
+    def _not_returned(self, step: model.LifecycleStep, text: str) -> None:
         if step.optional:
             self._say(f"{NOT_DONE}{text}")
         else:

@@ -17,7 +17,7 @@ POLL_S = 0.02
 INGRESS = "ingress"
 RUNNING_S = 60.0
 """How long it may take until all tasks of a new service run."""
-LOOK_S = 0.2
+SERVICE_POLL_S = 0.2
 """The polling interval while waiting for a new service."""
 
 StartProject = Callable[[DockerClient], Awaitable[str]]
@@ -73,7 +73,7 @@ async def _create_services(scenario: Scenario, testbed: Testbed) -> str:
         while problem := await swarm.why_not_running(name):
             if testbed.now() > deadline:
                 return f"service {name} does not run after {RUNNING_S:g} s: {problem}"
-            await testbed.sleep_until(testbed.now() + LOOK_S)
+            await testbed.sleep_until(testbed.now() + SERVICE_POLL_S)
     return ""
 
 

@@ -12,7 +12,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario import model
 from shoal.scenario.commands import COMMAND_S, TIMEOUT_S, last_line
 from shoal.scenario.docker_client import DockerClient, error_message, is_done
-from shoal.scenario.expectations import AGAIN_S
+from shoal.scenario.expectations import RETRY_S
 from shoal.scenario.fault_counter import FaultCounter
 from shoal.scenario.fault_steps import StoreMemberLostStep
 from shoal.scenario.faults import injections
@@ -39,7 +39,7 @@ class StepFailed(Exception):
         self.output = output
 
 
-def _raise(step: model.LifeStep, text: str) -> None:
+def _raise(step: model.LifecycleStep, text: str) -> None:
     if not step.optional:
         raise StepFailed(text)
 
@@ -69,7 +69,7 @@ class StepExecutor:
     async def do(self, number: int, step: model.AnyStep) -> str:
         """Execute a step. Return its command's output, a fault's warnings, or why it was skipped.
 
-        Raises StepFailed and NotHere.
+        Raises StepFailed and Unsupported.
         """
         match step:
             case StoreMemberLostStep():
@@ -84,8 +84,8 @@ class StepExecutor:
                     await self._testbed.heal(step.ids)
                 except NodeError as error:
                     raise StepFailed(str(error)) from None
-            case model.LifeStep():
-                refusal = await self.faults.life_step(number, step, self._lifecycle.do)
+            case model.LifecycleStep():
+                refusal = await self.faults.lifecycle_step(number, step, self._lifecycle.do)
                 if refusal and not step.optional:
                     raise StepFailed(refusal)
                 return refusal and f"{NOT_DONE}{refusal}"
@@ -158,7 +158,7 @@ class StepExecutor:
         """Run the command of an `exec` step. With `within`, retry until it gives the expected result."""
         deadline = self._testbed.now() + step.within
         while True:
-            limit_s = max(AGAIN_S, deadline - self._testbed.now()) + TIMEOUT_S if step.within else COMMAND_S
+            limit_s = max(RETRY_S, deadline - self._testbed.now()) + TIMEOUT_S if step.within else COMMAND_S
             outcome = await self._docker.execute(step.container, step.command, limit_s)
             output = outcome.text[:SAID_MAX]
             if outcome.code < 0 <= step.code:
@@ -171,9 +171,9 @@ class StepExecutor:
                 problem = f"it printed {_quoted(outcome.text)}, not {_quoted(step.prints_exactly)}"
             else:
                 return output
-            if self._testbed.now() + AGAIN_S > deadline:
+            if self._testbed.now() + RETRY_S > deadline:
                 raise StepFailed(problem, output)
-            await self._testbed.sleep_until(self._testbed.now() + AGAIN_S)
+            await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
 
 
 def _lines(text: str) -> str:

@@ -1,6 +1,6 @@
 """Defines Testbed, the interface between a scenario and a world: a simulation or a live cluster.
 
-The runner (runner.py) uses only this protocol. If a world cannot do something, it raises NotHere, and the
+The runner (runner.py) uses only this protocol. If a world cannot do something, it raises Unsupported, and the
 message names the world that can.
 """
 
@@ -20,7 +20,7 @@ from shoal.scenario.model import DiskStep
 from shoal.scenario.transcript import Printed
 
 
-class NotHere(Exception):
+class Unsupported(Exception):
     """The operation is not supported in this world. The message says why, and which world supports it."""
 
 
@@ -91,13 +91,13 @@ class Hosts(Protocol):
         """Return the counters of a node's faults since its start; empty if the node does not respond."""
 
     async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
-        """Make the disk of a node slow or full, as long as the step says. Raises NotHere.
+        """Make the disk of a node slow or full, as long as the step says. Raises Unsupported.
 
         Returns a function that counts the calls that the fault has delayed or refused.
         """
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
-        """Take down one member of the store's cluster for a time. Raises NotHere."""
+        """Take down one member of the store's cluster for a time. Raises Unsupported."""
 
 
 class Testbed(Hosts, Protocol):

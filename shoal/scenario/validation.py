@@ -106,7 +106,7 @@ class _Names:
     def _step(self, key: Key, step: model.AnyStep) -> Iterator[Problem]:
         for path, node in nodes_of(step):
             yield from self._one((*key, *path), node, self._nodes, "node")
-        if isinstance(step, model.LifeStep | model.DiskStep):
+        if isinstance(step, model.LifecycleStep | model.DiskStep):
             yield from self._subject(key, step)
         elif isinstance(container := getattr(step, "container", None), str):
             yield from self._one((*key, "container"), container, self._containers, "container")
@@ -125,7 +125,7 @@ class _Names:
         if isinstance(step, model.DiskStep) and not (step.delay > 0 or step.full):
             yield key, "it does nothing: add delay or full"
 
-    def _subject(self, key: Key, step: model.LifeStep | model.DiskStep) -> Iterator[Problem]:
+    def _subject(self, key: Key, step: model.LifecycleStep | model.DiskStep) -> Iterator[Problem]:
         if bool(step.node) == bool(step.container):
             yield key, "this step needs either a node or a container"
         elif step.container:
@@ -204,7 +204,7 @@ def nodes_of(step: model.AnyStep) -> Iterator[tuple[Key, str]]:
             yield from ((("peers", number), name) for number, name in enumerate(step.peers))
             for number, group in enumerate(step.groups if isinstance(step, PartitionStep) else ()):
                 yield from ((("groups", number, place), name) for place, name in enumerate(group))
-        case model.LifeStep(node=node) | model.DiskStep(node=node) if node:
+        case model.LifecycleStep(node=node) | model.DiskStep(node=node) if node:
             yield ("node",), node
         case model.CreateNetworkStep() | model.RemoveNetworkStep():
             yield ("on",), step.on
@@ -252,7 +252,7 @@ def _lifecycle(scenario: Scenario) -> Iterator[Problem]:
     frozen_until: dict[str, float] = {}
     for number, step in enumerate(scenario.timeline):
         key = ("timeline", number)
-        if not isinstance(step, model.LifeStep):
+        if not isinstance(step, model.LifecycleStep):
             continue
         node = step.subject
         if isinstance(step, model.StartStep):

@@ -30,7 +30,7 @@ from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
 from shoal.scenario.start_check import error_exits, failed_starts
 from shoal.scenario.step_executor import StepExecutor, StepFailed
-from shoal.scenario.testbed import NotHere, Testbed
+from shoal.scenario.testbed import Testbed, Unsupported
 from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
 from shoal.scripting.logs import LogLine, Logs, log_lines
 from shoal.simulator.kernel.runtime import require_jails
@@ -178,7 +178,7 @@ class Session:
             if name := _started_by(step):
                 self.logs.starts(name)
             said = self.wait_for(self._executor.do(self._steps, step))
-        except (StepFailed, NotHere, NodeError) as problem:
+        except (StepFailed, Unsupported, NodeError) as problem:
             self._refused.add(self._steps)
             raise Refused(str(problem)) from None
         if isinstance(step, model.RunStep) and step.container.files:
@@ -237,7 +237,7 @@ class Session:
         finding = Finding("crash", f"{name} ended with {error!r}", self.testbed.now(), subject=name)
         self._crashes += Verdict((finding,))
 
-    def _not_returned(self, step: model.LifeStep, text: str) -> None:
+    def _not_returned(self, step: model.LifecycleStep, text: str) -> None:
         self._refusals.append(Finding("step", text, self.testbed.now(), subject=describe(step)))
 
     async def close(self) -> None:

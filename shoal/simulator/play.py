@@ -22,13 +22,13 @@ from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.model import AnyStep, Scenario
 from shoal.scenario.result import Line, Message, Result
 from shoal.scenario.runner import Emit, ScenarioRunner, ignore
-from shoal.scenario.testbed import NotHere
+from shoal.scenario.testbed import Unsupported
 from shoal.scenario.validation import all_programs, is_python, live_only
 from shoal.simulator import loop
 from shoal.simulator.kernel.runtime import require_jails
 from shoal.simulator.messages import ContainerMessages
 from shoal.simulator.testbed import SimulatedTestbed, open_world
-from shoal.simulator.world import World, WorldListener, random_numbers
+from shoal.simulator.world import World, WorldListener, rng_for
 
 UNSEEDED = frozenset({"at", "lasts", "id", "files"})
 """The fields of a step that are left out of the seed of its random delay."""
@@ -72,8 +72,8 @@ def play(
     """Play a scenario to its end, or to time ``until``; then the result includes the containers' messages.
 
     ``at_end`` is called with the testbed before the world is torn down.
-    Raises NotHere if it needs a live cluster, Unavailable if this machine has no jails for its programs, and
-    ConfigError for a wrong setting.
+    Raises Unsupported if it needs a live cluster, Unavailable if this machine has no jails for its programs,
+    and ConfigError for a wrong setting.
     """
     return _run(scenario, seed, _Options(emit, trace, until + ROUNDING_S, at_end))
 
@@ -85,9 +85,9 @@ def _run(scenario: Scenario, seed: int, options: _Options) -> Played:
 
 
 def check_playable(scenario: Scenario) -> None:
-    """Raise NotHere if no simulation can play a scenario, and Unavailable if this machine lacks its jails."""
+    """Raise Unsupported if no simulation can play a scenario, and Unavailable if it can have no jails."""
     for _, reason in live_only(scenario):
-        raise NotHere(reason)
+        raise Unsupported(reason)
     if any(is_python(program) for _, program in all_programs(scenario)):
         require_jails(str(scenario.settings.get("python") or sys.executable))
 
@@ -151,7 +151,7 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
     log = world.log.telemetry("scenario")
 
     def late(step: AnyStep) -> float:
-        return round(random_numbers(seed, f"late/{_key(step)}").uniform(0.0, world.timing.steps_s), 6)
+        return round(rng_for(seed, f"late/{_key(step)}").uniform(0.0, world.timing.steps_s), 6)
 
     def log_and_emit(at: float, what: str) -> None:
         log.emit("said", what=what)

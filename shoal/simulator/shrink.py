@@ -96,7 +96,7 @@ class Shrinker:
         for failure in failures[:1]:
             if _alike(failure, self._failure):
                 self._failure = failure
-                self._emit(f"{len(scenario.timeline)} steps, {scenario.nodes} nodes still fail so")
+                self._emit(f"{len(scenario.timeline)} steps, {scenario.nodes} nodes still fail the same way")
                 return True
         return False
 

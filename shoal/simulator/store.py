@@ -41,15 +41,15 @@ class DelayedStore(StoreWrapper):
         self._rng = rng
         self._timing = timing
         self._batch_s = batch_s
-        self._hurry: asyncio.Event | None = None
+        self._flush: asyncio.Event | None = None
         """Flushes the pending batch. It is set at each interval, and after this node's own commits."""
 
     async def _call(self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument) -> Answer:
         await self._travel()
         answer = await operation(argument)
         await self._travel()
-        if self._hurry is not None and isinstance(answer, CommitResult):
-            self._hurry.set()
+        if self._flush is not None and isinstance(answer, CommitResult):
+            self._flush.set()
         return answer
 
     @asynccontextmanager
@@ -62,13 +62,13 @@ class DelayedStore(StoreWrapper):
                 yield batches if self._timing.watch.floor_s == 0 else self._delayed(batches)
 
     async def _in_batches(self, batches: Watch) -> AsyncIterator[Batch]:
-        self._hurry = hurry = asyncio.Event()
+        self._flush = flush = asyncio.Event()
         async for batch in batches:
             moment = (self._clock.now() // self._batch_s + 1) * self._batch_s
-            timer = self._clock.call_at(moment, hurry.set)
-            await hurry.wait()
+            timer = self._clock.call_at(moment, flush.set)
+            await flush.wait()
             timer.cancel()
-            hurry.clear()
+            flush.clear()
             yield merge_batches([batch, *batches.waiting()])
 
     async def _delayed(self, batches: AsyncIterator[Batch]) -> AsyncIterator[Batch]:

@@ -15,7 +15,7 @@ from shoal.scenario.exchanges import Exchange
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.model import DiskStep
 from shoal.scenario.result import Line
-from shoal.scenario.testbed import NotHere, RunObserver
+from shoal.scenario.testbed import RunObserver, Unsupported
 from shoal.scenario.transcript import Printed
 from shoal.simulator.clients import EngineClients
 from shoal.simulator.kernel.disk import DiskFault
@@ -195,4 +195,4 @@ class SimulatedTestbed(_WatchedWorld, EngineClients):
         return lambda: fault.hits
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
-        raise NotHere("the simulated store has no members that can be lost")
+        raise Unsupported("the simulated store has no members that can be lost")

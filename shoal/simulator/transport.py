@@ -6,7 +6,7 @@
 It never loses anything by itself: faults are added by the nodes (node/chaos/). Datagrams to a node that is
 down are lost, as on a real network. All datagrams are counted:
 
-    carried  =  arrived + nobody_there + buffer_full + waiting for a frozen node + in_flight
+    carried  =  arrived + undeliverable + buffer_full + waiting for a frozen node + in_flight
 
 Each datagram draws its own latency, so two that are close together may swap places. A delay with jitter
 fault promises to keep the order, but bunches packets: while one is active, no datagram is reordered.
@@ -105,7 +105,7 @@ class Transport:
         self.carried = 0
         """The number of all datagrams so far. The next four say what happened to them."""
         self.arrived = 0
-        self.nobody_there = 0
+        self.undeliverable = 0
         self.buffer_full: dict[str, int] = {}
         """Address -> datagrams that did not fit into the socket buffers of a frozen node."""
         self.in_flight = 0
@@ -132,7 +132,7 @@ class Transport:
         """Remove a node. The datagrams in its socket buffers are lost."""
         node = self._nodes.pop(address, None)
         if node is not None:
-            self.nobody_there += len(node.waiting)
+            self.undeliverable += len(node.waiting)
             node.lost.set()
 
     def _node(self, address: str) -> TransportNode:
@@ -185,7 +185,7 @@ class Transport:
         self.in_flight -= 1
         node = self._nodes.get(destination)
         if node is None or node.receive is None:
-            self.nobody_there += 1
+            self.undeliverable += 1
         elif node.frozen:
             self._buffer(node, channel, source, destination, datagram)
         else:
@@ -210,7 +210,7 @@ class Transport:
     def unaccounted(self) -> int:
         """The number of datagrams that disappeared without a reason: always 0, if there is no bug."""
         waiting = sum(len(node.waiting) for node in self._nodes.values())
-        lost = self.nobody_there + sum(self.buffer_full.values())
+        lost = self.undeliverable + sum(self.buffer_full.values())
         return self.carried - self.arrived - lost - waiting - self.in_flight
 
     # -- calls ------------------------------------------------------------------------------------
@@ -238,7 +238,7 @@ class SimulatedUnderlay:
         self.sent = 0
         self.arrived = 0
 
-    def fall_silent(self) -> None:
+    def disable_sending(self) -> None:
         """Make all further sends fail, because the node was killed."""
         self._gone = True
 

@@ -68,7 +68,7 @@ class WorldListener:
         """Called when a node's request to a store or another node has completed, failed or been cancelled."""
 
 
-def random_numbers(seed: int, component: str) -> random.Random:
+def rng_for(seed: int, component: str) -> random.Random:
     """Return a separate rng for one component, so that draws by other components do not affect it.
 
     The seed is text, which Python hashes with SHA-512: it gives the same numbers on every machine.
@@ -134,7 +134,7 @@ class World:
         self.clock = VirtualClock(loop)
         self.log = EventLog(self.clock.now)
         loop.set_exception_handler(partial(_report_bug, self.log))
-        rng = random_numbers(seed, "fabric")  # stored recordings replay only with this name
+        rng = rng_for(seed, "fabric")  # stored recordings replay only with this name
         self.transport = Transport(self.clock, rng, self.timing.transport)
         self.plugins = SimulatedPlugins(self.clock)
         self.store = MemoryCluster(self.clock.now)
@@ -192,7 +192,7 @@ class World:
         underlay = self.transport.underlay(host.config.underlay_address)
         stores = _swarm_stores(self, host, owner)
         deps = self._dependencies(host, owner, session, underlay, stores)
-        rng = random_numbers(self.seed, f"{name}/{host.starts}")
+        rng = rng_for(self.seed, f"{name}/{host.starts}")
         agent = Agent(host.config, deps, rng)
         self.transport.order.follow(agent.faults)
         host.run = Run(agent, owner, session, underlay, stores)
@@ -238,7 +238,7 @@ class World:
             own=host.own.session(name),
             telemetry=self.log.telemetry(name),
             plugins=self.plugins,
-            key_rng=random_numbers(self.seed, f"{name}/{host.starts}/keys"),
+            key_rng=rng_for(self.seed, f"{name}/{host.starts}/keys"),
             swarm_stores=stores,
             new_simulated_runtime=with_python if host.has_python else SimulatedRuntime,
             interceptors=self._interceptors(name),
@@ -264,12 +264,12 @@ class World:
         host, run = self.hosts[name], self.running(name)
         run.session.cut("was killed")
         run.stores.cut("was killed")
-        run.underlay.fall_silent()
+        run.underlay.disable_sending()
         self.thaw(name)
         host.run = None
         self.transport.disconnect(host.config.underlay_address)
         await self._start_task(run.owner, run.agent.stop(graceful=False))
-        host.disk.power_failed(random_numbers(self.seed, f"{name}/{host.starts}/disk"))
+        host.disk.power_failed(rng_for(self.seed, f"{name}/{host.starts}/disk"))
 
     # -- freezing ---------------------------------------------------------------------------------
 
@@ -333,7 +333,7 @@ def _with_neighbors(config: NodeConfig, others: Sequence[NodeConfig]) -> NodeCon
 def _swarm_stores(world: World, host: Host, owner: TaskOwner) -> SimulatedStores:
     name = host.config.name
     clock = NodeClock(world.loop, owner)
-    rng = random_numbers(world.seed, f"{name}/{host.starts}/store")
+    rng = rng_for(world.seed, f"{name}/{host.starts}/store")
     batch_s = BATCH_S if len(world.hosts) > LARGE else 0.0
     return SimulatedStores(
         name, world.stores, lambda session: DelayedStore(session, clock, rng, world.timing, batch_s), rng

@@ -22,8 +22,8 @@ from shoal.web.recorder import Recorder, State
 from shoal.web.walks import Walks
 
 TICK_S = 0.1
-ASK_S, ASK_MANY_S, MANY = 0.25, 0.7, 12
-"""The polling interval per node: ASK_S, or ASK_MANY_S in a cluster of at least MANY nodes."""
+POLL_S, POLL_MANY_S, MANY = 0.25, 0.7, 12
+"""The polling interval per node: POLL_S, or POLL_MANY_S in a cluster of at least MANY nodes."""
 ANSWER_S = 2.0
 MEMBERS_S = 3.0
 """The polling interval for the member list of a remote swarm."""
@@ -113,7 +113,7 @@ class Collector:
                         if self.cluster.is_simulated:
                             self._follow_virtual_time(node, now)
                 self._record(node, answer)
-                await asyncio.sleep(ASK_S if len(self.cluster.nodes) < MANY else ASK_MANY_S)
+                await asyncio.sleep(POLL_S if len(self.cluster.nodes) < MANY else POLL_MANY_S)
 
     def _record(self, node: str, answer: _Answer) -> None:
         """Record a node's response. The first round is batched, or hosts would pop up and shift around."""
@@ -147,7 +147,7 @@ class Collector:
                         async for caught, _ in answers:
                             offset_s = caught.wall_offset_s if self.cluster.is_remote else offset_s
                             walks.take(config.name, caught, offset_s, time.monotonic())
-                await asyncio.sleep(ASK_MANY_S)
+                await asyncio.sleep(POLL_MANY_S)
 
     async def _follow_members(self) -> None:
         while True:

@@ -13,11 +13,11 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from shoal.cli.main import VERBS, shoal
+from shoal.cli.main import COMMANDS, shoal
 from shoal.suggestions import extending_path, pointing_docker, suggested, suggested_certs
 
 ROOT = Path(__file__).resolve().parents[2]
-A_COMMAND = re.compile(rf"\bshoal (?:{'|'.join(VERBS)})\b")
+A_COMMAND = re.compile(rf"\bshoal (?:{'|'.join(COMMANDS)})\b")
 ALLOWED = {
     (
         "shoal/cli/commands/incident.py",

@@ -20,7 +20,7 @@ from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Loss
 from shoal.scenario.load import load, parse
-from shoal.scenario.testbed import NotHere
+from shoal.scenario.testbed import Unsupported
 from shoal.simulator import play as simulated
 from tests.support.choice import sampled
 from tests.support.waiting import wait_until
@@ -175,7 +175,7 @@ def test_what_cannot_be_played_here_is_refused_before_anything_begins(
     text: str, why: str, cluster: Cluster
 ) -> None:
     before = left(cluster)
-    with pytest.raises(NotHere, match="cannot be played here") as refused:
+    with pytest.raises(Unsupported, match="cannot be played here") as refused:
         live.play(parse(text), cluster.name)
     assert why in str(refused.value)
     assert left(cluster) == before
@@ -188,14 +188,14 @@ def test_a_cluster_with_a_frozen_node_is_no_stage(cluster: Cluster) -> None:
     try:
         while not is_stopped(process):  # the signal is on its way
             time.sleep(0.001)
-        with pytest.raises(NotHere, match='resume it with "shoal resume node-2 --name e2e"'):
+        with pytest.raises(Unsupported, match='resume it with "shoal resume node-2 --name e2e"'):
             live.play(parse("title: a"), cluster.name)
     finally:
         send_signal(process, signal.SIGCONT)
 
 
 def test_what_no_cluster_can_play_starts_none(lab_home: Path) -> None:
-    with pytest.raises(NotHere, match=r'too many for one machine .*: "shoal sim" plays it'):
+    with pytest.raises(Unsupported, match=r'too many for one machine .*: "shoal sim" plays it'):
         live.play(parse("title: a\nnodes: 51"))
     assert not [name for name in cluster_names() if name.startswith("play-")]
 

@@ -14,7 +14,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.record import NodeEntry, existing
 from shoal.suggestions import suggested
 
-LOOK_S = 0.1
+POLL_S = 0.1
 _for_option = click.option(
     "--for", "lasts", type=TIME, help="Bring the node back after this time, or at Ctrl-C."
 )
@@ -36,7 +36,7 @@ def _stays(name: str, node: str, is_so: Callable[[NodeEntry], bool], lasts: floa
 
     with contextlib.suppress(KeyboardInterrupt):
         end = now_after(0.0) + lasts
-        while is_so(existing(name).node(node)) and now_after(LOOK_S) < end:
+        while is_so(existing(name).node(node)) and now_after(POLL_S) < end:
             pass
     return is_so(existing(name).node(node))
 

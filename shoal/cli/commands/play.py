@@ -49,7 +49,7 @@ def command(
     from shoal.report.summary import moment
     from shoal.scenario.chaos import drawn
     from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.testbed import NotHere
+    from shoal.scenario.testbed import Unsupported
 
     starting = StartProgress()
 
@@ -78,7 +78,7 @@ def command(
             log=log,
             beside=partial(reports.record, scenario),
         )
-    except (ScenarioError, NotHere) as error:
+    except (ScenarioError, Unsupported) as error:
         print_error(str(error))
         return 2
     given = {"--name": name, "--seed": written.chaos and str(seed), "--python": python.get("python")}

@@ -27,14 +27,14 @@ def check(files: tuple[Path, ...]) -> int:
     """Check scenario files. Errors have a line and column."""
     from shoal.cluster.testbed.compose import read_model
     from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.testbed import NotHere
+    from shoal.scenario.testbed import Unsupported
 
     wrong = 0
     for file in files:
         try:
             try:
                 scenario = load(file, read_model=read_model)
-            except NotHere as error:  # Compose is missing or fails, for example on an unset variable
+            except Unsupported as error:  # Compose is missing or fails, for example on an unset variable
                 scenario = load(file)
                 click.echo(f"{file}: its project is not checked: {error}", err=True)
         except ScenarioError as error:

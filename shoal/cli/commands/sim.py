@@ -82,7 +82,7 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
     from shoal.scenario.chaos import drawn
     from shoal.scenario.fork import forked
     from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.testbed import NotHere
+    from shoal.scenario.testbed import Unsupported
     from shoal.simulator.play import replayed, with_messages
 
     trace: Path | None = options["trace"]
@@ -104,7 +104,7 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
                     results = list(played(scenario, chosen, silent=as_json, machines=machines))
                     return _reconvergence(scenario, again, seeds, results, reports, as_json=as_json)
                 result = until_one_fails(scenario, chosen, silent=as_json, machines=machines)
-    except (ScenarioError, NotHere, ConfigError, NodeError) as error:
+    except (ScenarioError, Unsupported, ConfigError, NodeError) as error:
         print_error(str(error))
         return 2
     if seeds is not None and reports.html is not None and result.passed:

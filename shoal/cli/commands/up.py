@@ -144,14 +144,14 @@ def _simulate(options: ClusterOptions) -> Cluster:
     chosen = {
         key: str(getattr(options, key)).lower() for key in ("lease_s", "lan_hairpin", "plugin_timeout_s")
     }
-    beginning = recording.Beginning(
+    initial = recording.InitialState(
         seed=options.seed or 0,
         nodes=options.nodes,
         managers=options.managers,
         swarm=options.swarm,
         settings={**chosen, **options.settings},
     )
-    return lifecycle.start(options.name, beginning)
+    return lifecycle.start(options.name, initial)
 
 
 def _settings(texts: tuple[str, ...]) -> dict[str, str]:

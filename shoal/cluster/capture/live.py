@@ -31,7 +31,7 @@ from shoal.node.model.capture import CapturedFrames, CaptureFilter
 
 ROUND_S = 0.15
 """The flush interval. It is longer than nodes buffer packets, so two rounds are enough to sort them."""
-AGAIN_S = 0.3
+RETRY_S = 0.3
 """The delay before reconnecting to a node."""
 HELD_MAX = 100_000
 """Reading from the nodes pauses while more packets than this are buffered."""
@@ -159,7 +159,7 @@ class Capture:
             self._capturing.discard(name)
             if load(self._cluster) is None:  # "shoal down"
                 self._sink.ending.set()
-            await asyncio.sleep(AGAIN_S)
+            await asyncio.sleep(RETRY_S)
 
     async def _read(self, node: str, client: NodeClient, wanted: CaptureFilter) -> None:
         packets, left_out = Packets(node), dict[str, int]()

@@ -19,7 +19,7 @@ from shoal.cluster.processes import identify
 from shoal.cluster.record import Cluster
 from shoal.node.edge.sockets import unix_socket
 
-KINDNESS = 10
+NICENESS = 10
 """The broker's niceness, relative to that of the nodes and etcd (nice(1))."""
 
 
@@ -104,7 +104,7 @@ def _is_error(record: logging.LogRecord) -> bool:
 
 def main() -> None:
     """Run the broker at low priority: python -m shoal.cluster.live.broker ADDRESS"""
-    os.nice(KINDNESS)
+    os.nice(NICENESS)
     logging.basicConfig(level=logging.ERROR, format="%(asctime)s %(message)s")
     logging.getLogger("amqtt.broker").addFilter(_is_error)
     asyncio.run(serve(sys.argv[1]))

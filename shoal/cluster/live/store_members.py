@@ -17,7 +17,7 @@ from shoal.cluster.processes import identify
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError, store_name
 
 LOST_S_MAX = 3600.0
-AGAIN_S = 1.0
+RETRY_S = 1.0
 
 
 class StoreMembers:
@@ -78,7 +78,7 @@ class StoreMembers:
                 del self._due[number]
             except EtcdFailed as error:
                 print(f"member {number} of the store cannot start: {error}", file=sys.stderr, flush=True)
-                self._due[number] = now + AGAIN_S
+                self._due[number] = now + RETRY_S
         self._note()
 
     @property

@@ -22,7 +22,7 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from shoal.cluster.simulated.exchange import Demand, Notice, Output
-from shoal.cluster.simulated.recording import Beginning, Input, Leave, Mark, Timed
+from shoal.cluster.simulated.recording import InitialState, Input, Leave, Mark, Timed
 from shoal.cluster.simulated.simulation import Simulation
 
 TICK_S = 0.02
@@ -42,21 +42,26 @@ class Driver:
     """
 
     def __init__(
-        self, beginning: Beginning, inputs: Iterable[Timed], record: Callable[[Timed], None], *, hurries: bool
+        self,
+        initial: InitialState,
+        inputs: Iterable[Timed],
+        record: Callable[[Timed], None],
+        *,
+        is_script: bool,
     ) -> None:
-        """``record`` is called with each new input; ``hurries`` is for scripts. Raises as Simulation."""
+        """``record`` is called with each new input; ``is_script`` is for scripts. Raises as Simulation."""
         self._thread = ThreadPoolExecutor(1, "simulation")
-        self.simulation = self._thread.submit(Simulation, beginning, inputs).result()
+        self.simulation = self._thread.submit(Simulation, initial, inputs).result()
         self.clients: dict[int, Callable[[Output], None]] = {}
         """The output callback of each client."""
         self.after_step: Callable[[], None] = lambda: None
         self._record = record
         self._fast, self._slow = (
-            (Demand.PROGRAM, Demand.PROGRAM) if hurries else (Demand.ANSWER, Demand.WATCH)
+            (Demand.PROGRAM, Demand.PROGRAM) if is_script else (Demand.ANSWER, Demand.WATCH)
         )
         self._wake_up = asyncio.Event()
         self._last_input_at = time.monotonic()
-        for client in list(self.simulation.conversations):  # clients left over from the replay
+        for client in list(self.simulation.exchanges):  # clients left over from the replay
             self.apply(Leave(client))
 
     def inside(self, work: Callable[..., Result], *arguments: Any) -> Result:

@@ -42,23 +42,23 @@ class SimulatedEngine:
 
 
 class _Client:
-    """The real event loop's side of a Conversation (exchange.py): relays input and output."""
+    """The real event loop's side of a ClientExchange (exchange.py): relays input and output."""
 
     def __init__(self, driver: Driver) -> None:
         self._driver = driver
         self._taken = asyncio.Event()
         self.number = driver.simulation.last_client + 1
         self.outputs: asyncio.Queue[Output] = asyncio.Queue()
-        driver.clients[self.number] = self._hear
+        driver.clients[self.number] = self._on_output
 
-    def _hear(self, output: Output) -> None:
+    def _on_output(self, output: Output) -> None:
         if output is Notice.TAKEN:
             self._taken.set()
         else:
             self.outputs.put_nowait(output)
 
     def _send(self, given: Send | Read | Leave) -> None:
-        if self.number in self._driver.clients and self.number in self._driver.simulation.conversations:
+        if self.number in self._driver.clients and self.number in self._driver.simulation.exchanges:
             self._driver.apply(given)
 
     async def pieces(self) -> AsyncGenerator[bytes, None]:

@@ -52,7 +52,7 @@ Output = Answer | bytes | Notice
 """A Stream or Hijack only carries the response head; the data follows as bytes."""
 
 
-class Conversation:
+class ClientExchange:
     """One request and its response. For a hijacked request it is also the Connection (node/api/http.py)."""
 
     def __init__(self, agent: Agent, request: Request, on_output: Callable[[Output], None]) -> None:

@@ -17,16 +17,16 @@ NO_BLOCK = -1
 """The address block of a simulated cluster, which uses no addresses on this machine."""
 
 
-def start(name: str, beginning: recording.Beginning) -> Cluster:
+def start(name: str, initial: recording.InitialState) -> Cluster:
     """Start a simulated cluster; return when its nodes answer. Raises ClusterError."""
-    options = ClusterOptions(name, beginning.nodes, beginning.managers, settings=beginning.settings)
+    options = ClusterOptions(name, initial.nodes, initial.managers, settings=initial.settings)
     nodes = node_entries(options, 0)  # the supervisor gives them the addresses of its world
-    lifecycle.make_room(name)
+    lifecycle.remove_dead_cluster(name)
     cluster = Cluster(
-        name=name, directory=directory_of(name), block=NO_BLOCK, swarm=beginning.swarm, nodes=nodes
+        name=name, directory=directory_of(name), block=NO_BLOCK, swarm=initial.swarm, nodes=nodes
     )
     cluster.make_directory()
-    recording.begin(cluster.directory / RECORDING, beginning)
+    recording.begin(cluster.directory / RECORDING, initial)
     return lifecycle.supervise(cluster, "shoal.cluster.simulated.supervisor", lambda _: None)
 
 

@@ -18,7 +18,7 @@ from shoal.stored_formats import RECORDING, UnknownFormat
 RECORDING_BYTES_MAX = 64 << 20
 
 
-class Beginning(msgspec.Struct, frozen=True, kw_only=True):
+class InitialState(msgspec.Struct, frozen=True, kw_only=True):
     """The initial configuration of a simulated cluster, before the first input."""
 
     seed: int = 0
@@ -93,9 +93,9 @@ Timed = tuple[float, Input]
 """An input with its virtual time in seconds."""
 
 
-def begin(path: Path, beginning: Beginning) -> None:
+def begin(path: Path, initial: InitialState) -> None:
     """Write a recording without inputs."""
-    path.write_bytes(RECORDING.marked(msgspec.json.encode(beginning)) + b"\n")
+    path.write_bytes(RECORDING.marked(msgspec.json.encode(initial)) + b"\n")
 
 
 def append(path: Path, timed: Timed) -> None:
@@ -114,7 +114,7 @@ def check_version(path: Path) -> None:
             raise ClusterError(str(error)) from None
 
 
-def read(path: Path) -> tuple[Beginning, list[Timed]]:
+def read(path: Path) -> tuple[InitialState, list[Timed]]:
     """Read a recording. Raises ClusterError if it cannot be replayed in full, and OSError."""
     check_version(path)
     content = path.read_bytes()
@@ -127,7 +127,7 @@ def read(path: Path) -> tuple[Beginning, list[Timed]]:
     *lines, _unfinished = rest.split(b"\n")
     decode, number = msgspec.json.Decoder(Timed).decode, 1
     try:
-        beginning = msgspec.json.decode(first, type=Beginning)
+        initial = msgspec.json.decode(first, type=InitialState)
         inputs = []
         for line in lines:
             number += 1
@@ -137,4 +137,4 @@ def read(path: Path) -> tuple[Beginning, list[Timed]]:
             f"line {number} of {path} is no input that this Shoal knows ({error}): "
             "use the Shoal that wrote it, or start a new cluster"
         ) from None
-    return beginning, inputs
+    return initial, inputs

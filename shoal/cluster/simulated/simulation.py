@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 from msgspec.structs import replace
 
 from shoal.cluster.simulated import recording
-from shoal.cluster.simulated.exchange import COMMAND_S, Conversation, Demand, Notice, Output
+from shoal.cluster.simulated.exchange import COMMAND_S, ClientExchange, Demand, Notice, Output
 from shoal.node.api.http import Request, json_response
 from shoal.node.edge.grpc.messages import injection
 from shoal.node.errors import Conflict, Failed
@@ -54,17 +54,17 @@ class Unpublished(NoOutside):
 class Simulation:
     """Applies inputs to a world. ``outputs`` collects (client number, output) pairs."""
 
-    def __init__(self, beginning: recording.Beginning, inputs: Iterable[recording.Timed] = ()) -> None:
+    def __init__(self, initial: recording.InitialState, inputs: Iterable[recording.Timed] = ()) -> None:
         """Create the world and replay ``inputs``. Raises ConfigError, ScenarioError, Failed."""
         self.outputs: list[tuple[int, Output]] = []
-        self.conversations: dict[int, tuple[Conversation, asyncio.Task[float], float]] = {}
+        self.exchanges: dict[int, tuple[ClientExchange, asyncio.Task[float], float]] = {}
         """By client number: the conversation, its task, and its virtual start time."""
         self.last_client = 0
         self._loop = SteppedLoop()
         self._runner = asyncio.Runner(loop_factory=lambda: self._loop)
         self._settled_at = 0.0
         try:
-            self.run(self._begin(beginning))
+            self.run(self._begin(initial))
         except BaseException:
             self._runner.close()
             raise
@@ -73,24 +73,22 @@ class Simulation:
             self.apply(given)
             self.outputs.clear()
 
-    async def _begin(self, beginning: recording.Beginning) -> None:
+    async def _begin(self, initial: recording.InitialState) -> None:
         def configure(world: World) -> None:
             for number, host in enumerate(world.hosts.values()):
-                host.config = replace(
-                    host.config, role="manager" if number < beginning.managers else "worker"
-                )
+                host.config = replace(host.config, role="manager" if number < initial.managers else "worker")
                 host.outside = Unpublished(host.config.lan_address)
-                host.has_python = not beginning.is_sealed
+                host.has_python = not initial.is_sealed
 
         self.world, self.testbed = await open_world(
-            beginning.seed,
-            beginning.nodes,
-            swarm=beginning.swarm,
-            settings=beginning.settings,
+            initial.seed,
+            initial.nodes,
+            swarm=initial.swarm,
+            settings=initial.settings,
             timing=Timing(),  # the same for every seed: stored recordings replay only with these latencies
             before_start=configure,
         )
-        if beginning.set_up and (problem := await prepare(parse(beginning.set_up), self.testbed)):
+        if initial.set_up and (problem := await prepare(parse(initial.set_up), self.testbed)):
             await self.world.end()
             raise Failed(problem)
 
@@ -103,9 +101,9 @@ class Simulation:
     def demand(self) -> Demand:
         """How urgently the most demanding client needs virtual time to advance."""
         most = Demand.NONE
-        for conversation, _, begun in self.conversations.values():
-            if not self.world.is_frozen(conversation.agent.config.name):
-                demand = conversation.demand
+        for exchange, _, begun in self.exchanges.values():
+            if not self.world.is_frozen(exchange.agent.config.name):
+                demand = exchange.demand
                 is_late = demand is Demand.ANSWER and self.now > begun + HURRY_S_MAX
                 most = max(most, Demand.PROGRAM if is_late else demand)
         return most
@@ -140,14 +138,14 @@ class Simulation:
         match given:
             case recording.Ask():
                 self._ask(given)
-            case recording.Send() if given.client in self.conversations:
-                self.conversations[given.client][0].give(given.data)
-            case recording.Read() if given.client in self.conversations:
-                self.conversations[given.client][0].make_room()
-            case recording.Leave() if given.client in self.conversations:
-                conversation, task, _ = self.conversations[given.client]
-                conversation.has_left = True
-                if conversation.answer is not None:  # otherwise the handler runs on, as in a real engine
+            case recording.Send() if given.client in self.exchanges:
+                self.exchanges[given.client][0].give(given.data)
+            case recording.Read() if given.client in self.exchanges:
+                self.exchanges[given.client][0].make_room()
+            case recording.Leave() if given.client in self.exchanges:
+                exchange, task, _ = self.exchanges[given.client]
+                exchange.has_left = True
+                if exchange.answer is not None:  # otherwise the handler runs on, as in a real engine
                     task.cancel()
             case recording.Change():
                 await self._change(given)
@@ -165,13 +163,13 @@ class Simulation:
             self.outputs.append((ask.client, Notice.END))
             return
         request = Request(ask.method, ask.path, ask.query, ask.headers, ask.body)
-        conversation = Conversation(agent, request, lambda output: self.outputs.append((ask.client, output)))
-        task = self.world.inside(ask.node, conversation.run())
-        self.conversations[ask.client] = conversation, task, self.now
+        exchange = ClientExchange(agent, request, lambda output: self.outputs.append((ask.client, output)))
+        task = self.world.inside(ask.node, exchange.run())
+        self.exchanges[ask.client] = exchange, task, self.now
         task.add_done_callback(partial(self._ended, ask))
 
     def _ended(self, ask: recording.Ask, task: asyncio.Task[float]) -> None:
-        del self.conversations[ask.client]
+        del self.exchanges[ask.client]
         if not task.cancelled():
             if (error := task.exception()) is None:
                 self._settled_at = max(self._settled_at, self.now + task.result())
@@ -186,8 +184,8 @@ class Simulation:
         if agent is None and change.verb != "restart":
             raise Conflict(f"{node} is not running")
         if change.verb in ("kill", "restart"):
-            for conversation, task, _ in self.conversations.values():
-                if conversation.agent is agent:
+            for exchange, task, _ in self.exchanges.values():
+                if exchange.agent is agent:
                     task.cancel()
         await getattr(self.testbed, "start" if agent is None else change.verb)(node)
         self._settled_at = self.now + COMMAND_S

@@ -71,7 +71,7 @@ class Supervisor:
     async def _begin(self) -> None:
         """Replay the recording, and open the sockets of the resulting world."""
         record = partial(recording.append, self._recording)
-        self._driver = driver = Driver(*recording.read(self._recording), record, hurries=False)
+        self._driver = driver = Driver(*recording.read(self._recording), record, is_script=False)
         world = driver.simulation.world
         self._logs: dict[str, LogTelemetry] = {}
         for entry in self._cluster.nodes:

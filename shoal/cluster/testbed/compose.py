@@ -19,7 +19,7 @@ from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.commands import last_line
 from shoal.scenario.docker_client import DockerClient, error_message, ok
 from shoal.scenario.project import NAME, Project
-from shoal.scenario.testbed import NotHere
+from shoal.scenario.testbed import Unsupported
 
 READY_S = 600.0
 """The timeout for a service to become healthy, or for a one-shot service to exit."""
@@ -66,11 +66,11 @@ class ComposeOutput:
 
 @functools.cache
 def _compose() -> tuple[str, ...]:
-    """Return the command that runs Docker Compose. Raises NotHere if it is not installed."""
+    """Return the command that runs Docker Compose. Raises Unsupported if it is not installed."""
     for command in (("docker", "compose"), ("docker-compose",)):
         if shutil.which(command[0]) and not _run(*command, "version").returncode:
             return command
-    raise NotHere("this scenario needs Docker Compose: see https://docs.docker.com/compose/install/")
+    raise Unsupported("this scenario needs Docker Compose: see https://docs.docker.com/compose/install/")
 
 
 def _run(*command: str, **options: Any) -> subprocess.CompletedProcess[str]:
@@ -84,10 +84,10 @@ def warnings_in(output: str) -> list[str]:
 
 
 def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapping[str, Any]:
-    """Parse a file with `docker compose config`, resolving variables, profiles, includes. Raises NotHere."""
+    """Return `docker compose config`, with variables, profiles and includes resolved. Raises Unsupported."""
     done = _run(*_compose(), "--file", str(file), "config", "--format", "json")
     if done.returncode:
-        raise NotHere(f"Compose cannot read {file}: {last_line(done.stderr)}")
+        raise Unsupported(f"Compose cannot read {file}: {last_line(done.stderr)}")
     for warning in warnings_in(done.stderr):
         if ": deploy." not in warning:  # Shoal honors some of these keys, and warns of the rest itself
             warn(warning)

@@ -22,7 +22,7 @@ from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, Unavailable
 from shoal.node.interfaces import Unreachable
-from shoal.scenario.testbed import NotHere
+from shoal.scenario.testbed import Unsupported
 from shoal.suggestions import suggested
 
 DISK = f'the disk of this machine cannot be made slow or full: "{suggested("sim")}" simulates one'
@@ -138,7 +138,7 @@ class LiveNodes:
                 duration_s=f"{duration_s:g}",
             )
         except ClusterError as error:
-            raise NotHere(str(error)) from None
+            raise Unsupported(str(error)) from None
         self._lost_members = True
 
     # -- cleanup ----------------------------------------------------------------------------------

@@ -20,7 +20,7 @@ from shoal.node.model import capture
 from shoal.node.model.capture import CaptureFilter
 from shoal.scenario.testbed import RunObserver
 
-AGAIN_S = 0.5
+RETRY_S = 0.5
 """The delay before reconnecting to a node."""
 FRAME_BYTES = 128
 
@@ -64,7 +64,7 @@ class PacketObservers:
                         async for caught, _ in answers:
                             for at, point, _, frame in caught.rows():
                                 observer.late_hop(node, hop_of(at, point, frame), self._hosts.since_start(at))
-            await asyncio.sleep(AGAIN_S)
+            await asyncio.sleep(RETRY_S)
 
 
 def hop_of(at: float, point: capture.CapturePoint, frame: bytes) -> Hop:

@@ -20,7 +20,7 @@ from shoal.scenario.model import ExpectStep, Scenario
 from shoal.scenario.project import Project
 from shoal.scenario.result import Result
 from shoal.scenario.runner import Emit, ScenarioRunner, ignore
-from shoal.scenario.testbed import NotHere
+from shoal.scenario.testbed import Unsupported
 
 Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
 """A hook that takes the cluster's name and testbed, and returns a context to play the scenario in."""
@@ -40,11 +40,11 @@ def play(
 
     ``seed`` determines the random faults of `chaos`. ``progress`` is called while the cluster starts, and
     ``log`` while a Compose project starts. Without ``log``, Compose's warnings become Python warnings. The
-    cluster is always restored at the end. Raises NotHere up front if the cluster cannot play this scenario,
-    and ClusterError.
+    cluster is always restored at the end. Raises Unsupported up front if the cluster cannot play this
+    scenario, and ClusterError.
     """
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
-        raise NotHere(f"this scenario cannot be played here: {reason}")
+        raise Unsupported(f"this scenario cannot be played here: {reason}")
     scenario = drawn(scenario, seed)  # after the check, so that a refusal does not depend on the seed
     if name:
         return _run(scenario, seed, name, emit, log, beside)

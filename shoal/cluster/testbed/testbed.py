@@ -31,7 +31,7 @@ from shoal.scenario.commands import COMMAND_S
 from shoal.scenario.fault_steps import StoreMemberLostStep
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.swarm_steps import RemoveNodeStep
-from shoal.scenario.testbed import NotHere, Outcome, RunObserver
+from shoal.scenario.testbed import Outcome, RunObserver, Unsupported
 from shoal.scenario.transcript import Printed
 from shoal.suggestions import suggested
 
@@ -183,8 +183,8 @@ class LiveTestbed(_FollowedNodes):
         return Outcome(code, said if isinstance(said, str) else said.decode(errors="replace"))
 
     async def disturb_disk(self, node: str, step: model.DiskStep) -> Callable[[], int]:
-        """Raise NotHere: disk faults exist only in the simulator."""
-        raise NotHere(DISK)
+        """Raise Unsupported: disk faults exist only in the simulator."""
+        raise Unsupported(DISK)
 
     # -- observing --------------------------------------------------------------------------------
 

@@ -40,9 +40,9 @@ PIECE_BYTES = 1 << 16
 BUFFER_BYTES = 4 << 20
 """The size of the UDP receive buffer (SO_RCVBUF). The kernel may cap it."""
 CONNECTION_S = 10.0
-KNOCK = b"\n"
+PROBE = b"\n"
 """An empty probe. At startup, a node repeats it until the clients' carrier echoes it, so nothing is lost."""
-KNOCK_S = 0.1
+PROBE_S = 0.1
 ADDRESS_S = 2.0
 """How long the resolved address of a container is cached."""
 LAST_ERRORS_S = 1.0
@@ -111,7 +111,7 @@ class Wire:
         while True:
             packet, (address, _) = self._datagrams.recvfrom(PIECE_BYTES)
             sender, line = _read(packet)
-            if line == KNOCK:  # the sender may have restarted with a new address
+            if line == PROBE:  # the sender may have restarted with a new address
                 self._addresses[sender] = address, time.monotonic() + ADDRESS_S
             self._take(sender, line)
 
@@ -157,8 +157,8 @@ class Program:
         """Start receiving, and block until the clients' carrier has echoed a probe."""
         self._wire.open()
         while not self._is_connected.is_set():
-            self._wire.send(CLIENTS, KNOCK)
-            self._is_connected.wait(KNOCK_S)
+            self._wire.send(CLIENTS, PROBE)
+            self._is_connected.wait(PROBE_S)
 
     def run(self) -> int:
         """Relay the program's messages until it exits. Return its exit code."""
@@ -191,7 +191,7 @@ class Program:
                 self._write(line)
 
     def _give(self, sender: str, line: bytes) -> None:
-        if line == KNOCK:
+        if line == PROBE:
             return self._is_connected.set()
         with self._lock:
             if self._held is not None and sender in self._nodes:
@@ -225,8 +225,8 @@ def carry_for_clients(judge: Judge) -> None:
     """Act as the clients' carrier: send the judge's messages, and forward received ones to the judge."""
 
     def take(sender: str, line: bytes) -> None:
-        if line == KNOCK:
-            wire.send(sender, KNOCK)
+        if line == PROBE:
+            wire.send(sender, PROBE)
         else:
             judge.report(LINE, sender.encode() + b" " + line)
 

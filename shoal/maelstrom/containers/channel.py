@@ -18,14 +18,14 @@ CONTENT_BYTES_MAX = 2 << 20
 class Channel:
     """The judge's end of the control socket, for one start of a container.
 
-    ``hear`` is called with the kind and payload of each report from the carrier, and with ENDED and an empty
-    payload if the connection breaks.
+    ``on_report`` is called with the kind and payload of each report from the carrier, and with ENDED and an
+    empty payload if the connection breaks.
     """
 
-    def __init__(self, folder: Path, hear: Callable[[bytes, bytes], None]) -> None:
+    def __init__(self, folder: Path, on_report: Callable[[bytes, bytes], None]) -> None:
         """``folder`` is mounted into the container, and holds carrier.py and the socket."""
         self._folder = folder
-        self._hear = hear
+        self._on_report = on_report
         self._server: asyncio.Server | None = None
         self._writer: asyncio.StreamWriter | None = None
         self._started: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -49,8 +49,8 @@ class Channel:
         self._writer.write(line)
 
     def close(self) -> None:
-        """Close the socket, and stop calling ``hear``."""
-        self._hear = lambda kind, content: None
+        """Close the socket, and stop calling ``on_report``."""
+        self._on_report = lambda kind, content: None
         if self._server is not None:
             self._server.close()
         if self._writer is not None:
@@ -66,11 +66,11 @@ class Channel:
                 if length > CONTENT_BYTES_MAX:
                     break
                 self._take(kind, await reader.readexactly(length))
-        return self._hear(carrier.ENDED, b"")
+        return self._on_report(carrier.ENDED, b"")
 
     def _take(self, kind: bytes, content: bytes) -> None:
         if self._started.done():
-            self._hear(kind, content)
+            self._on_report(kind, content)
         elif kind == carrier.STARTED:
             self._started.set_result(None)
         elif kind == carrier.NOT_STARTED:
@@ -79,4 +79,4 @@ class Channel:
                 NoStart(f"{reason}. It sees /usr and /opt of this machine, and the program's folder as /app")
             )
         else:
-            self._hear(kind, content)
+            self._on_report(kind, content)

@@ -63,7 +63,7 @@ class ContainerProgram:
         self._clients = clients
         self._output = output
         self._lines = Lines(output.take_line, self._end)
-        self.channel = Channel(folder, self._hear)
+        self.channel = Channel(folder, self._on_report)
 
     def give(self, line: bytes) -> None:
         """Send a line to the program over the network, through the clients' carrier."""
@@ -81,7 +81,7 @@ class ContainerProgram:
         self.channel.close()
         await self._container.kill()
 
-    def _hear(self, kind: bytes, content: bytes) -> None:
+    def _on_report(self, kind: bytes, content: bytes) -> None:
         if kind == carrier.LINE:
             self._lines.feed(content)
         elif kind == carrier.ERRORS:
@@ -112,7 +112,7 @@ class ContainerLauncher:
         self.faults = PacketFaults(testbed, {node: hosts[node] for node in self._nodes})
         self._containers = {name: Container(self._requests, host, name) for name, host in hosts.items()}
         self._created: set[str] = set()
-        self._clients = Channel(root / carrier.CLIENTS, self._hear_network)
+        self._clients = Channel(root / carrier.CLIENTS, self._on_network_report)
         self._channels = [self._clients]
         self._outputs: dict[str, Output] = {}
 
@@ -165,7 +165,7 @@ class ContainerLauncher:
                 f'if there is a fault, "{suggested("chaos heal", self._cluster)}" ends it'
             ) from None
 
-    def _hear_network(self, kind: bytes, content: bytes) -> None:
+    def _on_network_report(self, kind: bytes, content: bytes) -> None:
         """Pass a message that reached the clients' container to the Output of the node that sent it."""
         sender, _, line = content.partition(b" ")
         if kind == carrier.LINE and (output := self._outputs.get(sender.decode())):

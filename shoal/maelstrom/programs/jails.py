@@ -39,7 +39,7 @@ class Jails:
         self.are_real = "files" not in self.server.missing
         if limits is not None and not self.are_real:
             raise NoStart(
-                f"this machine permits no jails ({self.server.missing['files']}): "
+                f"this machine does not allow jails ({self.server.missing['files']}): "
                 "leave out --jail if you trust the program"
             )
         self.limits = limits or Limits()

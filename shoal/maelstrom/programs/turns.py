@@ -158,7 +158,7 @@ class TurnProgram:
         """Wait for the program to exit, killing it on timeout. Return a description of how it ended."""
         by_itself = has_ended(self._process, self._timeout_s)
         code = self._end()
-        return ending(code) if by_itself else "has stopped speaking to the simulation, and still runs"
+        return ending(code) if by_itself else "has closed the shim's socket, but still runs"
 
     def _exchange(self) -> Turn:
         """Send the program its input lines, and block until its turn ends. Raises Broken."""
@@ -188,7 +188,7 @@ class TurnProgram:
         except ConnectionError:
             raise Broken(self._wait_for_end()) from None
         except msgspec.DecodeError as error:
-            raise Broken(f"speaks to the simulation by itself: {error}") from None
+            raise Broken(f"has written invalid data to the shim's socket: {error}") from None
         if any(len(line) > LINE_BYTES_MAX for line in turn.lines):
             raise Broken(f"has written a line of more than {LINE_BYTES_MAX >> 20} MiB")
         return turn

@@ -15,8 +15,8 @@ from shoal.maelstrom.workloads.workload import (
     Workload,
     answered,
     field_of,
+    indefinite,
     moment,
-    perhaps,
     unjudged,
 )
 
@@ -50,7 +50,7 @@ class GrowingCounter(Workload):
     def judge(self, operations: Sequence[Operation]) -> Judgement:
         """Check that each final read equals the acknowledged adds plus a subset of the indefinite ones."""
         sure = sum(one.argument for one in answered(operations, "add"))
-        unsure = [one.argument for one in perhaps(operations, "add")]
+        unsure = [one.argument for one in indefinite(operations, "add")]
         sums = SubsetSums(unsure)
         least, most = sure + sums.least, sure + sums.most
         reads = answered(operations, "last read")

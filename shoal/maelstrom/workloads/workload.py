@@ -130,7 +130,7 @@ def unjudged(operations: Sequence[Operation], *functions: str) -> tuple[str, ...
     return tuple(f'no "{name}" has succeeded, so there is nothing to judge' for name in missing[:1])
 
 
-def perhaps(operations: Sequence[Operation], function: str) -> list[Operation]:
+def indefinite(operations: Sequence[Operation], function: str) -> list[Operation]:
     """Return the indefinite operations with this function name: they may or may not have taken effect."""
     return [one for one in operations if one.function == function and one.outcome is Outcome.UNKNOWN]
 

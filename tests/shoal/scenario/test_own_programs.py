@@ -13,7 +13,7 @@ from shoal.cli.main import shoal
 from shoal.scenario.container_body import container_body
 from shoal.scenario.load import ScenarioError, load, parse
 from shoal.scenario.model import RunStep
-from shoal.scenario.testbed import NotHere
+from shoal.scenario.testbed import Unsupported
 from shoal.simulator.play import play
 from shoal.simulator.versions import versions
 
@@ -101,7 +101,7 @@ def test_a_simulation_refuses_real_programs_with_their_line(
 
 def test_a_simulation_refuses_a_container_that_starts_later() -> None:
     later = "  - {at: 1s, do: run, name: one, container: {on: node-1, image: host}}\n"
-    with pytest.raises(NotHere, match="shoal play"):
+    with pytest.raises(Unsupported, match="shoal play"):
         play(parse(f"title: x\ntimeline:\n{later}"))
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from shoal.scenario.load import parse
 from shoal.scenario.result import Result
-from shoal.scenario.testbed import NotHere
+from shoal.scenario.testbed import Unsupported
 from shoal.simulator.play import play
 
 HEAD = """\
@@ -148,7 +148,7 @@ def test_containers_that_do_not_come_back_are_missed() -> None:
 
 
 def test_what_only_a_live_cluster_can_do_is_refused_before_anything_begins() -> None:
-    with pytest.raises(NotHere, match="shoal play"):
+    with pytest.raises(Unsupported, match="shoal play"):
         played("  - {at: 1s, do: store-member-lost, for: 1s}\n")
 
 

@@ -17,7 +17,7 @@ from typing import Any
 
 from shoal.cluster import lifecycle
 from shoal.cluster.simulated import lifecycle as launch
-from shoal.cluster.simulated.recording import Beginning
+from shoal.cluster.simulated.recording import InitialState
 from tests.shoal.course.dask_cluster import dask_cluster
 from tests.shoal.course.handing_in import answer, grade, hand_in
 
@@ -65,7 +65,7 @@ def _clusters() -> list[dict[str, Any]]:
     with ExitStack() as running:
         for name in [f"bench-{os.getpid()}-{number}" for number in range(CLUSTERS)]:
             begun = time.monotonic()
-            processes.append(launch.start(name, Beginning()).supervisor)
+            processes.append(launch.start(name, InitialState()).supervisor)
             times.append(time.monotonic() - begun)
             running.callback(lifecycle.stop, name)
         texts = [Path(f"/proc/{process.pid}/smaps_rollup").read_text() for process in processes if process]

@@ -27,7 +27,7 @@ async def test_nodes_that_refuse_or_never_begin_are_named_once(tmp_path, monkeyp
 
     monkeypatch.setattr(live, "connect_node", connect_node)
     monkeypatch.setattr(live, "load", lambda _: object())
-    monkeypatch.setattr(live, "AGAIN_S", 0.01)
+    monkeypatch.setattr(live, "RETRY_S", 0.01)
     messages = []
     listener = SimpleNamespace(emit=messages.append, show=lambda _: None)
     entries = [SimpleNamespace(config=SimpleNamespace(name=n)) for n in ("good", "late", "elsewhere", "slow")]
