@@ -26,7 +26,7 @@ from shoal.node.agent import Agent
 from shoal.node.api.http import Request, Response
 from shoal.node.config import Neighbor, NodeConfig
 from shoal.node.dependencies import Dependencies, Interceptors
-from shoal.node.interfaces import NoOutside, Outside
+from shoal.node.interfaces import NoOutside, NoPlugins, Outside, Plugins
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.tasks import bug_fields
 from shoal.scenario.exchanges import OWN, SWARM, Exchange
@@ -36,7 +36,6 @@ from shoal.simulator.kernel.disk import Disk
 from shoal.simulator.kernel.runtime import VirtualTimeRuntime
 from shoal.simulator.latencies import Timing
 from shoal.simulator.loop import NodeClock, VirtualClock, VirtualLoop
-from shoal.simulator.plugins import SimulatedPlugins
 from shoal.simulator.shared_views import SharedViews
 from shoal.simulator.store import DelayedStore
 from shoal.simulator.swarm_stores import GIVEN, AllStores, SimulatedStores
@@ -136,7 +135,8 @@ class World:
         loop.set_exception_handler(partial(_report_bug, self.log))
         rng = rng_for(seed, "fabric")  # stored recordings replay only with this name
         self.transport = Transport(self.clock, rng, self.timing.transport)
-        self.plugins = SimulatedPlugins(self.clock)
+        self.plugins: Plugins = NoPlugins()
+        """Used by the agents that start from now on."""
         self.store = MemoryCluster(self.clock.now)
         self.stores = AllStores(self.clock.now, self.store)
         self._views = SharedViews()

@@ -17,8 +17,8 @@ from aiohttp import web
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.http.plugin_client import MEDIA_TYPE, HttpPlugins
 from shoal.node.interfaces import ANSWER_BYTES_MAX, PluginResponse, Plugins, PluginUnavailable
-from shoal.simulator.plugins import Misbehavior, SimulatedPlugins
 from tests.support.addresses import free_port, some_address
+from tests.support.simulated_plugins import Misbehavior, SimulatedPlugins
 
 
 def answer(method: str, body: bytes) -> tuple[int, bytes]:

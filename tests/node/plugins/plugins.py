@@ -7,9 +7,9 @@ from typing import Any
 
 from deploy.plugins.example import ExamplePlugin
 from shoal.node.model.network import INGRESS_SANDBOX, NetworkSpec
-from shoal.simulator.plugins import SimulatedPlugin
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import settle
+from tests.support.simulated_plugins import SimulatedPlugin
 
 
 def spec(name: str = "shop", **more: Any) -> NetworkSpec:

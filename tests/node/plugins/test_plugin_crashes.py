@@ -10,11 +10,11 @@ import pytest
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition, Plane, StalledWatch
 from shoal.node.errors import Unavailable
-from shoal.simulator.plugins import Misbehavior
 from shoal.simulator.world import World
 from tests.node.plugins.plugins import NOTHING, install, methods, spec, tables
 from tests.node.plugins.test_plugin_errors import CREATING
 from tests.shoal.simulator.play import play, settle, start
+from tests.support.simulated_plugins import Misbehavior
 
 
 @pytest.mark.parametrize("scope", ["local", "global"])

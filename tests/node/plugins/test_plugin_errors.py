@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from shoal.node.errors import Failed, NodeError
-from shoal.simulator.plugins import Misbehavior
 from shoal.simulator.world import World
 from tests.node.plugins.plugins import NOTHING, Liar, calm, install, spec, tables
 from tests.shoal.simulator.play import play, settle, start
+from tests.support.simulated_plugins import Misbehavior
 
 CREATING = {
     "IpamDriver.GetDefaultAddressSpaces": "{}",

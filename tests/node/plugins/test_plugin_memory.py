@@ -8,10 +8,10 @@ import pytest
 
 from shoal.node.errors import NotFound
 from shoal.node.model.compensation import Call
-from shoal.simulator.plugins import Misbehavior
 from shoal.simulator.world import World
 from tests.node.plugins.plugins import install, spec
 from tests.shoal.simulator.play import play, reaches, settle, start
+from tests.support.simulated_plugins import Misbehavior
 
 
 def test_names_that_are_nobodys_are_not_remembered() -> None:

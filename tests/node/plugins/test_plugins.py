@@ -11,10 +11,10 @@ from deploy.plugins.example import ExamplePlugin
 from shoal.node.errors import Failed, NodeError, NotFound
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.simulator.plugins import Misbehavior
 from shoal.simulator.world import World
 from tests.node.plugins.plugins import NOTHING, Liar, bodies, install, methods, spec
 from tests.shoal.simulator.play import play, reaches, run, settle, start
+from tests.support.simulated_plugins import Misbehavior
 
 
 def test_a_network_of_a_plugin_lives_as_the_engine_has_it_live() -> None:

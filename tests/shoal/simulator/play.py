@@ -11,6 +11,7 @@ from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
 from shoal.node.model.output import AttachSpec
 from shoal.simulator import loop
 from shoal.simulator.world import World
+from tests.support.simulated_plugins import SimulatedPlugins
 
 LAN_SUBNET = "192.168.70.0/24"
 
@@ -26,7 +27,9 @@ def play(
     """Run a scenario in a simulated world, and return this world, so that its log can be read."""
 
     async def main() -> World:
-        async with World(seed, nodes, swarm=swarm, settings={"lan_hairpin": lan_hairpin}) as world:
+        world = World(seed, nodes, swarm=swarm, settings={"lan_hairpin": lan_hairpin})
+        world.plugins = SimulatedPlugins(world.clock)
+        async with world:
             await settle(world)
             await scenario(world)
         return world
