@@ -19,7 +19,7 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Put, Transaction, absent
-from tests.support.real_etcd import free_ports, running_etcd
+from tests.support.real_etcd import free_ports, pause, resume, running_etcd
 
 pytestmark = pytest.mark.slow
 
@@ -118,7 +118,7 @@ async def test_a_change_that_was_sent_and_not_answered_is_unknown(
     etcd: EtcdProcess, store: EtcdStore
 ) -> None:
     lease = await store.grant(100)
-    etcd.pause()
+    pause(etcd)
     for change in (store.commit(put("a", b"late")), store.grant(1), store.revoke(lease)):
         with pytest.raises(OutcomeUnknown, match=r"did not answer within 0.3 s"):
             await change
@@ -128,7 +128,7 @@ async def test_a_change_that_was_sent_and_not_answered_is_unknown(
         await store.get("a")
     with pytest.raises(StoreUnavailable):
         await store.renew(lease)
-    etcd.resume()
+    resume(etcd)
     # Nobody may rely on what became of them, only on the store being whole.
     item = await store.get("a")
     assert item is None or item.value == b"late"
@@ -136,7 +136,7 @@ async def test_a_change_that_was_sent_and_not_answered_is_unknown(
 
 async def test_a_change_whose_connection_breaks_is_unknown(etcd: EtcdProcess, store: EtcdStore) -> None:
     await store.commit(put("a"))
-    etcd.pause()
+    pause(etcd)
     change = asyncio.ensure_future(store.commit(put("b")))
     await asyncio.sleep(0.05)
     etcd.kill()
@@ -146,7 +146,7 @@ async def test_a_change_whose_connection_breaks_is_unknown(etcd: EtcdProcess, st
 
 async def test_closing_under_a_change_leaves_it_unknown(etcd: EtcdProcess, store: EtcdStore) -> None:
     await store.commit(put("a"))
-    etcd.pause()
+    pause(etcd)
     change = asyncio.ensure_future(store.commit(put("b")))
     read = asyncio.ensure_future(store.get("b"))
     await asyncio.sleep(0.05)
@@ -160,12 +160,12 @@ async def test_closing_under_a_change_leaves_it_unknown(etcd: EtcdProcess, store
 async def test_a_frozen_etcd_is_noticed_by_a_watch(etcd: EtcdProcess, store: EtcdStore) -> None:
     revision = (await store.commit(put("a"))).revision
     async with store.watch("a", revision + 1) as batches:
-        etcd.pause()
+        pause(etcd)
         start = now()
         with pytest.raises(StoreUnavailable, match=r"silent|ping timeout"):
             await anext(batches)
         assert now() - start < 5
-    etcd.resume()
+    resume(etcd)
     # gRPC gives the connection up at the same moment as the watch. A write on it has an unknown outcome.
     async with asyncio.timeout(TIMEOUT_S):
         while True:

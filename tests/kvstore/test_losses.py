@@ -15,7 +15,7 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Put, Transaction, absent
-from tests.support.real_etcd import some_member
+from tests.support.real_etcd import pause, resume, some_member
 
 WRITES = 60
 
@@ -93,10 +93,10 @@ async def test_a_change_that_etcd_does_not_answer_is_reported_as_unknown(etcd: E
     store = EtcdStore((etcd.member.endpoint,), call_timeout_s=1.0)
     try:
         await store.commit(put("/t/before"))
-        etcd.pause()
+        pause(etcd)
         with pytest.raises(OutcomeUnknown):
             await store.commit(put("/t/frozen"))
-        etcd.resume()
+        resume(etcd)
         etcd.kill()
         with pytest.raises(StoreError):
             await store.commit(put("/t/gone"))

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import os
+import signal
 import socket
+import time
 from collections.abc import AsyncIterator
 from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
+
+STOP_S = 5.0
+"""The timeout for all threads to stop after SIGSTOP."""
 
 
 def free_ports(count: int) -> list[int]:
@@ -35,3 +41,25 @@ async def running_etcd(directory: Path) -> AsyncIterator[EtcdProcess]:
         yield etcd
     finally:
         etcd.kill()
+
+
+def pause(etcd: EtcdProcess) -> None:
+    """Freeze it with SIGSTOP, and wait until all threads have stopped. Its connections stay open."""
+    os.kill(etcd.pid, signal.SIGSTOP)
+    deadline = time.monotonic() + STOP_S
+    while etcd.pid is not None and not _is_stopped(etcd.pid) and time.monotonic() < deadline:
+        time.sleep(0.01)  # a thread may still run on another processor
+
+
+def resume(etcd: EtcdProcess) -> None:
+    """Resume it after a pause."""
+    os.kill(etcd.pid, signal.SIGCONT)
+
+
+def _is_stopped(pid: int) -> bool:
+    """Return whether every thread of a process is stopped (proc(5))."""
+    try:
+        threads = [path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/stat")]
+    except OSError:
+        return True  # a thread or the whole process has exited
+    return all(thread.rpartition(")")[2].split()[0] in "TtZX" for thread in threads)

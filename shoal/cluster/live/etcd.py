@@ -1,6 +1,6 @@
 """Runs one etcd member as a process on this machine.
 
-EtcdProcess.start ---> wait_ready ---> (pause, resume) ---> stop | kill
+EtcdProcess.start ---> wait_ready ---> kill
                           |
                           `- it has exited: report the tail of its log
 """
@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import signal
 import ssl
 import subprocess
 import time
@@ -24,10 +23,7 @@ from shoal.cluster.processes import port_problem
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
 
 READY_TIMEOUT_S = 15.0
-STOP_TIMEOUT_S = 5.0
 POLL_S = 0.01
-STOP_S = 5.0
-"""The timeout for all threads to stop after SIGSTOP."""
 LOG_LINES_SHOWN = 5
 HEALTH_BYTES_MAX = 4096
 
@@ -162,36 +158,11 @@ class EtcdProcess:
             await asyncio.sleep(POLL_S)
         self._check_running()
 
-    async def stop(self, timeout_s: float = STOP_TIMEOUT_S) -> None:
-        """Send SIGTERM, then SIGKILL if it is still running after ``timeout_s``."""
-        self._signal(signal.SIGCONT)
-        self._signal(signal.SIGTERM)
-        deadline = time.monotonic() + timeout_s
-        while self.pid is not None and time.monotonic() < deadline:  # noqa: ASYNC110 - no event for it
-            await asyncio.sleep(POLL_S)
-        self.kill()
-
     def kill(self) -> None:
         """Kill it, as a crash does. Its data stays."""
-        self._signal(signal.SIGKILL)
         if self._process is not None:
+            self._process.kill()
             self._process.wait()
-
-    def pause(self) -> None:
-        """Freeze it with SIGSTOP, and wait until all threads have stopped. Its connections stay open."""
-        self._signal(signal.SIGSTOP)
-        deadline = time.monotonic() + STOP_S
-        while self.pid is not None and not _is_stopped(self.pid) and time.monotonic() < deadline:
-            time.sleep(POLL_S)  # a thread may still run on another processor
-
-    def resume(self) -> None:
-        """Resume it after a pause."""
-        self._signal(signal.SIGCONT)
-
-    def _signal(self, number: signal.Signals) -> None:
-        if self.pid is not None:
-            assert self._process is not None
-            self._process.send_signal(number)
 
     def _check_running(self) -> None:
         if self.pid is None:
@@ -237,12 +208,3 @@ def _context(member: EtcdMember) -> ssl.SSLContext | None:
     context = ssl.create_default_context(cafile=str(member.certificates / AUTHORITIES))
     context.load_cert_chain(member.certificates / CERTIFICATE, member.certificates / KEY)
     return context
-
-
-def _is_stopped(pid: int) -> bool:
-    """Return whether every thread of a process is stopped (proc(5))."""
-    try:
-        threads = [path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/stat")]
-    except OSError:
-        return True  # a thread or the whole process has exited
-    return all(thread.rpartition(")")[2].split()[0] in "TtZX" for thread in threads)
