@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from shoal.judge.verdict import Finding, ScenarioKind, Verdict
 from shoal.node.tasks import TaskScope
@@ -22,7 +22,7 @@ from shoal.scenario.docker_client import DockerClient
 from shoal.scenario.expectations import Expectations, dropped
 from shoal.scenario.fault_verdict import fault_verdict
 from shoal.scenario.invariant_runner import InvariantRunner
-from shoal.scenario.invariants.invariant import Invariant
+from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.judge_rules import judged
 from shoal.scenario.output_excerpt import with_printed
 from shoal.scenario.project_history import ProjectHistory
@@ -55,7 +55,6 @@ class ScenarioRunner:
         self,
         scenario: model.Scenario,
         testbed: Testbed,
-        invariants: Sequence[Invariant],
         *,
         emit: Emit = ignore,
         late: Callable[[model.AnyStep], float] = lambda _: 0.0,
@@ -63,6 +62,7 @@ class ScenarioRunner:
         self._scenario = scenario
         self._testbed = testbed
         self._services = ServiceHistory(self._say)
+        invariants = create_invariants(scenario.invariants)
         self._invariants = InvariantRunner(invariants, self._broke, testbed.now, self._services.look)
         self._emit = emit
         self._late = late

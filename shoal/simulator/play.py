@@ -18,7 +18,6 @@ from shoal.node.interfaces import Channel
 from shoal.report.difference import first_difference
 from shoal.scenario.chaos import drawn
 from shoal.scenario.exchanges import Exchange, describe_exchange
-from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.model import AnyStep, Scenario
 from shoal.scenario.result import Line, Message, Result
 from shoal.scenario.runner import Emit, ScenarioRunner, ignore
@@ -68,14 +67,15 @@ def play(
     trace: bool = False,
     until: float = math.inf,
     at_end: AtEnd | None = None,
+    watch: Watch | None = None,
 ) -> Played:
     """Play a scenario to its end, or to time ``until``; then the result includes the containers' messages.
 
-    ``at_end`` is called with the testbed before the world is torn down.
+    ``at_end`` is called with the testbed before the world is torn down. ``watch`` runs as a concurrent task.
     Raises Unsupported if it needs a live cluster, Unavailable if this machine has no jails for its programs,
     and ConfigError for a wrong setting.
     """
-    return _run(scenario, seed, _Options(emit, trace, until + ROUNDING_S, at_end))
+    return _run(scenario, seed, _Options(emit, trace, until + ROUNDING_S, at_end, watch))
 
 
 def _run(scenario: Scenario, seed: int, options: _Options) -> Played:
@@ -90,11 +90,6 @@ def check_playable(scenario: Scenario) -> None:
         raise Unsupported(reason)
     if any(is_python(program) for _, program in all_programs(scenario)):
         require_jails(str(scenario.settings.get("python") or sys.executable))
-
-
-def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
-    """Play a scenario with ``watch`` as a concurrent task, cancelled at the end. Raises as `play` does."""
-    return _run(scenario, seed, _Options(watch=watch)).result
 
 
 def replayed(scenario: Scenario, result: Result) -> Result:
@@ -157,9 +152,7 @@ async def _play(scenario: Scenario, seed: int, options: _Options) -> Played:
         log.emit("said", what=what)
         options.emit(at, what)
 
-    runner = ScenarioRunner(
-        scenario, testbed, create_invariants(scenario.invariants), emit=log_and_emit, late=late
-    )
+    runner = ScenarioRunner(scenario, testbed, emit=log_and_emit, late=late)
     try:
         watching = asyncio.create_task(options.watch(world, testbed)) if options.watch else None
         result = await runner.play(seed, options.until)

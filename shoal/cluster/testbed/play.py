@@ -15,7 +15,6 @@ from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, re
 from shoal.cluster.testbed.testbed import LiveTestbed, impossible, refusal
 from shoal.scenario.chaos import drawn
 from shoal.scenario.fault_steps import StoreMemberLostStep
-from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.model import ExpectStep, Scenario
 from shoal.scenario.project import Project
 from shoal.scenario.result import Result
@@ -46,10 +45,11 @@ def play(
     if reason := impossible(scenario) or (refusal(scenario, name) if name else ""):
         raise Unsupported(f"this scenario cannot be played here: {reason}")
     scenario = drawn(scenario, seed)  # after the check, so that a refusal does not depend on the seed
-    if name:
-        return _run(scenario, seed, name, emit, log, beside)
-    with own_cluster(scenario, progress) as started:
-        return _run(scenario, seed, started, emit, log, beside)
+    with nullcontext(name) if name else own_cluster(scenario, progress) as cluster:
+        try:
+            return asyncio.run(_play(scenario, seed, cluster, emit, log, beside))
+        except asyncio.CancelledError:  # by SIGTERM or SIGHUP
+            raise KeyboardInterrupt from None
 
 
 @contextmanager
@@ -76,13 +76,6 @@ def _own_name() -> str:
     return f"play-{os.getpid()}"
 
 
-def _run(scenario: Scenario, seed: int, name: str, emit: Emit, log: Log | None, beside: Beside) -> Result:
-    try:
-        return asyncio.run(_play(scenario, seed, name, emit, log, beside))
-    except asyncio.CancelledError:  # by SIGTERM or SIGHUP
-        raise KeyboardInterrupt from None
-
-
 async def _play(
     scenario: Scenario, seed: int, name: str, emit: Emit, log: Log | None, beside: Beside
 ) -> Result:
@@ -104,6 +97,4 @@ async def _play(
             running = RunningProject(project, testbed, output.log, output.warn)
             testbed.undo_first.append(running.down)
             scenario, start = project.completed(scenario), running.up
-        return await ScenarioRunner(
-            scenario, testbed, create_invariants(scenario.invariants), emit=emit
-        ).play(seed, project=start)
+        return await ScenarioRunner(scenario, testbed, emit=emit).play(seed, project=start)
