@@ -186,16 +186,12 @@ def do_to_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "res
         raise ClusterError(f'{node} is not running: start it with "{again}"')
 
 
+@ignore_interrupts()
 def stop(name: str) -> bool:
     """Stop a cluster, whatever state it is in, and delete its files. Return False if none was found.
 
     Ctrl-C is ignored meanwhile. It takes at most STOP_TIMEOUT_S plus KILL_TIMEOUT_S. Raises ClusterError.
     """
-    with ignore_interrupts():
-        return _stop(name)
-
-
-def _stop(name: str) -> bool:
     directory = directory_of(name)
     try:
         cluster = load(name)

@@ -83,16 +83,11 @@ def bound_logs(directory: Path, in_child: Callable[[], None]) -> int:
 
     def work() -> None:
         in_child()
-        rotate_until_gone(directory)
+        while directory.exists():
+            rotate(directory)
+            time.sleep(POLL_S)
 
     return processes.fork(work)
-
-
-def rotate_until_gone(directory: Path) -> None:
-    """Rotate a cluster's logs periodically, for as long as its directory exists."""
-    while directory.exists():
-        rotate(directory)
-        time.sleep(POLL_S)
 
 
 def rotate(directory: Path, bytes_max: int = LOG_BYTES_MAX) -> None:

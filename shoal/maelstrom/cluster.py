@@ -6,12 +6,10 @@ import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from shoal.maelstrom.client import Client, Refused, Unanswered
+from shoal.maelstrom.client import Client
 from shoal.maelstrom.messages import Body
-from shoal.maelstrom.node import Failure, Node
+from shoal.maelstrom.node import Node
 from shoal.maelstrom.programs.launcher import Start
-
-PREPARATION_S_MAX = 10.0
 
 
 class Cluster:
@@ -86,12 +84,6 @@ class Cluster:
     async def _prepare(self, node: Node) -> None:
         if self.preparation is None:
             return
-        client, kind = self._new_client(), self.preparation["type"]
-        try:
-            await client.ask(node.name, self.preparation, PREPARATION_S_MAX)
-        except Unanswered:
-            text = f"{node.name} has not answered {kind} within {PREPARATION_S_MAX:.0f} s"
-            raise Failure(node.with_errors(text)) from None
-        except Refused as refused:
-            raise Failure(node.with_errors(f"{node.name} refuses {kind}: {refused}")) from None
+        client = self._new_client()
+        await node.set_up(client, self.preparation)
         client.close()

@@ -60,10 +60,6 @@ class Latency:
         return self.mean_s
 
 
-def _watch_nothing(event: str, message: Message) -> None:
-    """Do nothing: the default for ``Network.watch``."""
-
-
 def flood_limit(nodes: int, rate: float) -> int:
     """Return the flood limit, in messages a second, for this node count and request rate."""
     return max(MESSAGES_PER_S_MIN, int(MESSAGES_PER_REQUEST * nodes * nodes * rate))
@@ -106,7 +102,7 @@ class Network:
         self.sent = 0
         self.sent_between_nodes = 0
         """The count of messages among nodes, and between nodes and services."""
-        self.watch: Callable[[str, Message], None] = _watch_nothing
+        self.watch: Callable[[str, Message], None] = lambda event, message: None
         """Called with "send" or "recv" for each message. With "send", ``src`` is the real sender."""
 
     def set_nodes(self, names: Iterable[str]) -> None:

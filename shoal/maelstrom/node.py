@@ -9,11 +9,11 @@ from collections import deque
 from collections.abc import Callable
 
 from shoal.maelstrom.client import Client, Refused, Unanswered
-from shoal.maelstrom.messages import Malformed, Message, parse, shown, written
+from shoal.maelstrom.messages import Body, Malformed, Message, parse, shown, written
 from shoal.maelstrom.network import Network
 from shoal.maelstrom.programs.launcher import Launcher, Program, Start
 
-INIT_S_MAX = 10.0
+SET_UP_S_MAX = 10.0
 """How long a program has to answer ``init``."""
 ERROR_LINES = 8
 """How many trailing lines of a program's stderr a report shows."""
@@ -48,28 +48,25 @@ class Node:
         self._held: list[Message] | None = []
         """Messages from other nodes, buffered until this one answers ``init``; then None."""
 
-    @property
-    def is_running(self) -> bool:
-        """Whether the program has been started, and not killed since."""
-        return self._program is not None
-
     async def start(self, start: Start) -> None:
         """Start the program. Raises NoStart."""
         self._held = []
         self._program = await self._launcher.start(start, self)
         self._network.join(self.name, self._receive)
 
+    async def set_up(self, client: Client, body: Body) -> Body:
+        """Send a request without which the node cannot take part, and return the response. Raises Failure."""
+        try:
+            return await client.ask(self.name, body, SET_UP_S_MAX)
+        except Unanswered:
+            reason = f"has not answered {body['type']} within {SET_UP_S_MAX:.0f} s"
+        except Refused as refused:
+            reason = f"refuses {body['type']}: {refused}"
+        raise Failure(self._with_errors(f"{self.name} {reason}"))
+
     async def initialize(self, client: Client, names: list[str]) -> None:
         """Send ``init``, await ``init_ok``, then deliver the buffered messages. Raises Failure."""
-        body = {"type": "init", "node_id": self.name, "node_ids": names}
-        try:
-            answer = await client.ask(self.name, body, INIT_S_MAX)
-        except Unanswered:
-            raise Failure(
-                self.with_errors(f"{self.name} has not answered init within {INIT_S_MAX:.0f} s")
-            ) from None
-        except Refused as refused:
-            raise Failure(self.with_errors(f"{self.name} refuses init: {refused}")) from None
+        answer = await self.set_up(client, {"type": "init", "node_id": self.name, "node_ids": names})
         if answer.get("type") != "init_ok":
             raise Failure(f"{self.name} answers init with {answer.get('type')!r} instead of 'init_ok'")
         held, self._held = self._held or [], None
@@ -93,7 +90,7 @@ class Node:
         if self._program is not None:
             await self._program.resume()
 
-    def with_errors(self, reason: str) -> str:
+    def _with_errors(self, reason: str) -> str:
         """Return ``reason`` with the tail of the program's stderr appended."""
         lines = [*self._errors, *([self._text(self._error_rest)] if self._error_rest else [])]
         if not lines:
@@ -138,7 +135,7 @@ class Node:
     def _fail(self, reason: str) -> None:
         if not self._is_over:
             self._is_over = True
-            self._failed(self.with_errors(reason))
+            self._failed(self._with_errors(reason))
 
     @staticmethod
     def _text(line: bytes) -> str:

@@ -32,6 +32,7 @@ from shoal.maelstrom.programs.launcher import Launcher, execute_plainly
 from shoal.maelstrom.programs.python import PythonLauncher
 from shoal.maelstrom.programs.real_time import RealTimeLauncher
 from shoal.maelstrom.programs.turns import TurnLauncher
+from shoal.maelstrom.questions import Unexpected
 from shoal.maelstrom.result import (
     IN_CONTAINERS,
     NEARLY_VIRTUAL,
@@ -43,7 +44,7 @@ from shoal.maelstrom.result import (
     measures_of,
     run_log_of,
 )
-from shoal.maelstrom.script import Script, Unexpected
+from shoal.maelstrom.script import Script
 from shoal.maelstrom.services import start_services
 from shoal.maelstrom.settings import REST_S, Limits, Settings
 from shoal.maelstrom.steps import Repeat
@@ -158,9 +159,7 @@ async def _play(settings: Settings, choice: Choice, seed: int, watch: Watch) -> 
             place = Place(ClockFromZero(), launcher, launcher.command, IN_CONTAINERS, launcher.faults)
             result = await Run(settings, seed, place, watch).play(root)
             return msgspec.structs.replace(result, verdict=result.verdict + launcher.testbed.take_crashes())
-        place = _place(choice, jails)
-        opened.callback(place.launcher.close)
-        return await Run(settings, seed, place, watch).play(root)
+        return await Run(settings, seed, _place(choice, jails), watch).play(root)
 
 
 def _place(choice: Choice, jails: Jails | None) -> Place:

@@ -16,8 +16,6 @@ from shoal.maelstrom.result import Change, ChangeKind
 from shoal.node.interfaces import Clock
 from shoal.node.tasks import TaskScope
 
-__all__ = ["Script", "Unexpected", "step_name"]
-
 
 def step_name(number: int) -> str:
     """Return the ``subject`` that marks a step's findings. Steps are numbered from 1."""

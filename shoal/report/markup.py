@@ -38,11 +38,6 @@ def tag(name: str, /, *content: Content, **attributes: str | float | None) -> Ma
     return Markup(f"<{name}{shown}>{inner}</{name}>")
 
 
-def svg(width: float, height: float, label: str, *content: Content, style: str | None = None) -> Markup:
-    """Make an SVG element. ``label`` describes it for screen readers."""
-    return tag("svg", content, viewBox=f"0 0 {width:g} {height:g}", style=style, role="img", aria_label=label)
-
-
 def join(content: Content) -> Markup:
     """Join content, and escape its texts."""
     if content is None:

@@ -12,7 +12,7 @@ import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from shoal.report.markup import Content, Markup, document, section, svg, table, tag
+from shoal.report.markup import Content, Markup, document, section, table, tag
 from shoal.report.seeds import Seeds
 from shoal.scenario.model import Scenario
 from shoal.scenario.result import Recovered, Result
@@ -139,7 +139,8 @@ def picture(measures: Sequence[Measured]) -> Markup:
     longest = max((one.seconds[-1] for one in measures if one.seconds), default=0.0)
     end_s = _round_up(max(longest, 0.05))
     curves = [_staircase(one, end_s, style) for one, style in zip(measures, STYLES, strict=False)]
-    return svg(WIDTH, HEIGHT + BELOW, "Distribution over seeds", _axes(end_s), curves)
+    box = f"0 0 {WIDTH:g} {HEIGHT + BELOW:g}"
+    return tag("svg", _axes(end_s), curves, viewBox=box, role="img", aria_label="Distribution over seeds")
 
 
 STYLES = (("var(--store)", "none"), ("var(--node)", "20 16"), ("var(--fault)", "8 10"))

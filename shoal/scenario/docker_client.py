@@ -98,15 +98,10 @@ class DockerClient(Commands):
         node = self.containers.pop(name).node
         return await self._testbed.request(node, "DELETE", f"/containers/{quote(name)}?force=1")
 
-    async def connect(self, name: str, network: str) -> Outcome:
-        """Connect a container to a network."""
-        return await self._change_network(name, network, "connect")
-
-    async def disconnect(self, name: str, network: str) -> Outcome:
-        """Disconnect a container from a network."""
-        return await self._change_network(name, network, "disconnect")
-
-    async def _change_network(self, name: str, network: str, verb: str) -> Outcome:
+    async def change_network(
+        self, name: str, network: str, verb: Literal["connect", "disconnect"]
+    ) -> Outcome:
+        """Connect a container to a network, or disconnect it."""
         path = f"/networks/{quote(network)}/{verb}"
         return await self._testbed.request(self.containers[name].node, "POST", path, {"Container": name})
 

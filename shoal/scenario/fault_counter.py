@@ -24,7 +24,6 @@ from shoal.scenario.faults import CLOCK_ADVICE, sides, skews_only_hosts
 from shoal.scenario.step import FaultStep
 from shoal.scenario.swarm_steps import CreateServiceStep
 from shoal.scenario.testbed import Testbed
-from shoal.scenario.variant import drawn_steps
 
 FAULTS_MAX = 100_000
 """How many faults are kept. Beyond this number the oldest are dropped, and the run is undecided."""
@@ -202,10 +201,6 @@ class FaultCounter:
                 replace(effect, is_drawn=number in drawn, dropped_before=0 if effects else self._dropped)
             )
         return tuple(effects)
-
-    async def effects_of(self, scenario: model.Scenario) -> tuple[FaultEffect, ...]:
-        """Return the effect of each fault of a scenario so far."""
-        return await self.effects(subject_of(scenario), drawn_steps(scenario))
 
 
 def _effect(fault: _Fault, unit: Unit, matched: int, advice: str) -> FaultEffect:

@@ -251,8 +251,7 @@ def schema() -> dict[str, Any]:
             "description": 'A time with its unit: "250ms", "10s", "2m", "1h".',
         }
 
-    hook: Callable[[type[Any]], dict[str, Any]] = describe
-    whole = msgspec.json.schema(Scenario, schema_hook=hook)
+    whole = msgspec.json.schema(Scenario, schema_hook=describe)
     whole["$defs"]["Scenario"]["properties"][MARK] = {
         "type": "integer",
         "minimum": FIRST,

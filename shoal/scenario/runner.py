@@ -20,6 +20,7 @@ from shoal.scenario import model
 from shoal.scenario.descriptions import describe
 from shoal.scenario.docker_client import DockerClient
 from shoal.scenario.expectations import Expectations, dropped
+from shoal.scenario.fault_counter import subject_of
 from shoal.scenario.fault_verdict import fault_verdict
 from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.invariants.catalogue import create_invariants
@@ -36,6 +37,7 @@ from shoal.scenario.step import FaultStep
 from shoal.scenario.step_executor import NOT_DONE, StepExecutor, StepFailed
 from shoal.scenario.testbed import Testbed
 from shoal.scenario.traffic import Traffic, WatchRecorder
+from shoal.scenario.variant import drawn_steps
 
 Emit = Callable[[float, str], None]
 
@@ -103,7 +105,7 @@ class ScenarioRunner:
                 await asyncio.wait([task])
             await self._tasks.close()
         lasted_s = self._testbed.now()
-        faults = await self._executor.faults.effects_of(self._scenario)
+        faults = await self._executor.faults.effects(subject_of(self._scenario), drawn_steps(self._scenario))
         self._add(fault_verdict(self._scenario, faults, is_whole=self._has_played_all))
         output = await self._testbed.output()
         self._add(self._testbed.take_crashes())

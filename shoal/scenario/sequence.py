@@ -74,7 +74,7 @@ async def do_steps(
         verdict = await requests.finish()
     finally:
         await tasks.close()
-        await executor.return_all()
+        await executor.lifecycle.return_all()
         if bugs:
             raise bugs[0]
     return Verdict(tuple(Finding("step", problem, testbed.now()) for problem in problems[:1])) + verdict

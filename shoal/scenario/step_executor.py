@@ -39,11 +39,6 @@ class StepFailed(Exception):
         self.output = output
 
 
-def _raise(step: model.LifecycleStep, text: str) -> None:
-    if not step.optional:
-        raise StepFailed(text)
-
-
 class StepExecutor:
     """Executes the steps of one run.
 
@@ -57,14 +52,14 @@ class StepExecutor:
         docker: DockerClient,
         living: dict[str, None],
         tasks: TaskScope,
-        not_returned: NotReturned = _raise,
+        not_returned: NotReturned,
     ) -> None:
         self._testbed = testbed
         self._docker = docker
         self._swarm = SwarmClient(testbed, living)
         self._tasks = tasks
         self.faults = FaultCounter(testbed, docker, living)
-        self._lifecycle = Lifecycle(testbed, docker, living, tasks, not_returned)
+        self.lifecycle = Lifecycle(testbed, docker, living, tasks, not_returned)
 
     async def do(self, number: int, step: model.AnyStep) -> str:
         """Execute a step. Return its command's output, a fault's warnings, or why it was skipped.
@@ -85,7 +80,7 @@ class StepExecutor:
                 except NodeError as error:
                     raise StepFailed(str(error)) from None
             case model.LifecycleStep():
-                refusal = await self.faults.lifecycle_step(number, step, self._lifecycle.do)
+                refusal = await self.faults.lifecycle_step(number, step, self.lifecycle.do)
                 if refusal and not step.optional:
                     raise StepFailed(refusal)
                 return refusal and f"{NOT_DONE}{refusal}"
@@ -120,13 +115,9 @@ class StepExecutor:
             raise StepFailed(f'there is no container "{step.container}"')
         return await self._testbed.disturb_disk(step.node if placed is None else placed.node, step)
 
-    async def return_all(self) -> None:
-        """End all pauses and outages now."""
-        await self._lifecycle.return_all()
-
     async def end_all(self) -> None:
         """End all faults, pauses and outages now."""
-        await self.return_all()
+        await self.lifecycle.return_all()
         await self._testbed.heal()
 
     # -- what users do ----------------------------------------------------------------------------
@@ -149,9 +140,9 @@ class StepExecutor:
             case model.StopStep():
                 return await docker.change(step.container, "stop")
             case model.ConnectStep():
-                return await docker.connect(step.container, step.network)
+                return await docker.change_network(step.container, step.network, "connect")
             case model.DisconnectStep():
-                return await docker.disconnect(step.container, step.network)
+                return await docker.change_network(step.container, step.network, "disconnect")
         raise AssertionError(f"{type(step).__name__} is no request")
 
     async def _command(self, step: model.ExecStep) -> str:

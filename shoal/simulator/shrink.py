@@ -7,7 +7,6 @@ and must fail in the same way (Zeller and Hildebrandt, "Simplifying and isolatin
 
 from __future__ import annotations
 
-import itertools
 import math
 import re
 import time
@@ -46,11 +45,10 @@ Item = TypeVar("Item")
 
 @dataclass(frozen=True, slots=True)
 class Shrunk:
-    """The smallest scenario that was found, and the number of runs that this took."""
+    """The smallest scenario that was found, and its failure."""
 
     scenario: Scenario
     failure: Finding
-    plays: int
 
 
 class Shrinker:
@@ -71,7 +69,7 @@ class Shrinker:
             for smaller in (self._fewer_parts, self._shorter, self._rounder):
                 scenario = smaller(scenario)
             if scenario == before or self._is_over:
-                return Shrunk(scenario, self._failure, self._plays)
+                return Shrunk(scenario, self._failure)
 
     @property
     def _is_over(self) -> bool:
@@ -138,13 +136,10 @@ class Shrinker:
         for number, step in enumerate(scenario.timeline):
             if not isinstance(step, LASTING) or not step.lasts:
                 continue
-            for lasts in itertools.accumulate(itertools.repeat(step.lasts, 8), lambda span, _: span / 2):
+            for halvings in range(1, 8):
+                lasts = step.lasts / 2**halvings
                 changed = _changed(scenario, number, lasts=Seconds(round(lasts, 3)))
-                if lasts == step.lasts:
-                    continue
-                if lasts < SHORTEST_S:
-                    break
-                if not self._still_fails(changed):
+                if lasts < SHORTEST_S or not self._still_fails(changed):
                     break
                 scenario = changed
         return scenario

@@ -4,23 +4,24 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
 from shoal.judge.verdict import Verdict
 from shoal.node.agent import Agent
 from shoal.node.chaos.container_ports import unreached
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
+from shoal.node.containers.output_tap import tap_output
 from shoal.node.datapath.hop import Hop
 from shoal.scenario.exchanges import Exchange
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.model import DiskStep
 from shoal.scenario.result import Line
 from shoal.scenario.testbed import RunObserver, Unsupported
-from shoal.scenario.transcript import Printed
+from shoal.scenario.transcript import Printed, Transcript
 from shoal.simulator.clients import EngineClients
 from shoal.simulator.kernel.disk import DiskFault
 from shoal.simulator.latencies import Timing, timing_of
-from shoal.simulator.printed import OutputRecorder
 from shoal.simulator.snapshots import WorldStateReader
 from shoal.simulator.task_owner import NO_NODE
 from shoal.simulator.world import World, WorldListener
@@ -30,6 +31,8 @@ SMALL = 10
 EARLIER_MAX = 200
 FORM_S = 1.0
 """How long the nodes of a new world get to discover each other."""
+START_S = 1.0
+"""Loading takes no virtual time, so a program that fails later than this did start."""
 
 
 async def open_world(
@@ -66,7 +69,8 @@ class _WatchedWorld(WorldListener):
         """Whether a snapshot is already scheduled on the loop."""
         self._earlier: deque[tuple[float, Exchange]] = deque(maxlen=EARLIER_MAX)
         """The exchanges before the scenario began. They can explain what the first snapshot shows."""
-        self._transcript = OutputRecorder(world).transcript
+        self._transcript = Transcript(START_S)
+        """Not the engine's own logs: their clock can be skewed, and they are unavailable while it is down."""
         world.listeners.append(self)
 
     def begin(self) -> None:
@@ -87,9 +91,19 @@ class _WatchedWorld(WorldListener):
         self._earlier.clear()
         for name, host in self._world.hosts.items():
             if host.agent is not None:
-                self.agent_created(name, host.agent)
+                self._observe(name, host.agent)
 
     def agent_created(self, node: str, agent: Agent) -> None:
+        now = self._world.clock.now
+        self._transcript.node_ended(node, now())
+        report = partial(self._transcript.add, node)
+        tap_output(agent.instances, agent.container_records, agent.events, now, report)
+        self._observe(node, agent)
+
+    def program_aborted(self, container: str, reason: str) -> None:
+        self._transcript.abort(container, reason)
+
+    def _observe(self, node: str, agent: Agent) -> None:
         if (observer := self._observer) is None:
             return
         if len(self._world.hosts) <= SMALL:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+from dataclasses import asdict
 from pathlib import Path
 
 import click
 
-from shoal.cli.output import CommandGroup, json_option, print_error
+from shoal.cli.output import CommandGroup, json_option, next_step, print_error, print_json, print_table
+from shoal.suggestions import suggested
 
 
 @click.group(cls=CommandGroup)
@@ -57,11 +59,7 @@ def schema() -> None:
 @json_option
 def list_steps(as_json: bool) -> None:
     """List the steps that a timeline can have, and their keys."""
-    from dataclasses import asdict
-
-    from shoal.cli.output import next_step, print_json, print_table
     from shoal.scenario.load_errors import FAULT_KEYS, steps
-    from shoal.suggestions import suggested
 
     if as_json:
         print_json([asdict(step) for step in steps()])
@@ -86,7 +84,6 @@ def list_steps(as_json: bool) -> None:
 @json_option
 def list_invariants(as_json: bool) -> None:
     """List the invariants that Shoal checks in every run."""
-    from shoal.cli.output import print_json, print_table
     from shoal.scenario.invariants.catalogue import KINDS
 
     rows = [(kind.name, kind.description) for kind in KINDS]

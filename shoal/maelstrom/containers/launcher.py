@@ -139,14 +139,10 @@ class ContainerLauncher:
         await self._start(start.name, program.channel, start.command)
         return program
 
-    def close(self) -> None:
-        """Close the control sockets. The testbed removes the containers."""
+    async def finish(self) -> None:
+        """Close the control sockets, and wait for requests in flight. The testbed removes the containers."""
         for channel in self._channels:
             channel.close()
-
-    async def finish(self) -> None:
-        """Close the launcher, and wait for the Engine API requests in flight."""
-        self.close()
         await self._requests.finish()
 
     async def _start(self, name: str, channel: Channel, command: Sequence[str]) -> None:

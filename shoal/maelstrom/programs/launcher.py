@@ -66,9 +66,6 @@ class Launcher(Protocol):
     async def start(self, start: Start, output: Output) -> Program:
         """Start a program. Raises NoStart."""
 
-    def close(self) -> None:
-        """Release the resources that the programs shared."""
-
 
 class NoStart(Exception):
     """A program cannot be started. The message gives the reason and the remedy."""

@@ -47,9 +47,6 @@ class PythonLauncher:
         running = jails.server.start(description, jails.limits.timeout_s)
         return VirtualPython(self._clock, start, output, running, self._inodes[start.name])
 
-    def close(self) -> None:
-        """Do nothing: the fork server is reused by the next run."""
-
 
 class VirtualPython:
     """A Python Program on virtual time. The simulator's kernel treats it as a container's process."""

@@ -37,9 +37,6 @@ class RealTimeLauncher:
             process = self._execute(start, {}, (its_input, its_lines, its_errors), ())
             return RealTimeProgram(process, output, given, (lines, errors), ours.pop_all())
 
-    def close(self) -> None:
-        """Do nothing: the programs share no resources."""
-
 
 class RealTimeProgram:
     """A Program in real time, connected by pipes. Its child processes are killed with it."""

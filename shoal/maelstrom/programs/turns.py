@@ -64,9 +64,6 @@ class TurnLauncher:
         start = replace(start, command=(*self._prefix, *start.command))
         return TurnProgram(self._clock, start, output, self._execute, self._timeout_s)
 
-    def close(self) -> None:
-        """Do nothing: the programs share no resources."""
-
 
 class TurnProgram:
     """A Program on virtual time, which is driven turn by turn over a socket to its shim."""
