@@ -14,7 +14,7 @@ from shoal.maelstrom.network import Network
 from shoal.maelstrom.programs.launcher import Launcher, Program, Start
 
 SET_UP_S_MAX = 10.0
-"""How long a program has to answer ``init``."""
+"""How long a program has to answer ``init``, and the preparation of a workload."""
 ERROR_LINES = 8
 """How many trailing lines of a program's stderr a report shows."""
 ERROR_LINE_CHARACTERS = 300

@@ -18,8 +18,15 @@ def describe(step: Step) -> str:
     if isinstance(step, swarm.SwarmStep):
         return (f"{step.on}: " if step.on else "") + _swarm(step)
     match step:
-        case model.LifecycleStep():
-            return _life(step)
+        case model.KillStep():
+            what = f"{step.node} loses its power" if step.node else f"docker kill {step.container}"
+            return f"{what} for {span(step.lasts)}" if step.lasts else what
+        case model.StartStep():
+            return f"{step.subject} is started"
+        case model.PauseStep():
+            return f"{step.subject} freezes for {span(step.lasts)}"
+        case model.RestartStep():
+            return f"{step.subject} is restarted{' without its files' if step.loses_files else ''}"
         case model.DiskStep():
             slow = f"{span(step.delay)} slower" if step.delay else ""
             what = " and ".join(part for part in (slow, "full" if step.full else "") if part)
@@ -43,20 +50,6 @@ def describe(step: Step) -> str:
         case model.ExecStep():
             within = f" within {span(step.within)}" if step.within else ""
             return f"docker exec {step.container} {' '.join(step.command)}{within}"
-    raise AssertionError(f"{type(step).__name__} has no description")
-
-
-def _life(step: model.LifecycleStep) -> str:
-    match step:
-        case model.KillStep():
-            what = f"{step.node} loses its power" if step.node else f"docker kill {step.container}"
-            return f"{what} for {span(step.lasts)}" if step.lasts else what
-        case model.StartStep():
-            return f"{step.subject} is started"
-        case model.PauseStep():
-            return f"{step.subject} freezes for {span(step.lasts)}"
-        case model.RestartStep():
-            return f"{step.subject} is restarted{' without its files' if step.loses_files else ''}"
     raise AssertionError(f"{type(step).__name__} has no description")
 
 

@@ -14,11 +14,7 @@ SET_UP = "set-up"
 """The subject of a finding about the set-up phase, before the timeline."""
 
 
-class Frozen(msgspec.Struct, frozen=True, kw_only=True):
-    """The base of all parts of a result. Times are seconds since the start of the timeline."""
-
-
-class StepResult(Frozen, frozen=True, kw_only=True):
+class StepResult(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one step of the timeline. ``problem`` is empty if it did what it should."""
 
     number: int
@@ -32,7 +28,7 @@ class StepResult(Frozen, frozen=True, kw_only=True):
     """The output of its command."""
 
 
-class Sample(Frozen, frozen=True, kw_only=True):
+class Sample(msgspec.Struct, frozen=True, kw_only=True):
     """One request of the background traffic."""
 
     traffic: int
@@ -45,7 +41,7 @@ class Sample(Frozen, frozen=True, kw_only=True):
     """The HTTP status, if the answer was an error."""
 
 
-class Outage(Frozen, frozen=True, kw_only=True):
+class Outage(msgspec.Struct, frozen=True, kw_only=True):
     """A time in which a container did not run, or was not healthy."""
 
     began: float
@@ -57,7 +53,7 @@ class Outage(Frozen, frozen=True, kw_only=True):
     """Later states during the outage, as (time, state)."""
 
 
-class ServiceResult(Frozen, frozen=True, kw_only=True):
+class ServiceResult(msgspec.Struct, frozen=True, kw_only=True):
     """What happened to one container of a Compose project."""
 
     name: str
@@ -67,7 +63,7 @@ class ServiceResult(Frozen, frozen=True, kw_only=True):
     outages: tuple[Outage, ...] = ()
 
 
-class Answer(Frozen, frozen=True, kw_only=True):
+class Answer(msgspec.Struct, frozen=True, kw_only=True):
     """A watched command's new result in a container, or a service's new state. It holds until the next."""
 
     watch: str
@@ -84,7 +80,7 @@ class Answer(Frozen, frozen=True, kw_only=True):
         return f"{self.watch} in {self.container}" if self.container else self.watch
 
 
-class Message(Frozen, frozen=True, kw_only=True):
+class Message(msgspec.Struct, frozen=True, kw_only=True):
     """A message from one container to another: a UDP datagram or a TCP segment."""
 
     at: float
@@ -98,7 +94,7 @@ class Message(Frozen, frozen=True, kw_only=True):
     """How many times in a row it was sent, with no other message between the two containers."""
 
 
-class Recovered(Frozen, frozen=True, kw_only=True):
+class Recovered(msgspec.Struct, frozen=True, kw_only=True):
     """How long the swarm needed to recover after the end of a fault, a pause or an outage."""
 
     step: int
@@ -114,7 +110,7 @@ class Recovered(Frozen, frozen=True, kw_only=True):
     """The last problem."""
 
 
-class Result(Frozen, frozen=True, kw_only=True):
+class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one run."""
 
     title: str
