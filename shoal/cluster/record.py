@@ -101,7 +101,7 @@ class Cluster(msgspec.Struct, kw_only=True):
     own_broker: bool = False
     """The cluster runs its own MQTT broker."""
     broker_process: ProcessIdentity | None = None
-    fabric_process: ProcessIdentity | None = None
+    fast_path_process: ProcessIdentity | None = msgspec.field(name="fabric_process", default=None)
     """The fast path's process, which lets containers exchange frames in the kernel (node/edge/fast_path)."""
 
     def node(self, name: str) -> NodeEntry:

@@ -1,4 +1,4 @@
-"""Defines the result of a scenario, for reports and JSON."""
+"""Defines the result of a scenario, for reports and JSON. Times are seconds since the timeline began."""
 
 from __future__ import annotations
 

@@ -151,7 +151,7 @@ def test_datagrams_that_nobody_answers_become_direct(pair: Cluster, docker_at: D
 @pytest.mark.exhaustive
 def test_a_capture_says_that_the_fast_path_is_late(pair: Cluster, tmp_path: Path) -> None:
     grows("direct")
-    fast_path = existing(NAME).fabric_process
+    fast_path = existing(NAME).fast_path_process
     assert send_signal(fast_path, signal.SIGSTOP)
     try:
         done = shoal("capture", "all", "-w", str(tmp_path / "late.pcapng"), "--for", "5s", "--name", NAME)
@@ -165,7 +165,7 @@ def test_a_capture_says_that_the_fast_path_is_late(pair: Cluster, tmp_path: Path
 @pytest.mark.exhaustive
 def test_a_fast_path_that_answers_late_blocks_no_node_and_is_not_given_up(pair: Cluster) -> None:
     grows("direct")
-    fast_path = existing(NAME).fabric_process
+    fast_path = existing(NAME).fast_path_process
     assert send_signal(fast_path, signal.SIGSTOP)  # as on a machine that is overloaded
     try:
         told = shoal("chaos", "partition", "node-1", "node-2", "--plane", "data", "--name", NAME)
@@ -196,7 +196,7 @@ def test_frozen_nodes_get_no_frames_and_traffic_outlives_the_fast_path(
     wait_until(lambda: ping() == 0)
     grows("direct")
 
-    assert send_signal(existing(NAME).fabric_process, signal.SIGKILL)
+    assert send_signal(existing(NAME).fast_path_process, signal.SIGKILL)
     log = pair.nodes[0].config.log_path
     wait_until(lambda: "fabric.away" in log.read_text(), why="the node does not say so")
     assert ping() == 0

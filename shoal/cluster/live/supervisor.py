@@ -89,7 +89,7 @@ class Supervisor:
                 self.changes.notify(self.cluster)
             import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
 
-            self.cluster.fabric_process = identify(fast_path.fork(self.cluster.directory, self._leave))
+            self.cluster.fast_path_process = identify(fast_path.fork(self.cluster.directory, self._leave))
 
             if self.store is not None:
                 asyncio.run(self.store.wait_ready())
@@ -252,7 +252,7 @@ class Supervisor:
         self.swarm_stores.kill()
         if self.broker is not None:
             self.broker.kill()
-        send_signal(self.cluster.fabric_process, signal.SIGKILL)
+        send_signal(self.cluster.fast_path_process, signal.SIGKILL)
         os.kill(self.log_rotation, signal.SIGKILL)
         os.waitpid(self.log_rotation, 0)
         with contextlib.suppress(FileNotFoundError):

@@ -153,7 +153,9 @@ def elsewhere_s(cluster: Cluster, engine: Engine) -> float:
 
 def request_ms(cluster: Cluster, engine: Engine) -> list[float]:
     """The median of a request straight to a task, through its service's address, and through the mesh."""
-    send_signal(existing(cluster.name).fabric_process, signal.SIGKILL)  # now all frames pass the switchboards
+    send_signal(
+        existing(cluster.name).fast_path_process, signal.SIGKILL
+    )  # now all frames pass the switchboards
     engine.call("POST", "/networks/create", {"Name": "app", "Driver": "overlay", "Attachable": True})
     port = {"Protocol": "tcp", "TargetPort": 80, "PublishedPort": 8080}
     web = spec("web", 1, container={"Image": "nginx", "Args": None}, EndpointSpec={"Ports": [port]})
