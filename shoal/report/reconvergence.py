@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from shoal.report.markup import Content, Markup, document, section, table, tag
 from shoal.report.seeds import Seeds
 from shoal.scenario.model import Scenario
+from shoal.scenario.recovery import NOT_PINGED
 from shoal.scenario.result import Recovered, Result
 
 MEASURES = (("tables", "tables_s"), ("names", "names_s"), ("all reachable", "after_s"))
@@ -42,21 +43,18 @@ class Measured:
 
 
 def measured(results: Sequence[Result]) -> list[Measured]:
-    """Collect the times by fault, in the order of the file, and by measure."""
+    """Collect the times by fault, in the order of the file, and by measure. Unmeasured ones are left out."""
     by_step: dict[int, list[Recovered]] = {}
     for result in results:
         for one in result.recoveries:
             by_step.setdefault(one.step, []).append(one)
-    return [
-        Measured(
-            many[0].what,
-            measure,
-            tuple(sorted(value for one in many if (value := getattr(one, field)) is not None)),
-            sum(getattr(one, field) is None for one in many),
-        )
-        for _, many in sorted(by_step.items())
-        for measure, field in MEASURES
-    ]
+    found = []
+    for _, many in sorted(by_step.items()):
+        for measure, field in MEASURES:
+            times = [getattr(one, field) for one in many if field != "after_s" or one.reason != NOT_PINGED]
+            seconds = tuple(sorted(time for time in times if time is not None))
+            found.append(Measured(many[0].what, measure, seconds, len(times) - len(seconds)))
+    return found
 
 
 def figures(all_measured: Sequence[Measured]) -> list[dict[str, object]]:

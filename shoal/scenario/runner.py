@@ -32,7 +32,7 @@ from shoal.scenario.recovery_meter import RecoveryMeter
 from shoal.scenario.result import SET_UP, Line, Result, StepResult
 from shoal.scenario.service_history import ServiceHistory
 from shoal.scenario.set_up import StartProject, set_up
-from shoal.scenario.start_check import ended_with_errors, error_exits, never_started, under_test
+from shoal.scenario.start_check import ended_with_errors, never_started
 from shoal.scenario.step import FaultStep
 from shoal.scenario.step_executor import NOT_DONE, StepExecutor, StepFailed
 from shoal.scenario.testbed import Testbed
@@ -112,8 +112,6 @@ class ScenarioRunner:
         if not self._over.is_set():  # else later steps have started nothing
             self._add(never_started(self._scenario, output))
             self._add(self._watches.verdict())
-            tested = under_test(self._scenario, output)
-            self._add(Verdict(undecided=tuple(error_exits(output.programs, tested, self._docker.containers))))
         self._add(
             judged(self._scenario.judge, output, lasted_s, simulated=self._testbed.world == "simulated")
         )

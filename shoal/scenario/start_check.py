@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario import model
-from shoal.scenario.commands import PlacedContainer
 from shoal.scenario.containers import Program as Spec
 from shoal.scenario.services import ScenarioService
 from shoal.scenario.swarm_steps import CreateServiceStep
@@ -16,7 +15,6 @@ from shoal.scenario.transcript import Printed, Program
 SIMPLE_NAME = re.compile(r"(?!node-\d+$)[A-Za-z][\w-]*")
 """Matches a plain container or service name: not an address, a URL, a host, or a name with a domain."""
 ERRORS_MAX = 20
-ENDLESS_POLICIES = ("always", "unless-stopped", "on-failure")
 
 
 def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
@@ -24,7 +22,7 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
     ran = {program.container for program in printed.programs}
     missing = [f"{part} names {name}, which never ran" for part, name in _named(scenario) if name not in ran]
     specs = dict(_specs(scenario))
-    tested = under_test(scenario, printed)
+    tested = _under_test(scenario, printed)
     services = {program.service for program in printed.programs}
     missing += [
         f"no task of the service {name} ever ran"
@@ -45,7 +43,7 @@ def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
 
 def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, ...]:
     """Return a message for each program under test that started properly, and later exited with an error."""
-    tested = under_test(scenario, printed)
+    tested = _under_test(scenario, printed)
     return tuple(
         f"{one.container} ended with {one.error}"
         for one in printed.programs
@@ -53,25 +51,7 @@ def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, 
     )[:ERRORS_MAX]
 
 
-def error_exits(
-    programs: Sequence[Program], names: Collection[str], containers: Mapping[str, PlacedContainer]
-) -> Iterator[str]:
-    """Yield a message for each program in ``names`` that exited with an error and stayed down.
-
-    Skip those that a restart policy or a service brings back: they are meant to recover that way.
-    """
-    back = {one.service for one in programs if one.service and not one.error}
-    back |= {name for name, placed in containers.items() if placed.spec.restart in ENDLESS_POLICIES}
-    for one in programs:
-        name = one.service or one.container
-        if one.error and not (one.failed_start or one.aborted) and name in names and name not in back:
-            yield (
-                f"{one.container} ended with {one.error}. It was not checked from then on: "
-                "fix it, restart it, or let it exit with 0 if that is expected"
-            )
-
-
-def under_test(scenario: model.Scenario, printed: Printed) -> set[str]:
+def _under_test(scenario: model.Scenario, printed: Printed) -> set[str]:
     """Return the containers and services with the user's own programs, and all that a rule applies to."""
     specs = dict(_specs(scenario))
     tested = {name for name, spec in specs.items() if spec.files}

@@ -94,9 +94,7 @@ class Container:
         container = self._session.request(self.host, "GET", f"/containers/{self.name}/json")
         state: dict[str, Any] = container["State"]
         if state["Status"] != "running":
-            self._session.unchecked.discard(
-                self.name
-            )  # the script saw it exit, so the verdict leaves that to it
+            self._session.unchecked.discard(self.name)  # the script judges an exit that it has seen
         return state
 
     # -- its life ---------------------------------------------------------------------------------

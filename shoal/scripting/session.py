@@ -28,7 +28,7 @@ from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.load import explain_step, span, with_folders
 from shoal.scenario.model import AnyStep
-from shoal.scenario.start_check import error_exits, failed_starts
+from shoal.scenario.start_check import failed_starts
 from shoal.scenario.step_executor import StepExecutor, StepFailed
 from shoal.scenario.testbed import Testbed, Unsupported
 from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
@@ -152,11 +152,7 @@ class Session:
         programs = look(self.testbed.output()).programs if self.unchecked else ()
         self._crashes += self.testbed.take_crashes()
         faults = look(self.faults())
-        undecided = (
-            *failed_starts(programs, self.unchecked),
-            *error_exits(programs, self.unchecked, self.docker.containers),
-            *unreached(faults),
-        )
+        undecided = (*failed_starts(programs, self.unchecked), *unreached(faults))
         idle = (one for one in faults if one.idle and not one.unreached and one.step not in self._refused)
         return (
             self._crashes + Verdict((*self._refusals, *broken), undecided),

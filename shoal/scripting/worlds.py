@@ -15,6 +15,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.judge.verdict import Verdict
 from shoal.scenario.load import load
 from shoal.scenario.result import Result
 from shoal.scripting.session import Session, check_no_loop
@@ -102,7 +103,7 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
             testbed, session = runner.run(begin())
             try:
                 yield Swarm(session, seed)
-                _require_verdict(session)
+                _require_verdict(session, testbed.crash_logs.unchecked.undecided)
             finally:
                 runner.run(end())
     finally:
@@ -110,12 +111,15 @@ def live(name: str = "", nodes: int = 3, seed: int = 0) -> Iterator[Swarm]:
             lifecycle.stop(started)
 
 
-def _require_verdict(session: Session) -> None:
-    """Raise unless the verdict passes. An idle fault only warns, so that older scripts still run."""
+def _require_verdict(session: Session, tolerated: tuple[str, ...] = ()) -> None:
+    """Raise unless the verdict passes.
+
+    An idle fault and the ``tolerated`` reasons for undecided only warn, so that older scripts still run.
+    """
     verdict, idle, _ = session.check()
-    for text in idle[:1]:
-        warnings.warn(f"the fault {text}", stacklevel=1)
-    verdict.require()
+    for text in (*(f"the fault {text}" for text in idle[:1]), *tolerated):
+        warnings.warn(text, stacklevel=1)
+    Verdict(verdict.findings, tuple(one for one in verdict.undecided if one not in tolerated)).require()
 
 
 def play(scenario: str | Path, seed: int = 0, *, live: bool = False) -> Result:

@@ -11,8 +11,10 @@ import shoal
 from shoal.cluster.record import Cluster, NodeEntry
 from shoal.cluster.testbed import compose
 from shoal.cluster.testbed.crash_logs import CrashLogs
+from shoal.judge import Verdict
 from shoal.node.config import NodeConfig
 from shoal.scenario.load import parse
+from shoal.scripting import worlds
 from shoal.simulator.play import play
 from tests.verdicts.ways import Way, check, run_pytest
 
@@ -42,26 +44,12 @@ def test_a_watched_command_must_answer_once(command, word):
     assert ("watch w never got an answer in app" in str(verdict)) == (word == "undecided")
 
 
-DIES = "command: [sh, -c, 'echo up; sleep 1.45; exit 7']"
-
-
-@pytest.mark.parametrize(
-    ("text", "word"),
-    [
-        (f"containers: {{app: {{on: node-1, {DIES}}}}}", "undecided"),
-        (f"containers: {{app: {{on: node-1, {DIES}, restart: always}}}}", "passed"),
-        (
-            f"containers: {{app: {{on: node-1, {DIES}}}}}\ntimeline: [{{at: 2s, do: start, container: app}}]",
-            "passed",
-        ),
-        (f"services: {{app: {{{DIES.replace('1.45', '2')}, restart_policy: {{delay: 100ms}}}}}}", "passed"),
-    ],
-    ids=["stays down", "restart policy", "started again", "task replaced"],
-)
-def test_a_program_that_dies_later_is_no_pass(text, word):
-    verdict = verdict_of(f"{text}\njudge: [{{printed: PANIC, at_most: 0}}]")
-    assert verdict.word == word
-    assert ("app ended with exit code 7" in str(verdict)) == (word == "undecided")
+def test_a_program_that_stops_itself_on_purpose_passes_and_its_exit_is_named():
+    app = "{on: node-1, command: [sh, -c, 'sleep 1.5; echo stepping down; exit 2']}"
+    text = f"title: x\nlasts: 3s\ncontainers: {{app: {app}}}\njudge: [{{printed: down, at_least: 1}}]"
+    result = play(parse(text)).result
+    assert result.verdict.word == "passed"
+    assert "app ended with exit code 2" in str(result)
 
 
 def test_a_cluster_on_other_machines_is_not_checked_for_crashes(tmp_path):
@@ -78,6 +66,21 @@ def test_a_cluster_on_other_machines_is_not_checked_for_crashes(tmp_path):
     )
     (reason,) = logs.take(0.0).undecided
     assert "far were not checked for crashes" in reason
+
+
+def test_a_script_on_other_machines_ends_with_a_warning_and_no_pass():
+    with shoal.simulated(nodes=1) as swarm, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(swarm._session.testbed, "take_crashes", lambda: Verdict(undecided=("not read",)))
+        with pytest.warns(UserWarning, match="not read"):
+            worlds._require_verdict(swarm._session, ("not read",))
+        assert swarm.verdict().word == "undecided"
+        patch.undo()
+        swarm._session._crashes = Verdict()
+
+
+def test_a_passing_test_with_an_idle_random_fault_has_no_error_in_its_teardown(pytester):
+    pytester.makepyfile(f"def test_it(swarm): {PAIR + DRAWS + CUT + IDLE}")
+    pytester.runpytest_subprocess("-p", "no:asyncio", "-W", "error::UserWarning").assert_outcomes(passed=1)
 
 
 PAIR = (
@@ -97,8 +100,7 @@ TESTS = {
     "a refused step is no fault": Way(
         "passed", "", PAIR + "import pytest; a.stop(); pytest.raises(Exception, a.pause, seconds=1)"
     ),
-    "a program dies": Way("undecided", "app ended with exit code 7", LATE),
-    "the test has seen it die": Way("passed", "", LATE + "assert a.wait() == 7"),
+    "a program exits with an error later": Way("passed", "", LATE),
     "assert undecided": Way(
         "undecided", "too long", JUDGE + "assert Verdict(undecided=('too long',)), 'why'"
     ),

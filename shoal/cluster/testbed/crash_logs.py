@@ -20,7 +20,7 @@ class CrashLogs:
         self._crashes = Crashes()
         remote = ", ".join(entry.config.name for entry in cluster.nodes if entry.state == "elsewhere")
         reason = f"{remote} were not checked for crashes: look for node.bug in the logs on their machines"
-        self._unchecked = Verdict(undecided=(reason,) if remote else ())
+        self.unchecked = Verdict(undecided=(reason,) if remote else ())
         for log in () if is_new else self._logs.values():
             log.lines()
 
@@ -36,7 +36,7 @@ class CrashLogs:
     def take(self, start: float) -> Verdict:
         """Return the crashes since the last call. ``start`` is a time of time.monotonic()."""
         self.follow()
-        return self._crashes.take(start) + self._unchecked
+        return self._crashes.take(start) + self.unchecked
 
     def close(self) -> None:
         """Close the logs."""

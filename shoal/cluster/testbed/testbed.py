@@ -111,7 +111,7 @@ class LiveTestbed(_FollowedNodes):
             node: Engine(config.socket_path, ANSWER_TIMEOUT_S, node) for node, config in self.configs.items()
         }
         self._threads = ThreadPoolExecutor(REQUESTS_MAX)
-        self._crashes = CrashLogs(cluster, is_new=is_new)
+        self.crash_logs = CrashLogs(cluster, is_new=is_new)
         self._keeps = keeps
         self._follows = follows
         self._observes = observes
@@ -189,11 +189,11 @@ class LiveTestbed(_FollowedNodes):
     # -- observing --------------------------------------------------------------------------------
 
     async def snapshot(self) -> SwarmSnapshot:
-        self._crashes.follow()
+        self.crash_logs.follow()
         return await self._state.read(self.now(), dict(self.reachable()))
 
     def take_crashes(self) -> Verdict:
-        return self._crashes.take(self._start)
+        return self.crash_logs.take(self._start)
 
     def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
         """Report packets to the observer. A live cluster reports no state changes: take snapshots."""
@@ -212,7 +212,7 @@ class LiveTestbed(_FollowedNodes):
             await _spread(self)
             return problems
         finally:
-            self._crashes.close()
+            self.crash_logs.close()
             await self.close_clients()
             for engine in self._engines.values():
                 engine.close()

@@ -244,3 +244,18 @@ def test_the_command_writes_them(tmp_path: Path) -> None:
     assert [line.split()[0] for line in table.stdout.splitlines()].count("names") == 2, "a row a measure"
     assert "0 seeds passed, 3 failed." in table.stdout
     assert f"Next: shoal sim {file} --seed 0\n" in table.stderr, "one that fails"
+
+
+def test_reachability_that_was_not_pinged_has_no_recovery_time(tmp_path):
+    (file := tmp_path / "overlap.yaml").write_text(
+        "title: x\nnetworks: {app: {}}\n"
+        "containers: {aa: {on: node-1, network: app}, bb: {on: node-2, network: app}}\n"
+        "traffic: [{from: aa, to: bb, every: 100ms}]\n"
+        "timeline: [{at: 0s, do: delay, delay: 1ms, for: 1s}, {at: 0s, do: delay, delay: 2ms, for: 5s}]\n"
+    )
+    arguments = ["sim", str(file), "--seeds", "1", "--reconvergence", "--json"]
+    rows = json.loads(CliRunner().invoke(shoal, arguments).stdout)
+    assert [(row["seeds"], "max_s" in row) for row in rows if row["measure"] == "all reachable"] == [
+        (0, False),
+        (1, True),
+    ]

@@ -105,10 +105,8 @@ def test_a_run_that_checked_nothing_is_undecided(text, reason):
 
 
 @pytest.mark.parametrize("script", ["echo hello; exit 1", "true", "sleep 2; exit 1"])
-def test_a_program_that_has_run_and_ends_has_started(script):
-    verdict = played(app(script) + "lasts: 3s\n" + NO_PANIC).verdict
-    assert verdict.word == ("passed" if script == "true" else "undecided")
-    assert "never started" not in str(verdict)
+def test_a_program_that_has_run_may_end(script):
+    assert played(app(script) + "lasts: 3s\n" + NO_PANIC).verdict.word == "passed"
 
 
 TWO = "containers: {aa: {on: node-1, publish: ['80:80']}, bb: {on: node-2, command: ['true']}}\n"
@@ -283,11 +281,7 @@ def python(source):
     [
         ("import nothing_here", "undecided", "never started"),
         ("time.sleep(2); import subprocess; subprocess.run(['true'])", "undecided", "cannot start other"),
-        (
-            "time.sleep(2); raise KeyError('late')",
-            "undecided",
-            "app ended with exit code 1: KeyError: 'late'",
-        ),
+        ("time.sleep(2); raise KeyError('late')", "passed", "app ended with exit code 1: KeyError: 'late'"),
         ("import ctypes; ctypes.CDLL(None).write(2, b'PANIC\\n', 6); time.sleep(9)", "failed", "PANIC"),
     ],
     ids=["dies at its start", "refused", "dies later", "prints in C"],
