@@ -14,7 +14,7 @@ knows the sender (senders.py, transit.py), so it applies each such fault that th
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import product
 
@@ -43,34 +43,28 @@ _PROTOCOLS = {
 }
 
 
+@dataclass(eq=False, repr=False)
 class ContainerFaults:
     """Intercepts the frames of a switchboard while a container fault is active.
 
     ``clock`` is the true clock, as in the fault table. ``now()`` reads the node's possibly skewed clock.
     """
 
-    def __init__(
-        self,
-        board: Switchboard,
-        table: FaultTable,
-        clock: Clock,
-        now: Callable[[], float],
-        places: Places,
-        transit: Transit,
-    ) -> None:
+    _board: Switchboard
+    _table: FaultTable
+    _clock: Clock
+    _now: Callable[[], float]
+    _places: Places
+    _transit: Transit
+
+    def __post_init__(self) -> None:
         self.listeners: list[Callable[[], None]] = []
         """Called when faulted_ports() has changed although the faults have not."""
-        self._board = board
-        self._table = table
-        self._clock = clock
-        self._now = now
-        self._places = places
-        self._senders = transit.senders
-        self._transit = transit
-        self._line = DelayLine(clock)
+        self._senders = self._transit.senders
+        self._line = DelayLine(self._clock)
         self._end: Timer | None = None
         self._disturbed: frozenset[str] = frozenset()
-        table.listeners.append(self._update)
+        self._table.listeners.append(self._update)
 
     def _update(self) -> None:
         """Install or remove the intercept hook. Runs on every injection, healing and expiry of a fault."""

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import aclosing
+from dataclasses import dataclass
 from typing import TypeVar
 
 from ..interfaces import Clock, Control, ControlHandler, Unreachable
@@ -26,16 +27,14 @@ class Unanswered(Unreachable):
     """A fault dropped a call: the server sends no response, and the caller waits until its timeout."""
 
 
+@dataclass(eq=False, repr=False)
 class FaultyControl:
     """Applies faults to control calls. ``name_of`` returns the node at an address, or "" if unknown."""
 
-    def __init__(
-        self, inner: Control, table: FaultTable, clock: Clock, name_of: Callable[[str], str]
-    ) -> None:
-        self._inner = inner
-        self._table = table
-        self._clock = clock
-        self._name_of = name_of
+    _inner: Control
+    _table: FaultTable
+    _clock: Clock
+    _name_of: Callable[[str], str]
 
     async def probe(self, address: str, *, sender: str, timeout_s: float) -> float:
         call = self._inner.probe(address, sender=sender, timeout_s=timeout_s)

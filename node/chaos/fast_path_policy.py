@@ -42,29 +42,23 @@ class Permission:
 NONE = Permission()
 
 
+@dataclass(eq=False, repr=False)
 class FastPathPolicy:
     """Computes a node's Permission from its observers and faults. ``address`` is its underlay address."""
 
-    def __init__(
-        self,
-        board: Switchboard,
-        faults: FaultTable,
-        of_containers: ContainerFaults,
-        clock: Clock,
-        names: Names,
-        address: str,
-    ) -> None:
+    _board: Switchboard
+    _faults: FaultTable
+    _of_containers: ContainerFaults
+    _clock: Clock
+    _names: Names
+    address: str
+
+    def __post_init__(self) -> None:
         self.listeners: list[Callable[[], None]] = []
-        self._board = board
-        self._faults = faults
-        self._of_containers = of_containers
-        self._clock = clock
-        self._names = names
-        self.address = address
         self._end: Timer | None = None
-        faults.listeners.append(self._change)
-        of_containers.listeners.append(self._notify)
-        board.observers.listeners.append(self._notify)
+        self._faults.listeners.append(self._change)
+        self._of_containers.listeners.append(self._notify)
+        self._board.observers.listeners.append(self._notify)
 
     def _change(self) -> None:
         """Notify the listeners, and set a timer for the next change: the table does not report expiry."""

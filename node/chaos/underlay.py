@@ -9,6 +9,7 @@ Over both directions:  accepted + arrived + copied  =  sent + delivered + lost +
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Protocol
 
 from ..interfaces import Channel, Clock, Underlay
@@ -43,6 +44,7 @@ class Names(Protocol):
         """Return the network whose frames carry a VNI."""
 
 
+@dataclass(eq=False, repr=False)
 class FaultyUnderlay:
     """An Underlay that applies faults to datagrams in both directions.
 
@@ -50,23 +52,16 @@ class FaultyUnderlay:
     ``copied`` counts the duplicates that faults made, ``held`` the datagrams that are currently delayed.
     """
 
-    def __init__(
-        self,
-        inner: Underlay,
-        table: FaultTable,
-        clock: Clock,
-        names: Names,
-        lost: Callable[[], None],
-        lost_arriving: LostArriving,
-    ) -> None:
-        self._inner = inner
-        self._table = table
-        self._clock = clock
-        self._names = names
-        self._lost = lost
-        self._lost_arriving = lost_arriving
+    _inner: Underlay
+    _table: FaultTable
+    _clock: Clock
+    _names: Names
+    _lost: Callable[[], None]
+    _lost_arriving: LostArriving
+
+    def __post_init__(self) -> None:
         self._established: dict[tuple[Channel, str, int], None] = {}
-        self._line = DelayLine(clock)
+        self._line = DelayLine(self._clock)
         self.senders = Senders()
         self.copied = 0
         self.held = 0

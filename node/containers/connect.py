@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
+from dataclasses import dataclass
 
 import msgspec
 
@@ -24,25 +25,18 @@ from .sandbox_builder import SandboxBuilder
 SHARED_MODES = ("host", "container:")
 
 
+@dataclass(eq=False, repr=False)
 class ContainerNetworks:
     """Connects containers to networks and disconnects them.
 
     ``find_network`` finds a network by name or id, or raises NotFound.
     """
 
-    def __init__(
-        self,
-        find_network: Callable[[str], NetworkRecord],
-        records: ContainerRecords,
-        instances: Instances,
-        sandboxes: SandboxBuilder,
-        clock: Clock,
-    ) -> None:
-        self._find_network = find_network
-        self._records = records
-        self._instances = instances
-        self._sandboxes = sandboxes
-        self._clock = clock
+    _find_network: Callable[[str], NetworkRecord]
+    _records: ContainerRecords
+    _instances: Instances
+    _sandboxes: SandboxBuilder
+    _clock: Clock
 
     async def connect(self, network_term: str, term: str, spec: EndpointSpec) -> None:
         """Connect a container to a network. Raises NodeError."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import AsyncIterator
+from dataclasses import dataclass, field
 
 import msgspec
 
@@ -53,27 +54,19 @@ class ExecTerminal:
         self._task.close_stdin()
 
 
+@dataclass(eq=False, repr=False)
 class Execs:
     """Creates and starts exec instances, and keeps their exit codes."""
 
-    def __init__(
-        self,
-        records: ContainerRecords,
-        instances: Instances,
-        supervisor: ContainerSupervisor,
-        clock: Clock,
-        rng: random.Random,
-        tasks: TaskScope,
-    ) -> None:
-        self._records = records
-        self._instances = instances
-        self._supervisor = supervisor
-        self._clock = clock
-        self._rng = rng
-        self._tasks = tasks
-        self._execs: dict[str, ExecRecord] = {}
-        self._running: dict[str, Task] = {}
-        self._consoles: dict[str, Console] = {}
+    _records: ContainerRecords
+    _instances: Instances
+    _supervisor: ContainerSupervisor
+    _clock: Clock
+    _rng: random.Random
+    _tasks: TaskScope
+    _execs: dict[str, ExecRecord] = field(init=False, default_factory=dict)
+    _running: dict[str, Task] = field(init=False, default_factory=dict)
+    _consoles: dict[str, Console] = field(init=False, default_factory=dict)
 
     def find(self, identity: str) -> ExecRecord:
         """Find an exec instance by id. Raises NotFound."""

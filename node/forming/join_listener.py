@@ -15,6 +15,7 @@ import errno
 import hashlib
 import hmac
 import random
+from dataclasses import dataclass
 from typing import TypeVar
 
 import msgspec
@@ -83,28 +84,22 @@ def role_of(tokens: JoinTokens | None, nonce: str, shown: str) -> Role | None:
     return None
 
 
+@dataclass(eq=False, repr=False)
 class JoinListener:
     """Serves join requests from new nodes while this node is a manager."""
 
-    def __init__(
-        self,
-        host: Sandbox,
-        cache: StoreCache,
-        membership: Membership,
-        settings: SwarmSettings,
-        clock: Clock,
-        key_rng: random.Random,
-    ) -> None:
-        """``key_rng`` must be unpredictable: it generates the nonces that prevent replay of a proof."""
+    _host: Sandbox
+    _cache: StoreCache
+    _membership: Membership
+    _settings: SwarmSettings
+    _clock: Clock
+    _key_rng: random.Random
+    """Must be unpredictable: it generates the nonces that prevent replay of a proof."""
+
+    def __post_init__(self) -> None:
         self.store: tuple[str, ...] = ()
         """The addresses of the swarm's store, which new nodes get."""
         self.listens_at = ("0.0.0.0", JOIN_PORT)  # noqa: S104 - inside the simulation
-        self._host = host
-        self._cache = cache
-        self._membership = membership
-        self._settings = settings
-        self._clock = clock
-        self._key_rng = key_rng
 
     async def run(self, tasks: TaskScope) -> None:
         """Listen on the host's LAN whenever this node is a manager, until cancelled."""

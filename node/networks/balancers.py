@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from ..errors import NodeError
 from ..interfaces import Clock, Telemetry
@@ -39,34 +40,28 @@ RETRY_S, RETRY_MAX_S = 1.0, 60.0
 """Initial and maximum backoff after a failure to connect."""
 
 
+@dataclass(eq=False, repr=False)
 class Balancers:
     """Keeps one load balancer sandbox in each network where this node needs one."""
 
-    def __init__(
-        self,
-        node: str,
-        swarm: StoreCache,
-        endpoints: EndpointLifecycle,
-        services: ServiceDirectory,
-        make_sandbox: Callable[[str], BalancingSandbox],
-        rng: random.Random,
-    ) -> None:
+    _node: str
+    _swarm: StoreCache
+    _endpoints: EndpointLifecycle
+    _services: ServiceDirectory
+    _make_sandbox: Callable[[str], BalancingSandbox]
+    _rng: random.Random
+
+    def __post_init__(self) -> None:
         self.running: dict[str, RunningSandbox] = {}
         """By the network's id."""
         self.attempted = asyncio.Event()
         """Set after the first attempt to connect to the ingress network, successful or not."""
-        self._node = node
-        self._swarm = swarm
-        self._endpoints = endpoints
-        self._services = services
-        self._make_sandbox = make_sandbox
-        self._rng = rng
         self._wakeup = asyncio.Event()
         self._pauses_s: dict[str, float] = {}
         """The latest backoff delay, by network id."""
         self._backing_off: set[str] = set()
         """Ids of the networks whose backoff has not expired yet."""
-        swarm.listeners.append(self._changed)
+        self._swarm.listeners.append(self._changed)
 
     @property
     def address_for_hosts(self) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import TypeAlias
 
 import msgspec
@@ -36,26 +37,20 @@ Networks: TypeAlias = list[NetworkRecord]
 Endpoints: TypeAlias = list[EndpointRecord]
 
 
+@dataclass(eq=False, repr=False)
 class Controller:
     """The backend of `docker network`: lists, finds, creates and removes networks."""
 
-    def __init__(
-        self,
-        node: str,
-        lifecycle: NetworkLifecycle,
-        events: Events,
-        clock: Clock,
-        rng: random.Random,
-        membership: Membership,
-    ) -> None:
-        self._node = node
-        self._caches = lifecycle.caches
-        self._drivers = lifecycle.drivers
-        self._events = events
-        self._clock = clock
-        self._rng = rng
-        self._lifecycle = lifecycle
-        self._membership = membership
+    _node: str
+    _lifecycle: NetworkLifecycle
+    _events: Events
+    _clock: Clock
+    _rng: random.Random
+    _membership: Membership
+
+    def __post_init__(self) -> None:
+        self._caches = self._lifecycle.caches
+        self._drivers = self._lifecycle.drivers
 
     # -- queries ----------------------------------------------------------------------------------
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network
 
 import msgspec
@@ -37,23 +38,16 @@ WITH_ADDRESSES = ("bridge", "macvlan", "overlay")
 """Network drivers that need IPv4 addresses, and so reject the null IPAM driver."""
 
 
+@dataclass(eq=False, repr=False)
 class IpamDrivers:
     """Requests subnets and addresses from IPAM plugins, activating each plugin on first use."""
 
-    def __init__(
-        self,
-        plugins: PluginTable,
-        compensations: Compensations,
-        caches: Mapping[str, StoreCache],
-        telemetry: Telemetry,
-        rng: random.Random,
-    ) -> None:
-        self._plugins = plugins
-        self._compensations = compensations
-        self._caches = caches
-        self._telemetry = telemetry
-        self._rng = rng
-        self._known: dict[str, IpamPlugin] = {}
+    _plugins: PluginTable
+    _compensations: Compensations
+    _caches: Mapping[str, StoreCache]
+    _telemetry: Telemetry
+    _rng: random.Random
+    _known: dict[str, IpamPlugin] = field(init=False, default_factory=dict)
 
     async def request_pools(self, spec: NetworkSpec, new: NewNetwork) -> NetworkSpec:
         """Return the spec with subnets from its IPAM driver (none from the default). Raises NodeError."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 import msgspec
 
@@ -34,6 +35,7 @@ class ConcurrentChange(Exception):
     """A concurrent change to the store invalidated a network's plan while its driver was being called."""
 
 
+@dataclass(eq=False, repr=False)
 class NetworkLifecycle:
     """Creates and removes the networks of a node and of its swarm.
 
@@ -41,19 +43,11 @@ class NetworkLifecycle:
     that specify none.
     """
 
-    def __init__(
-        self,
-        caches: Mapping[str, StoreCache],
-        drivers: DriverTable,
-        ipams: IpamDrivers,
-        compensations: Compensations,
-        pools: DefaultPools,
-    ) -> None:
-        self.caches = caches
-        self.drivers = drivers
-        self._ipams = ipams
-        self._compensations = compensations
-        self._pools = pools
+    caches: Mapping[str, StoreCache]
+    drivers: DriverTable
+    _ipams: IpamDrivers
+    _compensations: Compensations
+    _pools: DefaultPools
 
     async def create(self, spec: NetworkSpec, new: NewNetwork) -> None:
         """Commit a network; it exists on this node when this returns. Raises NodeError.

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 from ..drivers.base import DriverTable
 from ..drivers.remote import RemoteDriver
@@ -24,30 +25,24 @@ from ..tasks import TaskScope
 from .ipam_drivers import IpamDrivers
 
 
+@dataclass(eq=False, repr=False)
 class PluginDiscovery:
     """Keeps the plugins of a node informed of the nodes of its swarm."""
 
-    def __init__(
-        self,
-        node: str,
-        caches: Mapping[str, StoreCache],
-        drivers: DriverTable,
-        ipams: IpamDrivers,
-        telemetry: Telemetry,
-        tasks: TaskScope,
-    ) -> None:
-        self._node = node
-        self._caches = caches
-        self._drivers = drivers
-        self._ipams = ipams
-        self._telemetry = telemetry
-        self._tasks = tasks
+    _node: str
+    _caches: Mapping[str, StoreCache]
+    _drivers: DriverTable
+    _ipams: IpamDrivers
+    _telemetry: Telemetry
+    _tasks: TaskScope
+
+    def __post_init__(self) -> None:
         self._announced: dict[str, dict[str, Member]] = {}
         """The members announced to each driver so far, by driver name and node name."""
         self._changes = asyncio.Event()
         self._pending: dict[str, asyncio.Event] = {}
         """By driver name: set when there are changes to announce."""
-        for cache in caches.values():
+        for cache in self._caches.values():
             cache.listeners.append(self._changed)
 
     def _changed(self, changes: tuple[Change, ...]) -> None:

@@ -61,25 +61,18 @@ class PublishedPorts:
     mappings: list[PortMapping] = field(default_factory=list)
 
 
+@dataclass(eq=False, repr=False)
 class PortMapper:
     """Publishes the ports of containers on the host, and remembers which host ports are taken."""
 
-    def __init__(
-        self,
-        machine: Machine,
-        outside: Outside,
-        drivers: Mapping[str, Driver],
-        clock: Clock,
-        tasks: TaskScope,
-    ) -> None:
-        self._machine = machine
-        self._outside = outside
-        self._drivers = drivers
-        self._clock = clock
-        self._tasks = tasks
-        self._allocator = PortAllocator()
-        self._published: dict[str, PublishedPorts] = {}
-        """By container."""
+    _machine: Machine
+    _outside: Outside
+    _drivers: Mapping[str, Driver]
+    _clock: Clock
+    _tasks: TaskScope
+    _allocator: PortAllocator = field(init=False, default_factory=PortAllocator)
+    _published: dict[str, PublishedPorts] = field(init=False, default_factory=dict)
+    """By container."""
 
     @property
     def taken(self) -> tuple[tuple[str, str, int], ...]:

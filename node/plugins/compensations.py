@@ -21,6 +21,7 @@ allocated a pool or an address but before the compensation is persisted, the all
 from __future__ import annotations
 
 from collections.abc import KeysView, Mapping
+from dataclasses import dataclass
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Delete, Put, Transaction, absent
@@ -42,26 +43,21 @@ PAUSE_MIN_S, PAUSE_MAX_S = 1.0, 30.0
 """Delay between rounds of ``run``. It doubles while a plugin does not respond."""
 
 
+@dataclass(eq=False, repr=False)
 class Compensations:
     """Persists the calls that undo plugin requests, and executes them when their owners are gone.
 
     An owner is a network or an endpoint, identified by its id.
     """
 
-    def __init__(
-        self,
-        node: str,
-        caches: Mapping[str, StoreCache],
-        plugins: PluginTable,
-        clock: Clock,
-        telemetry: Telemetry,
-    ) -> None:
-        self._node = node
-        self._caches = caches
-        self._own = caches["local"]
-        self._plugins = plugins
-        self._clock = clock
-        self._telemetry = telemetry
+    _node: str
+    _caches: Mapping[str, StoreCache]
+    _plugins: PluginTable
+    _clock: Clock
+    _telemetry: Telemetry
+
+    def __post_init__(self) -> None:
+        self._own = self._caches["local"]
         self._in_use: dict[str, None] = {}
         self._silent: dict[str, float] = {}
         """Time of the last unanswered call, by plugin name."""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from msgspec.structs import replace
@@ -28,6 +29,7 @@ from .validate_service import validate_service
 from .virtual_addresses import NODE_NETWORKS
 
 
+@dataclass(eq=False, repr=False)
 class Services:
     """The backend of `docker service`: lists, finds, creates, updates and removes services.
 
@@ -35,17 +37,10 @@ class Services:
     ``find_network`` finds a network by name or id, or raises NotFound.
     """
 
-    def __init__(
-        self,
-        cache: Callable[[], StoreCache],
-        find_network: Callable[[str, str], NetworkRecord],
-        clock: Clock,
-        rng: random.Random,
-    ) -> None:
-        self._cache = cache
-        self._find_network = find_network
-        self._clock = clock
-        self._rng = rng
+    _cache: Callable[[], StoreCache]
+    _find_network: Callable[[str, str], NetworkRecord]
+    _clock: Clock
+    _rng: random.Random
 
     def list(self) -> Sequence[ServiceRecord]:
         """Return all services, sorted by id. Raises Unavailable."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 import random
 import re
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from msgspec.structs import replace
@@ -39,25 +40,18 @@ NAME_MAX = 64
 _NAME = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9_.-]*[a-zA-Z0-9])?")
 
 
+@dataclass(eq=False, repr=False)
 class SharedFiles:
     """The backend of `docker secret` or `docker config`, depending on ``kind``: "secret" or "config".
 
     ``access`` seals secrets, and is None for configs. ``cache``: see Services.
     """
 
-    def __init__(
-        self,
-        cache: Callable[[], StoreCache],
-        kind: str,
-        clock: Clock,
-        rng: random.Random,
-        access: SecretAccess | None = None,
-    ) -> None:
-        self._access = access
-        self._cache = cache
-        self._kind = kind
-        self._clock = clock
-        self._rng = rng
+    _cache: Callable[[], StoreCache]
+    _kind: str
+    _clock: Clock
+    _rng: random.Random
+    _access: SecretAccess | None = None
 
     def list(self) -> Sequence[SharedFile]:
         """Return all secrets or configs, sorted by id. Raises Unavailable."""

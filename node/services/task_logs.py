@@ -40,16 +40,14 @@ class LogRequest(msgspec.Struct, frozen=True, kw_only=True):
     lines: LogSpec
 
 
+@dataclass(eq=False, repr=False)
 class TaskLogs:
     """Reads the logs of tasks, here and on other nodes."""
 
-    def __init__(
-        self, swarm: StoreCache, membership: Membership, instances: Instances, calls: Control
-    ) -> None:
-        self._swarm = swarm
-        self._membership = membership
-        self._instances = instances
-        self._calls = calls
+    _swarm: StoreCache
+    _membership: Membership
+    _instances: Instances
+    _calls: Control
 
     async def read(self, task: TaskRecord, spec: LogSpec) -> AsyncGenerator[Output, None]:
         """Yield the lines of a task's log in order; none if its container is gone.

@@ -68,22 +68,15 @@ class Rules:
     relays: Relays = field(default_factory=Relays)
 
 
+@dataclass(eq=False, repr=False)
 class Forwarder:
     """Routes packets between the interfaces of one stack."""
 
-    def __init__(
-        self,
-        interfaces: dict[str, Interface],
-        routes: RouteTable,
-        resolution: AddressResolution,
-        icmp_part: Icmp,
-        counters: Counters,
-    ) -> None:
-        self._interfaces = interfaces
-        self._routes = routes
-        self._resolution = resolution
-        self._icmp = icmp_part
-        self._counters = counters
+    _interfaces: dict[str, Interface]
+    _routes: RouteTable
+    _resolution: AddressResolution
+    _icmp: Icmp
+    _counters: Counters
 
     def forward(self, arrived: ArrivedPacket, came_in: Interface, rules: Rules, now: float) -> None:
         """Forward a packet towards its destination, if the rules allow it."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from ..datapath.counters import Counters
@@ -51,24 +51,17 @@ class UpperProtocol(Protocol):
         """Process an ICMP error from ``source`` about a packet that this protocol sent."""
 
 
+@dataclass(eq=False, repr=False)
 class Icmp:
     """The ICMP layer of one stack."""
 
-    def __init__(
-        self,
-        output: IpOutput,
-        own: OwnAddresses,
-        uppers: Mapping[int, UpperProtocol],
-        echo: EchoTable,
-        counters: Counters,
-    ) -> None:
-        """``uppers``: the protocols that receive errors, by protocol number."""
-        self._output = output
-        self._own = own
-        self._uppers = uppers
-        self._echo = echo
-        self._counters = counters
-        self._limit = IcmpRateLimiter()
+    _output: IpOutput
+    _own: OwnAddresses
+    _uppers: Mapping[int, UpperProtocol]
+    """The protocols that receive errors, by protocol number."""
+    _echo: EchoTable
+    _counters: Counters
+    _limit: IcmpRateLimiter = field(init=False, default_factory=IcmpRateLimiter)
 
     def receive(self, packet: Packet, now: float) -> None:
         """Process an ICMP message."""

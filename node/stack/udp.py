@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from ..datapath.counters import Counters
 from ..datapath.drops import Drop
@@ -27,17 +28,15 @@ _ERRORS = {
 """The errno for each ICMP "unreachable" code (Linux: icmp_err_convert)."""
 
 
+@dataclass(eq=False, repr=False)
 class Udp:
     """The UDP layer of one stack."""
 
-    def __init__(
-        self, output: IpOutput, own: OwnAddresses, icmp_part: Icmp, table: UdpTable, counters: Counters
-    ) -> None:
-        self._output = output
-        self._own = own
-        self._icmp = icmp_part
-        self._table = table
-        self._counters = counters
+    _output: IpOutput
+    _own: OwnAddresses
+    _icmp: Icmp
+    _table: UdpTable
+    _counters: Counters
 
     def bindings(self) -> Iterator[UdpBinding]:
         """All bindings, sorted by port."""

@@ -10,6 +10,7 @@ import hashlib
 import random
 from base64 import b64encode
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 import msgspec
@@ -41,18 +42,16 @@ ALWAYS_TAKEN = ("TaskHistoryRetentionLimit", "KeepOldSnapshots", "AutoLockManage
 """Fields where 0 and False are real values. Elsewhere they mean "unchanged" (moby: convert/swarm.go)."""
 
 
+@dataclass(eq=False, repr=False)
 class SwarmSettings:
     """Reads and updates the swarm's record: its spec, CA, join tokens and unlock key."""
 
-    def __init__(
-        self, config: NodeConfig, cache: StoreCache, stores: SwarmStores, clock: Clock, key_rng: random.Random
-    ) -> None:
-        """``key_rng`` generates join tokens and unlock keys, so it must be unpredictable."""
-        self._config = config
-        self._cache = cache
-        self._stores = stores
-        self._clock = clock
-        self.key_rng = key_rng
+    _config: NodeConfig
+    _cache: StoreCache
+    _stores: SwarmStores
+    _clock: Clock
+    key_rng: random.Random
+    """Generates join tokens and unlock keys, so it must be unpredictable."""
 
     @property
     def record(self) -> SwarmRecord:

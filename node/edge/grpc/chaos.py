@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Protocol
 
@@ -42,22 +43,16 @@ class Faults(Protocol):
         """Return the hit counts of active and ended faults."""
 
 
+@dataclass(eq=False, repr=False)
 class ChaosService:
     """Injects, lists and heals a node's faults (chaos.proto). ``containers()`` lists its containers."""
 
-    def __init__(
-        self,
-        table: Faults,
-        clock: Clock,
-        telemetry: Telemetry,
-        containers: Callable[[], Iterable[ContainerRecord]],
-    ) -> None:
-        self._containers = containers
-        self._table = table
-        self._clock = clock
-        self._telemetry = telemetry
-        self._ends: dict[str, Timer] = {}
-        """Timers by fault id: each emits an event when its fault ends by itself."""
+    _table: Faults
+    _clock: Clock
+    _telemetry: Telemetry
+    _containers: Callable[[], Iterable[ContainerRecord]]
+    _ends: dict[str, Timer] = field(init=False, default_factory=dict)
+    """Timers by fault id: each emits an event when its fault ends by itself."""
 
     async def Inject(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         response = chaos_pb2.InjectResponse()

@@ -140,15 +140,13 @@ def resident_bytes() -> int:
     raise AssertionError("smaps_rollup without Pss")
 
 
+@dataclass(eq=False, repr=False)
 class LogService:
     """Controls the log and the output journals of a running node (proto/node/rpc/v1/log.proto)."""
 
-    def __init__(
-        self, log: LogTelemetry, telemetry: Telemetry, sync_output: Callable[[], None] | None = None
-    ) -> None:
-        self._sync_output = sync_output
-        self._log = log
-        self._telemetry = telemetry
+    _log: LogTelemetry
+    _telemetry: Telemetry
+    _sync_output: Callable[[], None] | None = None
 
     async def SetLevel(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         response = log_pb2.SetLevelResponse()

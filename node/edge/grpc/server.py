@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import socket
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from typing import Any
 
 import grpc
@@ -37,22 +38,16 @@ Services = Mapping[Callable[[Any, Any], None], object]
 """Services, each with the generated function that adds it to a server."""
 
 
+@dataclass(eq=False, repr=False)
 class RpcServer:
     """Serves the gRPC services of a node on one port."""
 
-    def __init__(
-        self,
-        address: str,
-        port: int,
-        services: Services,
-        admission: Admission | None = None,
-    ) -> None:
-        """Without ``admission`` the server accepts every caller, without TLS."""
-        self._address = address
-        self._port = port
-        self._services = services
-        self._admission = admission
-        self._server: Any = None
+    _address: str
+    _port: int
+    _services: Services
+    _admission: Admission | None = None
+    """Without it the server accepts every caller, without TLS."""
+    _server: Any = field(init=False, default=None)
 
     async def start(self) -> None:
         """Start to answer calls. Raises Unavailable, with advice, if the port cannot be opened."""

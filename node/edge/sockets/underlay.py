@@ -26,6 +26,7 @@ import sys
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 
 from ...errors import Unavailable
 from ...interfaces import Channel
@@ -121,6 +122,7 @@ class UdpUnderlay:
             each.close()
 
 
+@dataclass(eq=False, repr=False)
 class Arrivals:
     """Reads datagrams as soon as they come, and delivers them in their order.
 
@@ -128,22 +130,14 @@ class Arrivals:
     drained before anything is delivered.
     """
 
-    def __init__(
-        self,
-        loop: asyncio.AbstractEventLoop,
-        channel: Channel,
-        receiver: socket.socket,
-        believed: Senders,
-        receive: Receive,
-    ) -> None:
-        self._loop = loop
-        self._channel = channel
-        self._receiver = receiver
-        self._believed = believed
-        self._receive = receive
-        self._fetched: deque[tuple[bytes, int, str]] = deque()
-        """Data, the size of each datagram in it, and the sender."""
-        self._is_due = False
+    _loop: asyncio.AbstractEventLoop
+    _channel: Channel
+    _receiver: socket.socket
+    _believed: Senders
+    _receive: Receive
+    _fetched: deque[tuple[bytes, int, str]] = field(init=False, default_factory=deque)
+    """Data, the size of each datagram in it, and the sender."""
+    _is_due: bool = field(init=False, default=False)
 
     def read(self) -> None:
         """Drain the socket, and deliver a batch of datagrams."""
