@@ -54,7 +54,8 @@ class TaskScope:
         """``failed(name, error)`` is called for every task that ends with an exception."""
         self._failed = failed
         self._tasks: dict[asyncio.Task[Any], None] = {}
-        self._closed = False
+        self.is_closed = False
+        """Whether close() was called, so that no more tasks can start."""
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -66,11 +67,6 @@ class TaskScope:
         """The number of running tasks."""
         return len(self._tasks)
 
-    @property
-    def is_closed(self) -> bool:
-        """Whether close() was called, so that no more tasks can start."""
-        return self._closed
-
     def start(
         self, work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = ()
     ) -> asyncio.Task[Result]:
@@ -79,7 +75,7 @@ class TaskScope:
         Exceptions in ``raises`` are not reported as failures; they are left to whoever awaits the task.
         If a task of a closing scope calls this, it gets CancelledError instead.
         """
-        if self._closed:
+        if self.is_closed:
             work.close()
             assert asyncio.current_task() in self._tasks, f"{name} started in a scope that has ended"
             raise asyncio.CancelledError
@@ -117,7 +113,7 @@ class TaskScope:
 
     async def close(self) -> None:
         """Cancel the running tasks, the newest first, and wait for each."""
-        self._closed = True
+        self.is_closed = True
         for task in reversed(list(self._tasks)):
             task.cancel()
             try:

@@ -18,7 +18,7 @@ from .backend import Backend
 from .docker_json.system import dotted
 from .http import Answer, Hijack, Request, Response, json_response
 from .inspector import ContainerInspector
-from .router import Route, Router, routes_of
+from .router import Router, routes_of
 from .routes.absent import AbsentRoutes
 from .routes.containers import ContainerRoutes
 from .routes.execs import ExecRoutes
@@ -81,11 +81,6 @@ class App:
             AbsentRoutes(),
         )
         self._router = Router(route for subject in subjects for route in routes_of(subject))
-
-    @property
-    def routes(self) -> tuple[Route, ...]:
-        """All routes."""
-        return self._router.routes
 
     def streams(self, request: Request) -> bool:
         """Return whether the request's route takes its body as a stream rather than buffered."""

@@ -7,7 +7,7 @@ while the node runs.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from ..errors import Conflict, Failed, NotFound
@@ -99,23 +99,19 @@ class Instances:
         self.runtimes = runtimes
         self._layers = layers
         self._clock = clock
-        self._instances: dict[str, ContainerInstance] = {}
+        self.by_id: dict[str, ContainerInstance] = {}
+        """Every instance, by the id of its container."""
         self.listeners: list[Callable[[ContainerRecord, ContainerInstance], None]] = []
         """Callbacks that get each new instance before its program starts."""
         self.restored = asyncio.Event()
         """Set once the node has restored the state of its containers after startup."""
 
-    @property
-    def by_id(self) -> Mapping[str, ContainerInstance]:
-        """Every instance, by the id of its container."""
-        return self._instances
-
     def of(self, container: ContainerRecord) -> ContainerInstance:
         """Return a container's instance, creating it on first use."""
-        instance = self._instances.get(container.id)
+        instance = self.by_id.get(container.id)
         if instance is None:
             files = self.runtimes.of(container).files(container, catalogue.image_of(container))
-            instance = self._instances[container.id] = ContainerInstance(Console(self._clock), files)
+            instance = self.by_id[container.id] = ContainerInstance(Console(self._clock), files)
             self._layers.attach(container.id, instance.console, files)
             for listener in self.listeners:
                 listener(container, instance)
@@ -148,5 +144,5 @@ class Instances:
 
     def remove(self, identity: str) -> None:
         """Drop the instance of a removed container, and its writable layer."""
-        self._instances.pop(identity, None)
+        self.by_id.pop(identity, None)
         self._layers.remove(identity)

@@ -58,7 +58,6 @@ class ContainerSupervisor:
         self._volumes = volumes
         self._events = events
         self._clock = clock
-        self._rng = rng
         self._tasks = tasks
         self._exit_records = ExitRecords(records, self.remove, clock, tasks)
         self._health_monitor = HealthMonitor(clock, rng, self.emit)

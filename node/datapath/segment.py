@@ -47,8 +47,6 @@ class Port:
     sends: ObservationPoint = NOWHERE
     """The observation points of frames from this port (``sends``) and to it (``takes``)."""
     takes: ObservationPoint = NOWHERE
-    frames_in: int = 0
-    """Frames from the sandbox."""
     frames_out: int = 0
     """Frames to the sandbox."""
 

@@ -134,7 +134,6 @@ class Switchboard:
             emit(now, port.sends, frame)
         if self.intercept is not None and not faults_applied and self.intercept(port, frame, now, True):
             return
-        port.frames_in += 1
         bridge = segment.bridge
         source = frame[6:12]
         if source not in bridge.static:

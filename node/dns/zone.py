@@ -32,8 +32,6 @@ class Zone:
 
     def __init__(self, network: str) -> None:
         self.network = network
-        self.changes = 0
-        """Counts changes, so that readers can cache answers until it differs."""
         self._table: dict[str, tuple[str, ...]] | None = None
         """The cached result of table(); None after a change."""
         self._names: dict[str, dict[str, str]] = {}
@@ -56,7 +54,6 @@ class Zone:
             )
         if not names:
             return
-        self.changes += 1
         self._table = None
         self._entries[endpoint] = _Entry(tuple(name.lower() for name in names), address, has_pointer_record)
         for name in self._entries[endpoint].names:
@@ -69,7 +66,6 @@ class Zone:
         entry = self._entries.pop(endpoint, None)
         if entry is None:
             return
-        self.changes += 1
         self._table = None
         for name in dict.fromkeys(entry.names):
             _remove_from(self._names, name, endpoint)

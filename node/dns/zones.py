@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from ..model.network import EndpointRecord, NetworkRecord
 from .zone import Zone
@@ -14,25 +14,21 @@ class Zones:
     """Opens and closes zones as networks come and go, and keeps the names of their endpoints."""
 
     def __init__(self) -> None:
-        self._zones: dict[str, Zone] = {}
-
-    @property
-    def by_network(self) -> Mapping[str, Zone]:
+        self.by_network: dict[str, Zone] = {}
         """All zones, by the id of their network."""
-        return self._zones
 
     def open(self, network: NetworkRecord) -> None:
         """Create the zone of a network, if it has one: the default bridge does not."""
         if network.subnets and not network.config_only and not network.is_default_bridge:
-            self._zones[network.id] = Zone(network.name)
+            self.by_network[network.id] = Zone(network.name)
 
     def close(self, network_id: str) -> None:
         """Remove the zone of a network; no error if it has none."""
-        self._zones.pop(network_id, None)
+        self.by_network.pop(network_id, None)
 
     def add(self, endpoint: EndpointRecord, further_names: Sequence[str] = ()) -> None:
         """Add the names of an endpoint, if it has an address. Raises Unavailable when the zone is full."""
-        zone = self._zones.get(endpoint.network)
+        zone = self.by_network.get(endpoint.network)
         if zone is not None and endpoint.address:
             names = (*endpoint.dns_names, *further_names)
             zone.add(endpoint.id, names, endpoint.address.partition("/")[0])
@@ -42,12 +38,12 @@ class Zones:
 
         A reverse lookup does not find them (moby: libnetwork/service_common.go). Raises Unavailable.
         """
-        if (zone := self._zones.get(endpoint.network)) is not None:
+        if (zone := self.by_network.get(endpoint.network)) is not None:
             zone.add(_SERVICE + endpoint.id, names, address, has_pointer_record=False)
 
     def remove(self, endpoint: EndpointRecord) -> None:
         """Remove the names of an endpoint, and those of its service; no error if there are none."""
-        zone = self._zones.get(endpoint.network)
+        zone = self.by_network.get(endpoint.network)
         if zone is not None:
             zone.remove(endpoint.id)
             zone.remove(_SERVICE + endpoint.id)

@@ -83,11 +83,6 @@ class Firewall:
         """Undo add_bridge."""
         del self.bridges[interface]
 
-    @property
-    def published(self) -> list[tuple[int, int]]:
-        """(protocol number, port) of every published port."""
-        return list(self._published)
-
     def is_published(self, protocol: int, destination: End) -> bool:
         """Return whether this address and port of the host are forwarded to a container."""
         holders = self._published.get((protocol, destination[1]), {})
@@ -207,7 +202,7 @@ class Firewall:
         if answer.protocol == ipv4.PROTOCOL_TCP:
             return stack.tcp.table.find(answer.destination, answer.source) is not None
         if answer.protocol == ipv4.PROTOCOL_UDP:
-            return stack.udp.is_bound(answer.destination, answer.source)
+            return stack.udp.expects(answer.destination, answer.source)
         return stack.echo.find(answer.destination[1]) is not None
 
 

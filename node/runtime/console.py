@@ -156,11 +156,6 @@ class Console:
         """Return the retained log lines from line ``number`` on; the first line ever logged is number 0."""
         return list(islice(self._log, max(0, number - self.forgotten), None))
 
-    @property
-    def newest(self) -> Output:
-        """The last line of the log. In a listener, this is the line that triggered the call."""
-        return self._log[-1]
-
     def restore(self, number: int, lines: Iterable[Output]) -> None:
         """Preload the lines of a saved log; ``number`` is the line number of the first one."""
         self.forgotten = number

@@ -189,11 +189,6 @@ class EchoSocket(Socket):
         self._binding = namespace.stack.echo.open(self._notify)
         self._open()
 
-    @property
-    def identifier(self) -> int:
-        """The ICMP echo identifier of this socket's requests."""
-        return self._binding.identifier
-
     def send(
         self,
         destination: str,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..datapath.counters import Counters
@@ -38,10 +37,6 @@ class Udp:
     _table: UdpTable
     _counters: Counters
 
-    def bindings(self) -> Iterator[UdpBinding]:
-        """All bindings, sorted by port."""
-        return iter(self._table)
-
     def bind(self, binding: UdpBinding, local: Address) -> None:
         """Bind to a local address, or to all of them (ANY). Raises OSError EADDRNOTAVAIL, EADDRINUSE, ..."""
         if local[0] != ANY and not self._own.hold(local[0]) and not self._own.is_group(local[0]):
@@ -51,10 +46,6 @@ class Udp:
     def release(self, binding: UdpBinding) -> None:
         """Free a binding's port."""
         self._table.release(binding)
-
-    def is_bound(self, local: Address, remote: Address) -> bool:
-        """Whether a datagram from ``remote`` to ``local`` has a receiver."""
-        return self._table.find(local, remote) is not None
 
     def connect(self, binding: UdpBinding, remote: Address) -> None:
         """Exchange datagrams with one address only. Raises OSError ENETUNREACH, EINVAL, EADDRINUSE."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import errno
 import random
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from .errors import os_error
@@ -81,11 +81,6 @@ class UdpTable:
         self._rng = rng
         self._bindings: dict[int, list[UdpBinding]] = {}
         self._count = 0
-
-    def __iter__(self) -> Iterator[UdpBinding]:
-        """Sorted by port."""
-        for number in sorted(self._bindings):
-            yield from self._bindings[number]
 
     def bind(self, binding: UdpBinding, local: Address) -> None:
         """Bind to a port; 0 chooses a free one at random. Raises OSError EADDRINUSE, EINVAL, ENFILE."""

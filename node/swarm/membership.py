@@ -50,8 +50,6 @@ class MemberHealth:
     round_trip_s: float | None = None
     answered_at: float | None = None
     failures: int = 0
-    announced: int = 0
-    """The newest revision that it has committed. If a view is far behind it, its watch is stalled."""
     notified: int = 0
     """The newest revision that this node has announced to it."""
 
@@ -84,7 +82,8 @@ class Membership:
         """A manager has removed this node; it can join again when it is restarted."""
         self._cache = cache
         self._control = control
-        self._lease = 0
+        self.lease = 0
+        """The lease under which this node is a member; 0 if it has none."""
         cache.listeners.append(self._on_changes)
 
     def begin(self, record: NodeRecord, started: str) -> None:
@@ -114,12 +113,7 @@ class Membership:
     @property
     def joined(self) -> bool:
         """Whether this node has a lease."""
-        return self._lease != 0
-
-    @property
-    def lease(self) -> int:
-        """The lease under which this node is a member; 0 if it has none."""
-        return self._lease
+        return self.lease != 0
 
     def _is_living(self, record: NodeRecord) -> bool:
         """Return whether a node is alive. A member with its name may be another node that reused it."""
@@ -150,17 +144,17 @@ class Membership:
         result = await self._cache.store.commit(Transaction((as_seen,), tuple(operations)))
         if not result.succeeded:
             raise OutcomeUnknown(f"the record of node {self.me.name} was changed at the same instant")
-        self.record, self._lease = record, lease
+        self.record, self.lease = record, lease
 
     async def renew_lease(self, lease_s: float, clock: Clock, telemetry: Telemetry) -> None:
         """Renew the lease, and join again when it is lost, until a manager removes this node."""
         away, granted_s = False, lease_s
         while not self.removed:
             if granted_s != (chosen_s := chosen_lease(self._cache.view.swarm, lease_s)):
-                granted_s, self._lease = chosen_s, 0
+                granted_s, self.lease = chosen_s, 0
             try:
-                if self._lease:
-                    await self._cache.store.renew(self._lease)
+                if self.lease:
+                    await self._cache.store.renew(self.lease)
                     away = False
                     await clock.sleep(granted_s / 3)
                 else:
@@ -168,7 +162,7 @@ class Membership:
                     telemetry.emit("member.joined", node=self.me.name)
             except LeaseExpired:
                 telemetry.emit("member.lapsed", node=self.me.name)
-                self._lease = 0
+                self.lease = 0
             except (StoreUnavailable, OutcomeUnknown) as error:
                 if not away:  # log once per outage, not per retry
                     telemetry.emit("member.store_away", node=self.me.name, reason=str(error))
@@ -179,8 +173,8 @@ class Membership:
 
     async def leave(self) -> None:
         """Revoke the lease, so that the others need not wait until it expires."""
-        if self._lease:
-            lease, self._lease = self._lease, 0
+        if self.lease:
+            lease, self.lease = self.lease, 0
             try:
                 await self._cache.store.revoke(lease)
             except StoreError:
@@ -238,7 +232,7 @@ class Membership:
     def announced(self, sender: str, revision: int) -> int:
         """Handle another member's announcement of a committed revision; return this node's view revision."""
         if self.alive(sender):  # ignore unknown senders, so that the table stays bounded
-            self.health.setdefault(sender, MemberHealth()).announced = revision
+            self.health.setdefault(sender, MemberHealth())
             self.newest_announced = max(self.newest_announced, revision)
         return self._cache.view.revision
 

@@ -22,16 +22,6 @@ ARP = b"\x08\x06"
 """EtherTypes in wire format, for comparing without decoding."""
 
 
-def destination(frame: bytes) -> bytes:
-    """The receiver's hardware address."""
-    return frame[0:6]
-
-
-def source(frame: bytes) -> bytes:
-    """The sender's hardware address."""
-    return frame[6:12]
-
-
 def ethertype(frame: bytes) -> int:
     """Return the frame's EtherType."""
     return frame[12] << 8 | frame[13]

@@ -1,4 +1,4 @@
-"""Formats frames as text, on one line or one line per header. Malformed packets are labelled as such."""
+"""Formats frames as text, one line per header. Malformed packets are labelled as such."""
 
 from __future__ import annotations
 
@@ -13,11 +13,6 @@ _UNREACHABLE = {
     icmp.PORT_UNREACHABLE: "port",
     icmp.ADMINISTRATIVELY_PROHIBITED: "administratively prohibited",
 }
-
-
-def line(frame: bytes) -> str:
-    """Format a frame on one line: "MAC > MAC IPv4 10.0.1.2 > 10.0.1.3 ttl 64 ICMP echo request ..."."""
-    return " ".join(layers(frame))
 
 
 def layers(frame: bytes) -> list[str]:

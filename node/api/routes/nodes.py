@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 from ...errors import InvalidParameter
@@ -14,9 +13,9 @@ from .. import select
 from ..backend import Backend
 from ..docker_json import swarm as swarm_json
 from ..http import Answer, Request, Response, json_response
+from ..parse_service import version_of
 from ..router import route
 
-_VERSION = re.compile(r"[0-9]{1,19}")
 ROLES: dict[str, Role] = {"manager": "manager", "worker": "worker"}
 
 
@@ -52,11 +51,8 @@ class NodeRoutes:
     @route("POST", "/nodes/{id}/update")
     async def update_node(self, request: Request, term: str) -> Answer:
         """Change a node's role, availability and labels."""
-        text, body = request.text("version"), request.fields()
-        if not _VERSION.fullmatch(text):
-            raise InvalidParameter(
-                f"invalid node version '{text}': strconv.ParseUint: parsing \"{text}\": invalid syntax"
-            )
+        body = request.fields()
+        version = version_of(request, "node")
         role, availability = ROLES.get(body.text("Role").lower()), body.text("Availability").lower()
         if role is None:
             raise InvalidParameter(f'invalid Role: "{body.text("Role")}"')
@@ -64,7 +60,7 @@ class NodeRoutes:
             raise InvalidParameter(f'invalid Availability: "{body.text("Availability")}"')
         seen = _find(self._swarm.nodes(), term)
         spec = NodeSpec(role=role, availability=availability, labels=body.mapping("Labels"))
-        await self._swarm.update(seen.record.id, int(text), spec)
+        await self._swarm.update(seen.record.id, version, spec)
         return Response(200)
 
 

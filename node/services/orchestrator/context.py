@@ -7,10 +7,6 @@ from collections.abc import Callable, Set
 from dataclasses import dataclass, field
 
 
-def _never(_task: str) -> float | None:
-    return None
-
-
 @dataclass(frozen=True, slots=True)
 class DecisionContext:
     """The inputs of a decision besides the records: time, rng and the leader's observations."""
@@ -23,5 +19,5 @@ class DecisionContext:
     """Names of the nodes that count as down."""
     given_up: Set[str] = field(default_factory=frozenset)
     """Names of the nodes that have been down for so long that their tasks count as orphaned."""
-    ran_for: Callable[[str], float | None] = _never
+    ran_for: Callable[[str], float | None] = lambda task: None
     """Maps a task id to the seconds since it started running, or ended without running; else None."""

@@ -125,7 +125,7 @@ async def answered(world: World, method: str, target: str, body: bytes = b"") ->
 
 def targets(world: World) -> Iterator[tuple[str, str]]:
     """Every route, with something in its places."""
-    for route in world.agent("node-1").app.routes:
+    for route in world.agent("node-1").app._router.routes:
         pattern = route.pattern.pattern
         for place in PLACES if "(.+)" in pattern else ("",):
             yield route.method, pattern.replace("(.+)", place)

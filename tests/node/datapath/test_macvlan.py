@@ -12,8 +12,9 @@ from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.vtep import Vtep
 from shoal.node.interfaces import Channel
 from shoal.node.model.address import BROADCAST_MAC
-from shoal.node.wire import ethernet, vlan, vxlan
+from shoal.node.wire import ethernet, vlan
 from tests.node.datapath.test_switchboard import Node, frame, mac
+from tests.support import vxlan
 
 BROADCAST = ethernet.emit(BROADCAST_MAC, mac(1), 0x88B5, b"to all")
 

@@ -17,7 +17,8 @@ from shoal.node.datapath.switchboard import WORK_MAX, Switchboard
 from shoal.node.datapath.vtep import Vtep, flow_hash
 from shoal.node.interfaces import Channel
 from shoal.node.model.address import BROADCAST_MAC, parse_ipv4
-from shoal.node.wire import arp, ethernet, ipv4, udp, vxlan
+from shoal.node.wire import arp, ethernet, ipv4, udp
+from tests.support import vxlan
 
 FUZZ_ROUNDS = int(os.environ.get("SHOAL_FUZZ_ROUNDS", "100000"))
 

@@ -9,7 +9,8 @@ from scapy.layers.l2 import ARP, Dot1Q, Ether
 from scapy.layers.vxlan import VXLAN
 
 from shoal.node.model.address import format_ipv4, format_mac, parse_ipv4, parse_mac
-from shoal.node.wire import arp, ethernet, icmp, ipv4, tcp, udp, vlan, vxlan
+from shoal.node.wire import arp, ethernet, icmp, ipv4, tcp, udp, vlan
+from tests.support import vxlan
 
 macs = st.binary(min_size=6, max_size=6)
 addresses = st.binary(min_size=4, max_size=4)

@@ -12,9 +12,11 @@ from scapy.layers.inet import UDP
 from scapy.utils import rdpcap
 
 from shoal.node.model.address import address_mac
-from shoal.node.wire import arp, ethernet, icmp, ipv4, show, tcp, udp, vxlan
+from shoal.node.wire import arp, ethernet, icmp, ipv4, show, tcp, udp
 from shoal.node.wire.checksum import checksum
 from shoal.node.wire.malformed import Malformed
+from shoal.node.wire.vxlan import header
+from tests.support import vxlan
 
 CAPTURE = Path(__file__).parents[2] / "data" / "real-swarm-vxlan.pcap"
 PARSERS: tuple[Callable[[bytes], object], ...] = (
@@ -41,15 +43,15 @@ def test_junk_is_read_or_malformed(data: bytes) -> None:
             parse(data)
         except Malformed:
             continue
-    assert show.line(data)
+    assert " ".join(show.layers(data))
 
 
 @given(st.integers(0, len(VALID)), st.integers(0, len(VALID) - 1), st.integers(0, 255))
 def test_a_frame_that_is_cut_off_or_changed_is_shown_all_the_same(length: int, at: int, value: int) -> None:
     changed = bytearray(VALID)
     changed[at] = value
-    assert show.line(VALID[:length])
-    assert show.line(bytes(changed))
+    assert " ".join(show.layers(VALID[:length]))
+    assert " ".join(show.layers(bytes(changed)))
 
 
 def test_a_frame_is_shown_in_the_fields_own_terms() -> None:
@@ -84,7 +86,7 @@ def test_every_datagram_of_a_real_swarm_is_read_and_written_alike() -> None:
 
 def test_a_vni_that_is_none_is_refused() -> None:
     with pytest.raises(ValueError, match="16777216"):
-        vxlan.header(2**24)
+        header(2**24)
     with pytest.raises(Malformed, match="without a valid network identifier"):
         vxlan.parse(bytes(30))
 

@@ -33,5 +33,5 @@ def tables(agent: Agent) -> Tables:
         "segments": {name: len(s.bridge.ports) for name, s in agent.switchboard.segments.items()},
         "host's interfaces": sorted(row.name for row in host.inspect().interfaces),
         "host's ports": sorted(str(listener.local) for listener in host.stack.tcp.table.listeners()),
-        "published": sorted(agent.machine.firewall.published),
+        "published": sorted(agent.machine.firewall._published),
     }
