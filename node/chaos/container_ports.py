@@ -26,7 +26,7 @@ from ..wire import ethernet, icmp, ipv4
 from ..wire.malformed import Malformed
 from .delay_line import DelayLine
 from .faults import Direction, Fault, IpProtocol, Scope, Traffic
-from .impairments import DELIVER, Verdict
+from .impairments import DELIVER, Treatment
 from .kinds import ClockSkew, Mode, Plane
 from .places import NO_PLACE, Place, Places, names_of, namespace_owner
 from .senders import REFUSAL
@@ -110,12 +110,12 @@ class ContainerFaults:
             return False
         if is_outgoing:
             sent = self._senders.current = self._sent(place, port, frame)
-            verdict = self._table.apply(sent, self._clock.now())
+            treatment = self._table.apply(sent, self._clock.now())
         else:
-            verdict = self._arrival_verdict(place, port, frame)
-        if verdict is DELIVER:
+            treatment = self._arrival_treatment(place, port, frame)
+        if treatment is DELIVER:
             return False
-        self._apply(verdict, port, frame, is_outgoing=is_outgoing)
+        self._apply(treatment, port, frame, is_outgoing=is_outgoing)
         return True
 
     def _sent(self, place: Place, port: Port, frame: bytes) -> Traffic:
@@ -123,7 +123,7 @@ class ContainerFaults:
         other = self._places.at_address(read_ends(frame)[1], place)
         return _traffic(Direction.OUTGOING, place, other, port, frame)
 
-    def _arrival_verdict(self, place: Place, port: Port, frame: bytes) -> Verdict:
+    def _arrival_treatment(self, place: Place, port: Port, frame: bytes) -> Treatment:
         source = read_ends(frame)[0]
         arrival = _traffic(Direction.INCOMING, place, NO_PLACE, port, frame)
         applied_by, senders = self._senders_of(self._places.at_address(source, place), place, port, frame)
@@ -188,21 +188,21 @@ class ContainerFaults:
                 self._senders.current = replace(self._sent(first, port, frame), peer="", to=())
         return NO_PLACE
 
-    # -- applying the verdict ---------------------------------------------------------------------
+    # -- applying the treatment ---------------------------------------------------------------------
 
-    def _apply(self, verdict: Verdict, port: Port, frame: bytes, *, is_outgoing: bool) -> None:
+    def _apply(self, treatment: Treatment, port: Port, frame: bytes, *, is_outgoing: bool) -> None:
         counters = self._board.counters
-        if verdict.mode is not None or (verdict.delay_s > 0 and counters.held >= HELD_MAX):
+        if treatment.mode is not None or (treatment.delay_s > 0 and counters.held >= HELD_MAX):
             lose(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
-            if verdict.mode is Mode.REJECT and (answer := refusal(frame)) is not None:
+            if treatment.mode is Mode.REJECT and (answer := refusal(frame)) is not None:
                 counters.copies += 1
                 self._pass_on(port, answer, REFUSAL, 1, not is_outgoing)
             return
         sender = self._senders.current
-        go_on = partial(self._pass_on, port, verdict.corrupt(frame), sender, verdict.copies, is_outgoing)
-        if verdict.delay_s > 0:
+        go_on = partial(self._pass_on, port, treatment.corrupt(frame), sender, treatment.copies, is_outgoing)
+        if treatment.delay_s > 0:
             counters.held += 1
-            self._line.add(verdict.due, partial(self._release, go_on))
+            self._line.add(treatment.due, partial(self._release, go_on))
         else:
             go_on()
 

@@ -75,13 +75,13 @@ class FaultyControl:
         if self._table.empty:
             return
         now, peer = self._clock.now(), self._name_of(address)
-        verdict = self._table.apply(Traffic(Plane.CONTROL, direction, peer), now)
-        late = verdict.delay_s > max(0.0, deadline - now)
-        if verdict.mode is None and not late:
-            if verdict.delay_s > 0:
-                await self._clock.sleep(verdict.delay_s)
+        treatment = self._table.apply(Traffic(Plane.CONTROL, direction, peer), now)
+        late = treatment.delay_s > max(0.0, deadline - now)
+        if treatment.mode is None and not late:
+            if treatment.delay_s > 0:
+                await self._clock.sleep(treatment.delay_s)
             return
-        if verdict.mode is not Mode.REJECT:
+        if treatment.mode is not Mode.REJECT:
             await self._clock.sleep(max(0.0, deadline - now))
         raise Unreachable(f"{peer or 'the node'} cannot be reached: a fault cuts it off")
 

@@ -14,7 +14,7 @@ from ..interfaces import Clock
 from ..model.address import format_ipv4
 from ..model.failpoint import OPEN, Disruption
 from .faults import Direction, Traffic
-from .impairments import DELIVER, Verdict
+from .impairments import DELIVER, Treatment
 from .kinds import Mode, Plane
 from .table import FaultTable
 
@@ -39,13 +39,13 @@ class NameServerFailpoint:
         if asked.mode is not None:
             return self._disruption(asked)
         answered = self._table.apply(Traffic(Plane.NAMES, Direction.INCOMING), now)
-        return self._disruption(Verdict(answered.mode, asked.delay_s + answered.delay_s))
+        return self._disruption(Treatment(answered.mode, asked.delay_s + answered.delay_s))
 
-    def _disruption(self, verdict: Verdict) -> Disruption:
-        if verdict.mode is Mode.DROP:
+    def _disruption(self, treatment: Treatment) -> Disruption:
+        if treatment.mode is Mode.DROP:
             self._lost()
             return LOST
-        return REFUSED if verdict.mode is Mode.REJECT else Disruption(delay_s=verdict.delay_s)
+        return REFUSED if treatment.mode is Mode.REJECT else Disruption(delay_s=treatment.delay_s)
 
 
 class PublishedPortFailpoint:
@@ -61,10 +61,10 @@ class PublishedPortFailpoint:
         if self._table.empty:
             return OPEN
         peer = self._node_on_lan(format_ipv4(source))
-        verdict = apply_to_port(self._table, self._clock.now(), peer, is_established=is_established)
-        if verdict.mode is Mode.DROP:
+        treatment = apply_to_port(self._table, self._clock.now(), peer, is_established=is_established)
+        if treatment.mode is Mode.DROP:
             return LOST
-        return REFUSED if verdict.mode is Mode.REJECT else OPEN
+        return REFUSED if treatment.mode is Mode.REJECT else OPEN
 
 
 class UpdateFailpoint:
@@ -82,11 +82,13 @@ class UpdateFailpoint:
         """Return whether an update is lost."""
         if self._table.empty:
             return OPEN
-        verdict = self._table.apply(Traffic(self._plane, Direction.OUTGOING), self._clock.now())
-        return OPEN if verdict.mode is None else LOST
+        treatment = self._table.apply(Traffic(self._plane, Direction.OUTGOING), self._clock.now())
+        return OPEN if treatment.mode is None else LOST
 
 
-def apply_to_port(table: FaultTable, now: float, peer: str = "", *, is_established: bool = False) -> Verdict:
+def apply_to_port(
+    table: FaultTable, now: float, peer: str = "", *, is_established: bool = False
+) -> Treatment:
     """Return what happens to a packet or connection for a published port."""
     if table.empty:
         return DELIVER

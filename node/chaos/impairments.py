@@ -21,7 +21,7 @@ LinkKey = tuple[str, str, tuple[str, ...]]
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class Treatment:
     """The combined effect of all faults on one packet, call or operation."""
 
     mode: Mode | None = None
@@ -33,8 +33,8 @@ class Verdict:
     due: float = field(default=0.0, compare=False)
     """When the delay ends. Packets are ordered by this, because now + delay_s has rounding errors."""
 
-    def until(self, due: float, now: float) -> Verdict:
-        """Return the same verdict with a delay that ends at ``due``."""
+    def until(self, due: float, now: float) -> Treatment:
+        """Return the same treatment with a delay that ends at ``due``."""
         return replace(self, delay_s=due - now, due=due)
 
     def corrupt(self, data: bytes, header_bytes: int = 0) -> bytes:
@@ -47,7 +47,7 @@ class Verdict:
         return bytes(corrupted)
 
 
-DELIVER = Verdict()
+DELIVER = Treatment()
 
 
 class Impairment:
@@ -68,46 +68,46 @@ class Impairment:
         self.own_hits += is_own
         self.own_matched += is_own
 
-    def apply(self, verdict: Verdict, traffic: Traffic, now: float, rng: random.Random) -> Verdict:
-        """Return a new verdict, or the same object if the fault does nothing to this traffic."""
-        comes = max(now, verdict.due)  # after the delays of the faults before this one
+    def apply(self, treatment: Treatment, traffic: Traffic, now: float, rng: random.Random) -> Treatment:
+        """Return a new treatment, or the same object if the fault does nothing to this traffic."""
+        comes = max(now, treatment.due)  # after the delays of the faults before this one
         match self.fault.kind:
             case kinds.Partition(mode, flows):
                 wanted = flows is Flows.ESTABLISHED  # if it is unknown, it is neither
                 if (flows is Flows.ALL or traffic.established is wanted) and self.next_cut(now) <= now:
-                    return replace(verdict, mode=mode)
+                    return replace(treatment, mode=mode)
             case kinds.MtuLimit(mtu):
                 if traffic.bytes > mtu:
-                    return replace(verdict, mode=Mode.DROP)
+                    return replace(treatment, mode=Mode.DROP)
             case kinds.Loss(rate, burst):
                 if self._loses(rate, burst, traffic, rng):
-                    return replace(verdict, mode=Mode.DROP)
+                    return replace(treatment, mode=Mode.DROP)
             case kinds.Corrupt(rate):
                 if rng.random() < rate:
-                    return replace(verdict, flipped_bit=rng.randrange(1 << 30))
+                    return replace(treatment, flipped_bit=rng.randrange(1 << 30))
             case kinds.Duplicate(rate):
                 if rng.random() < rate:
-                    return replace(verdict, copies=2)
+                    return replace(treatment, copies=2)
             case kinds.Bandwidth(bits_per_s, queue_bytes):
-                wait, size = max(0.0, self._known(traffic) - comes), traffic.bytes * verdict.copies
+                wait, size = max(0.0, self._known(traffic) - comes), traffic.bytes * treatment.copies
                 if wait * bits_per_s / 8 + size > queue_bytes:
-                    return replace(verdict, mode=Mode.DROP)
+                    return replace(treatment, mode=Mode.DROP)
                 leaves = comes + wait + size * 8 / bits_per_s
                 self._remember(traffic, leaves)
-                return verdict.until(leaves, now)
+                return treatment.until(leaves, now)
             case kinds.Delay(delay_s, jitter_s):
                 wait = delay_s + (rng.uniform(-jitter_s, jitter_s) if jitter_s else 0.0)
                 due = max(comes + wait, self._known(traffic))  # jitter must not reorder
                 self._remember(traffic, due)
-                return verdict.until(due, now)
+                return treatment.until(due, now)
             case kinds.Reorder(rate, hold_s):
                 if rng.random() < rate:
-                    return verdict.until(comes + hold_s, now)
+                    return treatment.until(comes + hold_s, now)
             case kinds.StalledWatch() | kinds.ClockSkew():
                 pass  # watches and clocks query the fault table themselves
             case unknown:
                 assert_never(unknown)
-        return verdict
+        return treatment
 
     def _loses(self, rate: float, burst: float, traffic: Traffic, rng: random.Random) -> bool:
         if burst == 1:
@@ -156,11 +156,11 @@ class Impairment:
 
 def apply_all(
     applying: Sequence[tuple[Impairment, Traffic]], now: float, rng: random.Random, *, can_wait: bool = True
-) -> Verdict:
+) -> Treatment:
     """Apply faults to one packet, call or operation in the order of ORDER, and count it for each."""
     if not applying:
         return DELIVER
-    verdict, changing, is_own = DELIVER, [], applying[0][1].plane in OWN_PLANES
+    treatment, changing, is_own = DELIVER, [], applying[0][1].plane in OWN_PLANES
     for active, traffic in sorted(applying, key=lambda one: _rank(one[0])):
         kind = active.fault.kind
         # A delay without effect still draws its jitter: stored recordings depend on the rng's state.
@@ -168,17 +168,17 @@ def apply_all(
         if counts:
             active.matched += 1
             active.own_matched += is_own
-        if verdict.mode is Mode.DROP:
+        if treatment.mode is Mode.DROP:
             continue
-        before, verdict = verdict, active.apply(verdict, traffic, now, rng)
-        if verdict.mode is not before.mode:
+        before, treatment = treatment, active.apply(treatment, traffic, now, rng)
+        if treatment.mode is not before.mode:
             changing = [active]  # the other faults' effects on a lost packet do not count as hits
-        elif counts and verdict is not before and verdict.mode is None:
+        elif counts and treatment is not before and treatment.mode is None:
             changing.append(active)
     for active in changing:
         active.hits += 1
         active.own_hits += is_own
-    return verdict if verdict.mode is None else Verdict(verdict.mode)
+    return treatment if treatment.mode is None else Treatment(treatment.mode)
 
 
 def _rank(active: Impairment) -> tuple[int, bool]:

@@ -16,7 +16,7 @@ from ..swarm.address_book import LAN
 from ..tasks import start_task
 from .delay_line import DelayLine
 from .faults import Direction, Traffic
-from .impairments import DELIVER, Verdict
+from .impairments import DELIVER, Treatment
 from .kinds import Plane
 from .table import FaultTable
 from .underlay import HELD_MAX
@@ -42,7 +42,7 @@ class LanLink:
         self.line = DelayLine(clock)
         self._held = 0
 
-    def apply(self, direction: Direction, size: int) -> Verdict:
+    def apply(self, direction: Direction, size: int) -> Treatment:
         """Return what happens to a packet of ``size`` bytes with headers; incoming is towards the host."""
         if self._table.empty:
             return DELIVER
@@ -53,19 +53,19 @@ class LanLink:
         self, direction: Direction, frame: bytes, deliver: Callable[[bytes], None], lost: Callable[[], None]
     ) -> None:
         """Pass a frame between host and gateway, subject to delay, duplication, corruption and loss."""
-        verdict = self.apply(direction, len(frame) + FRAME_HEADERS_BYTES)
-        if verdict.mode is not None or self._held >= HELD_MAX:
+        treatment = self.apply(direction, len(frame) + FRAME_HEADERS_BYTES)
+        if treatment.mode is not None or self._held >= HELD_MAX:
             lost()
             return
 
         def release() -> None:
             self._held -= 1
-            for _ in range(verdict.copies):
-                deliver(verdict.corrupt(frame))
+            for _ in range(treatment.copies):
+                deliver(treatment.corrupt(frame))
 
         self._held += 1
-        if verdict.delay_s > 0:
-            self.line.add(verdict.due, release)
+        if treatment.delay_s > 0:
+            self.line.add(treatment.due, release)
         else:
             release()
 
@@ -77,9 +77,9 @@ class LanLink:
         segments = [SEGMENT_BYTES] * full + [rest] * (rest > 0 or not full)
         again_s = AGAIN_S
         while True:
-            verdicts = [self.apply(direction, size + STREAM_HEADERS_BYTES) for size in segments]
-            await self.clock.sleep(max(verdict.delay_s for verdict in verdicts))
-            lost = [size for size, verdict in zip(segments, verdicts, strict=True) if _is_lost(verdict)]
+            treatments = [self.apply(direction, size + STREAM_HEADERS_BYTES) for size in segments]
+            await self.clock.sleep(max(treatment.delay_s for treatment in treatments))
+            lost = [size for size, treatment in zip(segments, treatments, strict=True) if _is_lost(treatment)]
             if not lost:
                 return
             await self.clock.sleep(again_s)
@@ -87,9 +87,9 @@ class LanLink:
             segments = lost
 
 
-def _is_lost(verdict: Verdict) -> bool:
+def _is_lost(treatment: Treatment) -> bool:
     """Return whether a packet is lost. A flipped bit counts as a loss, because checksums find it."""
-    return verdict.mode is not None or verdict.flipped_bit is not None
+    return treatment.mode is not None or treatment.flipped_bit is not None
 
 
 PassPort = Callable[[], Awaitable[None]]
@@ -148,17 +148,17 @@ class FaultyDatagrams:
                 self._send(Direction.OUTGOING, await self._inner.read(), self._leaving)
 
     def _send(self, direction: Direction, data: bytes, to: asyncio.Queue[bytes]) -> None:
-        verdict = self._link.apply(direction, len(data) + DATAGRAM_HEADERS_BYTES)
-        if _is_lost(verdict):
+        treatment = self._link.apply(direction, len(data) + DATAGRAM_HEADERS_BYTES)
+        if _is_lost(treatment):
             return
 
         def arrive() -> None:
             with contextlib.suppress(asyncio.QueueFull):
-                for _ in range(verdict.copies):
+                for _ in range(treatment.copies):
                     to.put_nowait(data)
 
-        if verdict.delay_s > 0:
-            self._link.line.add(verdict.due, arrive)
+        if treatment.delay_s > 0:
+            self._link.line.add(treatment.due, arrive)
         else:
             arrive()
 

@@ -63,10 +63,10 @@ class FaultyOutside:
     async def pass_through(self, *, is_established: bool) -> None:
         """Wait until no fault drops traffic to the port. Raises OSError ECONNREFUSED if one rejects it."""
         while True:
-            verdict = apply_to_port(self._table, self._clock.now(), is_established=is_established)
-            if verdict.mode is Mode.REJECT:
+            treatment = apply_to_port(self._table, self._clock.now(), is_established=is_established)
+            if treatment.mode is Mode.REJECT:
                 raise OSError(errno.ECONNREFUSED, "a fault closes this port")
-            if verdict.mode is None:
+            if treatment.mode is None:
                 return
             await wait_for_change(self._table, self._clock)
 
@@ -82,14 +82,14 @@ class FaultyTelemetry:
         self._held = 0
 
     def emit(self, event: str, **fields: object) -> None:
-        verdict = self._table.apply(OUTWARD, self._clock.now())
-        if verdict.mode is not None:
+        treatment = self._table.apply(OUTWARD, self._clock.now())
+        if treatment.mode is not None:
             return
-        if verdict.delay_s <= 0:
+        if treatment.delay_s <= 0:
             self._inner.emit(event, **fields)
         elif self._held < HELD_MAX:
             self._held += 1
-            self._line.add(verdict.due, lambda: self._release(event, fields))
+            self._line.add(treatment.due, lambda: self._release(event, fields))
 
     def passes(self) -> bool:
         """Return whether events get out of the node at this moment."""

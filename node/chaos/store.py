@@ -71,11 +71,11 @@ class FaultyStore(StoreWrapper):
     async def _cross(self, direction: Direction, refusal: type[StoreError]) -> None:
         if self._table.empty:
             return
-        verdict = self._table.apply(Traffic(Plane.STORE, direction), self._clock.now())
-        if verdict.mode is not None:
+        treatment = self._table.apply(Traffic(Plane.STORE, direction), self._clock.now())
+        if treatment.mode is not None:
             raise refusal(CUT_OFF)
-        if verdict.delay_s > 0:
-            await self._clock.sleep(verdict.delay_s)
+        if treatment.delay_s > 0:
+            await self._clock.sleep(treatment.delay_s)
 
     def _break_watches(self) -> None:
         """End all watches if a partition cuts off the store; else set a timer for the next cut."""

@@ -1,6 +1,6 @@
 """The fault table of one node: holds the active faults, and decides what they do to traffic.
 
-inject ---> [ fault, fault, ... ] ---> apply(traffic, now) ---> Verdict
+inject ---> [ fault, fault, ... ] ---> apply(traffic, now) ---> Treatment
               each expires by itself
 """
 
@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 from ..errors import Conflict, Unavailable
 from .faults import Fault, Injection, Scope, Traffic
-from .impairments import DELIVER, Impairment, Verdict, apply_all
+from .impairments import DELIVER, Impairment, Treatment, apply_all
 from .kinds import ClockSkew, Flows, Plane, StalledWatch
 
 FAULTS_MAX = 64
@@ -133,7 +133,7 @@ class FaultTable:
 
     # -- applying ---------------------------------------------------------------------------------
 
-    def apply(self, traffic: Traffic, now: float, *, can_wait: bool = True) -> Verdict:
+    def apply(self, traffic: Traffic, now: float, *, can_wait: bool = True) -> Treatment:
         """Return what happens to one packet, call or operation. Faults apply in the order of ORDER.
 
         ``can_wait`` is False if the caller cannot delay the traffic; Delay faults then do not count it.
@@ -146,7 +146,7 @@ class FaultTable:
         ]
         return apply_all(applying, now, self._rng, can_wait=can_wait)
 
-    def apply_as(self, met_as: Callable[[Scope], Traffic | None], now: float) -> Verdict:
+    def apply_as(self, met_as: Callable[[Scope], Traffic | None], now: float) -> Treatment:
         """Like apply, but ``met_as`` decides whether a scope covers the packet, and as which traffic."""
         self._expire(now)
         met = ((active, met_as(active.fault.scope)) for active in self._active.values())

@@ -15,7 +15,7 @@ from typing import Protocol
 from ..interfaces import Channel, Clock, Underlay
 from .delay_line import DelayLine
 from .faults import Direction, Traffic
-from .impairments import Verdict
+from .impairments import Treatment
 from .kinds import PLANE_OF, Mode
 from .senders import MARK, Senders, split_trailer, with_trailer
 from .table import FaultTable
@@ -73,20 +73,20 @@ class FaultyUnderlay:
             if flow not in self._established:
                 self._establish(flow)
             return self._inner.send(channel, destination, flow_hash, datagram)
-        verdict = self._verdict(
+        treatment = self._treatment(
             channel, Direction.OUTGOING, destination, datagram, established=flow in self._established
         )
-        if verdict.mode is Mode.REJECT:
+        if treatment.mode is Mode.REJECT:
             return False  # the caller counts refused datagrams
-        if verdict.mode is Mode.DROP:
+        if treatment.mode is Mode.DROP:
             self._lost()
             return True
-        carried = verdict.corrupt(datagram, ENCAPSULATION_BYTES)
+        carried = treatment.corrupt(datagram, ENCAPSULATION_BYTES)
         if self.senders.are_followed and self._names.node_at(destination):  # a kernel would refuse the mark
             carried = with_trailer(carried, self.senders.trailer())
-        if verdict.delay_s > 0:
-            return self._later(verdict, lambda: self._send_late(channel, destination, flow_hash, carried))
-        for _ in range(verdict.copies - 1):
+        if treatment.delay_s > 0:
+            return self._later(treatment, lambda: self._send_late(channel, destination, flow_hash, carried))
+        for _ in range(treatment.copies - 1):
             self.copied += self._inner.send(channel, destination, flow_hash, carried)
         return self._inner.send(channel, destination, flow_hash, carried)
 
@@ -113,22 +113,22 @@ class FaultyUnderlay:
             if self._table.empty:
                 receive(channel, source, datagram)
                 return
-            verdict = self._verdict(channel, Direction.INCOMING, source, datagram, established=None)
-            if verdict.mode is not None:
+            treatment = self._treatment(channel, Direction.INCOMING, source, datagram, established=None)
+            if treatment.mode is not None:
                 network = self._names.network_of(channel, int.from_bytes(datagram[4:7], "big"))
                 self._lost_arriving(channel, network, source, datagram, self._clock.now())
                 return
-            carried = verdict.corrupt(datagram, ENCAPSULATION_BYTES)
-            if verdict.delay_s > 0:
-                self._later(verdict, lambda: hand_on(channel, source, carried, trailer))
+            carried = treatment.corrupt(datagram, ENCAPSULATION_BYTES)
+            if treatment.delay_s > 0:
+                self._later(treatment, lambda: hand_on(channel, source, carried, trailer))
                 return
-            self.copied += verdict.copies - 1
-            for _ in range(verdict.copies):
+            self.copied += treatment.copies - 1
+            for _ in range(treatment.copies):
                 hand_on(channel, source, carried, trailer)
 
         self._inner.listen(receive_with_faults)
 
-    def _later(self, verdict: Verdict, act: Callable[[], None]) -> bool:
+    def _later(self, treatment: Treatment, act: Callable[[], None]) -> bool:
         """Call ``act`` after the delay, once for each copy."""
         if self.held >= HELD_MAX:
             self._lost()
@@ -137,14 +137,14 @@ class FaultyUnderlay:
 
         def release() -> None:
             self.held -= 1
-            self.copied += verdict.copies - 1
-            for _ in range(verdict.copies):
+            self.copied += treatment.copies - 1
+            for _ in range(treatment.copies):
                 act()
 
-        self._line.add(verdict.due, release)
+        self._line.add(treatment.due, release)
         return True
 
-    def _verdict(
+    def _treatment(
         self,
         channel: Channel,
         direction: Direction,
@@ -152,7 +152,7 @@ class FaultyUnderlay:
         datagram: bytes,
         *,
         established: bool | None,
-    ) -> Verdict:
+    ) -> Treatment:
         vni = int.from_bytes(datagram[4:7], "big")
         traffic = Traffic(
             PLANE_OF[channel],

@@ -91,7 +91,7 @@ class RemoteSegments:
         return RemoteSegment(segment, LAN_MTU - OVERHEAD_BYTES if spans else LAN_MTU)
 
     def _add_host(self, network: NetworkRecord, remote: RemoteSegment, gateway: str) -> None:
-        """Connect the host as the gateway, if the plugin chose the network's own gateway address."""
+        """Attach the host to the segment as ``gateway``, if that is the gateway of one of its subnets."""
         own = next((subnet for subnet in network.subnets if subnet.gateway == gateway), None)
         if own is None or remote.gateway is not None:
             return

@@ -55,7 +55,7 @@ class Images:
         return [*sorted(own, key=lambda image: -image.created_s), *built_in]
 
     def get(self, identity: str) -> ImageRecord | None:
-        """Return the image with this full id, possibly without some of its names; None if it was removed."""
+        """Return the image with this full id; None if it was removed. For its names, use ``find``."""
         return self._cache.view.images.get(identity) or catalogue.records().get(identity)
 
     def find(self, term: str) -> ImageRecord:

@@ -71,8 +71,9 @@ class ArpRequest:
 class AnnouncementSchedule:
     """How many gratuitous ARPs to send for a new address, and the seconds between them.
 
-    A real engine announces it three times by default, in case one is lost. Here users decide:
-    on a full bridge, each repetition costs a frame for each pair of containers.
+    A real engine announces it three times by default, in case one is lost. Shoal announces it once, unless
+    the network's options ask for more: on a full bridge, each repetition costs a frame for each pair of
+    containers.
     """
 
     times: int = 1

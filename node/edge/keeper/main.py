@@ -82,7 +82,7 @@ class Keeper:
             (handler,) = (getattr(part, verb) for part in self._requests if hasattr(part, verb))
             handler(messages.Reply(answer, opened), *request["args"], **request["kwargs"])
         except Exception as error:  # noqa: BLE001 - also a bug: it must not end all containers
-            answer(messages.described(error), [])
+            answer(messages.error_response(error), [])
         for file in opened:
             os.close(file)
         return True

@@ -41,7 +41,7 @@ Request = Callable[Concatenate[Any, Reply[T], P], None]
 """A method in requests.py or layer_requests.py. Clients pass it, so that mypy checks arguments and result."""
 
 
-def described(error: Exception) -> dict[str, Any]:
+def error_response(error: Exception) -> dict[str, Any]:
     """Return the error response for an exception."""
     words = getattr(error, "strerror", None) or str(error) or repr(error)
     name = getattr(error, "filename", None)

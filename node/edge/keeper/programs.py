@@ -108,7 +108,7 @@ class Programs:
         try:
             result: dict[str, Any] = {"result": work()}
         except Exception as error:  # noqa: BLE001 - any error must be reported to the node
-            result = messages.described(error)
+            result = messages.error_response(error)
         with os.fdopen(results, "w") as file:
             json.dump(result, file)
         os._exit(0)

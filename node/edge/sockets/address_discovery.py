@@ -1,10 +1,10 @@
-"""Finds the values of settings that say "auto", in containers and on machines of a network.
+"""Resolves the settings that are set to "auto", for a node in a container or on a machine of its own.
 
-    underlay_address   the address from which this machine reaches the store, or the manager that it joins, or
-                       else the internet
-    name               the container's name without that of its cluster, or else the machine's host name
-    lan_address        the same last number as the underlay address: 172.18.0.7 becomes 192.168.65.7
-    directory          {name} in it is the node's name, so that nodes can share a volume
+    underlay_address   the source address of the route to the store, or to the manager that the node joins, or
+                       else of the default route
+    name               the container's name without the cluster's name, or else the machine's host name
+    lan_address        takes the underlay address's last octet: 172.18.0.7 becomes 192.168.65.7
+    directory          {name} expands to the node's name, so that nodes can share a volume
 
 A container finds its name by a reverse lookup of its address. Docker runs a name server for this in every
 user-defined network; the name is nowhere else inside the container.

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shoal.node.chaos.faults import Direction, Injection, Scope, Traffic
-from shoal.node.chaos.impairments import Verdict
+from shoal.node.chaos.impairments import Treatment
 from shoal.node.chaos.kinds import (
     Bandwidth,
     ClockSkew,
@@ -45,7 +45,9 @@ def datagram(size: int = 1000, peer: str = "node-2", **more: object) -> Traffic:
     return Traffic(Plane.DATA, Direction.OUTGOING, peer, size, **more)  # type: ignore[arg-type]
 
 
-def verdicts(faults: FaultTable, count: int = MANY, gap_s: float = 0.001, size: int = 1000) -> list[Verdict]:
+def treatments(
+    faults: FaultTable, count: int = MANY, gap_s: float = 0.001, size: int = 1000
+) -> list[Treatment]:
     return [faults.apply(datagram(size), number * gap_s) for number in range(count)]
 
 
@@ -55,12 +57,12 @@ def verdicts(faults: FaultTable, count: int = MANY, gap_s: float = 0.001, size: 
 @pytest.mark.parametrize("rate", [0.01, 0.1, 0.5])
 @pytest.mark.parametrize("burst", [1.0, 5.0])
 def test_so_much_is_lost_as_was_asked_for(rate: float, burst: float) -> None:
-    lost = [v.mode is Mode.DROP for v in verdicts(table(Loss(rate, burst)))]
+    lost = [v.mode is Mode.DROP for v in treatments(table(Loss(rate, burst)))]
     assert sum(lost) / MANY == pytest.approx(rate, rel=0.25)
 
 
 def test_losses_come_in_runs_of_the_mean_length_asked_for() -> None:
-    lost = [v.mode is Mode.DROP for v in verdicts(table(Loss(0.1, burst=8.0)))]
+    lost = [v.mode is Mode.DROP for v in treatments(table(Loss(0.1, burst=8.0)))]
     runs = [len(list(run)) for bad, run in groupby(lost) if bad]
     assert sum(runs) / len(runs) == pytest.approx(8.0, rel=0.15)
 
@@ -90,7 +92,7 @@ def test_a_fault_of_one_network_leaves_the_others_alone() -> None:
 
 
 def test_a_delay_with_jitter_stays_within_it_and_keeps_the_order() -> None:
-    seen = verdicts(table(Delay(0.05, 0.02)), 2000)
+    seen = treatments(table(Delay(0.05, 0.02)), 2000)
     assert all(0.03 - 1e-9 <= v.delay_s <= 0.07 + 1e-9 for v in seen)
     arrivals = [number * 0.001 + v.delay_s for number, v in enumerate(seen)]
     assert all(one <= other + 1e-9 for one, other in pairwise(arrivals))
@@ -98,7 +100,7 @@ def test_a_delay_with_jitter_stays_within_it_and_keeps_the_order() -> None:
 
 
 def test_a_fraction_is_reordered() -> None:
-    seen = verdicts(table(Reorder(0.2, hold_s=0.0035)), 2000)
+    seen = treatments(table(Reorder(0.2, hold_s=0.0035)), 2000)
     arrivals = [number * 0.001 + v.delay_s for number, v in enumerate(seen)]
     reordered = sum(one > other for one, other in pairwise(arrivals))
     assert reordered / len(seen) == pytest.approx(0.16, abs=0.05)
@@ -109,7 +111,7 @@ def test_a_fraction_is_reordered() -> None:
 def test_no_more_gets_through_than_the_bandwidth(bits_per_s: float, size: int) -> None:
     faults = table(Bandwidth(bits_per_s, queue_bytes=100_000))
     gap_s = size * 8 / bits_per_s / 2  # twice as fast as the link
-    seen = verdicts(faults, 3000, gap_s, size)
+    seen = treatments(faults, 3000, gap_s, size)
     through = [number * gap_s + v.delay_s for number, v in enumerate(seen) if v.mode is None]
     assert len(through) * size * 8 / max(through) <= bits_per_s * 1.001
     assert max(v.delay_s for v in seen) <= (100_000 + size) * 8 / bits_per_s + 1e-6
@@ -127,7 +129,7 @@ def test_each_peer_has_a_link_of_its_own() -> None:
 
 
 def test_a_fraction_is_doubled_or_corrupted() -> None:
-    seen = verdicts(table(Duplicate(0.25), Corrupt(0.1)))
+    seen = treatments(table(Duplicate(0.25), Corrupt(0.1)))
     assert sum(v.copies == 2 for v in seen) / MANY == pytest.approx(0.25, rel=0.1)
     assert sum(v.flipped_bit is not None for v in seen) / MANY == pytest.approx(0.1, rel=0.1)
 
@@ -135,13 +137,13 @@ def test_a_fraction_is_doubled_or_corrupted() -> None:
 def test_faults_add_up_and_what_is_lost_is_not_delayed() -> None:
     faults = table(Delay(0.1), Delay(0.2), MtuLimit(500))
     assert faults.apply(datagram(400), 0.0).delay_s == pytest.approx(0.3)
-    assert faults.apply(datagram(600), 0.0) == Verdict(Mode.DROP)
+    assert faults.apply(datagram(600), 0.0) == Treatment(Mode.DROP)
     assert [seen.hits for seen in faults.list(0.0)] == [1, 1, 1]
 
 
 def test_the_same_seed_judges_the_same() -> None:
     kinds = (Loss(0.1, 3.0), Delay(0.01, 0.01), Reorder(0.1), Duplicate(0.1), Corrupt(0.1))
-    assert verdicts(table(*kinds), 500) == verdicts(table(*kinds), 500)
+    assert treatments(table(*kinds), 500) == treatments(table(*kinds), 500)
 
 
 # -- refused --------------------------------------------------------------------------------------
