@@ -23,7 +23,7 @@ from .. import errors
 from ..datapath.segment import Port, Segment
 from ..datapath.vtep import Vtep
 from ..model.address import address_mac, format_mac, parse_cidr, parse_ipv4, parse_mac
-from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec, Scope
+from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec
 from ..stack.sandbox import Sandbox
 from ..wire.vxlan import OVERHEAD_BYTES
 from .base import Driver, JoinInfo, Peer
@@ -46,26 +46,21 @@ class Subnetwork:
     """The peers that are in the segment's neighbor and forwarding tables, by endpoint id."""
 
 
+@dataclass(eq=False, repr=False)
 class OverlayDriver(Driver):
     """The driver of overlay networks. ``static_peers``: addresses of non-node VTEPs, by network name."""
 
     name = "overlay"
-    data_scope: Scope = "swarm"
+    data_scope = "swarm"
 
-    def __init__(
-        self,
-        machine: Machine,
-        static_peers: Mapping[str, tuple[str, ...]],
-        make_sandbox: Callable[[str], Sandbox],
-    ) -> None:
-        self._machine = machine
-        self._static_peers = static_peers
-        self._make_sandbox = make_sandbox
-        self._routers: dict[str, OverlayRouter] = {}
-        """By network id. Only overlays with several subnets have a router."""
-        self._open: dict[tuple[str, int], Subnetwork] = {}
-        self._peers: dict[str, dict[str, tuple[int, Peer]]] = {}
-        """Endpoints on other nodes and the index of their subnet, by network and endpoint."""
+    _machine: Machine
+    _static_peers: Mapping[str, tuple[str, ...]]
+    _make_sandbox: Callable[[str], Sandbox]
+    _routers: dict[str, OverlayRouter] = field(init=False, default_factory=dict)
+    """By network id. Only overlays with several subnets have a router."""
+    _open: dict[tuple[str, int], Subnetwork] = field(init=False, default_factory=dict)
+    _peers: dict[str, dict[str, tuple[int, Peer]]] = field(init=False, default_factory=dict)
+    """Endpoints on other nodes and the index of their subnet, by network and endpoint."""
 
     def check(self, spec: NetworkSpec) -> None:
         """Reject an invalid MTU and the unsupported option `dsr`. Raises NodeError."""

@@ -55,7 +55,7 @@ class Images:
         return [*sorted(own, key=lambda image: -image.created_s), *built_in]
 
     def get(self, identity: str) -> ImageRecord | None:
-        """Return the image with this full id; None if it was removed. For its names, use ``find``."""
+        """Return the image with this full id, or None. A built-in image may lack names; ``find`` has all."""
         return self._cache.view.images.get(identity) or catalogue.records().get(identity)
 
     def find(self, term: str) -> ImageRecord:

@@ -14,6 +14,7 @@ import asyncio
 import math
 import random
 from collections.abc import Callable, Sequence, Set
+from dataclasses import dataclass
 from functools import partial
 
 from shoal.kvstore.errors import LeaseExpired
@@ -46,24 +47,18 @@ class Superseded(Exception):
     """This node is not the leader: another manager is, or this node may not lead."""
 
 
+@dataclass(eq=False, repr=False)
 class Leader:
     """Campaigns for leadership, and orchestrates while it leads. ``down_after_s``: see node/config.py."""
 
-    def __init__(
-        self,
-        cache: StoreCache,
-        membership: Membership,
-        clock: Clock,
-        rng: random.Random,
-        telemetry: Telemetry,
-        down_after_s: float,
-    ) -> None:
-        self._cache = cache
-        self._membership = membership
-        self._clock = clock
-        self._rng = rng
-        self._telemetry = telemetry
-        self._gone_after_s = down_after_s, ORPHANED_AFTER_S
+    _cache: StoreCache
+    _membership: Membership
+    _clock: Clock
+    _rng: random.Random
+    _telemetry: Telemetry
+    _down_after_s: float
+
+    def __post_init__(self) -> None:
         self._term = 0
         """The revision of the leader's key that this node has written; 0 while it does not lead."""
         self._observations = Observations()
@@ -73,7 +68,7 @@ class Leader:
         """When each service is next due for a decision, on the node's clock."""
         self._check_all = True
         self._wakeup = asyncio.Event()
-        cache.listeners.append(self._on_changes)
+        self._cache.listeners.append(self._on_changes)
 
     def _on_changes(self, changes: tuple[Change, ...]) -> None:
         if not self._membership.is_manager and not self._term:
@@ -178,7 +173,9 @@ class Leader:
 
     def _services_due(self) -> Sequence[str]:
         view, now = self._cache.view, self._clock.now()
-        down, given_up = (self._observations.gone_for(after_s, now) for after_s in self._gone_after_s)
+        down, given_up = (
+            self._observations.gone_for(after_s, now) for after_s in (self._down_after_s, ORPHANED_AFTER_S)
+        )
         if self._check_all or (down, given_up) != self._gone:
             self._check_all, self._gone = False, (down, given_up)
             self._observations.catch_up(view, now)
@@ -192,7 +189,9 @@ class Leader:
         """
         due, timer = math.inf, None
         if self._term:
-            gone_at = self._observations.next_gone_at(self._gone_after_s, self._clock.now())
+            gone_at = self._observations.next_gone_at(
+                (self._down_after_s, ORPHANED_AFTER_S), self._clock.now()
+            )
             due = min(gone_at, *self._due.values(), math.inf)
         elif self._membership.is_manager and self._cache.view.services.leader is None:
             due = self._clock.now() + RETRY_S

@@ -39,10 +39,6 @@ Arguments: "tcp" or "udp", the address, and a function that connects each client
 """
 
 
-def _noop() -> None:
-    """Do nothing; the default event callback."""
-
-
 class Socket:
     """Base class of sockets: tracks ownership, and wakes the tasks that wait for an event."""
 
@@ -53,7 +49,7 @@ class Socket:
         self._namespace = namespace
         self._owned = owned
         self._waiting: list[asyncio.Future[None]] = []
-        self.on_event: Callable[[], None] = _noop
+        self.on_event: Callable[[], None] = lambda: None
         """Called when the socket's readiness may have changed; for callers that poll instead of awaiting."""
         self.exposed: Closable | None = None
         """Set while real programs can reach the socket."""

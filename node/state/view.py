@@ -65,7 +65,8 @@ class View:
         self._endpoints: dict[str, dict[str, EndpointRecord]] = {}
         self._on_nodes: dict[str, dict[str, EndpointRecord]] = {}
         self._addresses: dict[str, dict[str, str]] = {}
-        self._modified: dict[str, int] = {}
+        self.revisions: dict[str, int] = {}
+        """Every key and the revision of its last change as seen here."""
         self._records: dict[str, Record] = {}
         self._texts: dict[str, str] = {}
 
@@ -80,18 +81,13 @@ class View:
         fork._endpoints = {key: inner.copy() for key, inner in self._endpoints.items()}
         fork._on_nodes = {key: inner.copy() for key, inner in self._on_nodes.items()}
         fork._addresses = {key: inner.copy() for key, inner in self._addresses.items()}
-        fork._modified, fork._records = self._modified.copy(), self._records.copy()
+        fork.revisions, fork._records = self.revisions.copy(), self._records.copy()
         fork._texts = self._texts.copy()
         return fork
 
-    @property
-    def revisions(self) -> Mapping[str, int]:
-        """Every key and the revision of its last change as seen here."""
-        return self._modified
-
     def modified(self, key: str) -> int:
         """Return the revision of the key's last change as seen here; 0 if the key does not exist."""
-        return self._modified.get(key, 0)
+        return self.revisions.get(key, 0)
 
     def require(self, *prefixes: str) -> None:
         """Raise Unavailable if any of these keys is undecodable, so that no change is based on it.
@@ -139,7 +135,7 @@ class View:
         changes: list[Change] = []
         if isinstance(update, Snapshot):
             present = {item.key for item in update.items}
-            for key in sorted(self._modified.keys() - present):  # endpoints go before their networks
+            for key in sorted(self.revisions.keys() - present):  # endpoints go before their networks
                 self._forget(key, changes)
             for item in update.items:
                 self._apply(item, changes)
@@ -154,8 +150,8 @@ class View:
         return tuple(changes)
 
     def _apply(self, item: KeyValue, changes: list[Change]) -> None:
-        key, is_known = item.key, self._modified.get(item.key) == item.modified
-        self._modified[key] = item.modified
+        key, is_known = item.key, self.revisions.get(item.key) == item.modified
+        self.revisions[key] = item.modified
         try:
             content = read(key, item.value)
         except Undecodable as error:
@@ -182,7 +178,7 @@ class View:
         changes.append(Change(before, content))
 
     def _forget(self, key: str, changes: list[Change]) -> None:
-        self._modified.pop(key, None)
+        self.revisions.pop(key, None)
         self._texts.pop(key, None)
         self.undecodable.pop(key, None)
         if key.startswith(keys.ADDRESSES):

@@ -45,7 +45,7 @@ NO_LEADER = (
 
 @dataclass(slots=True)
 class MemberHealth:
-    """The results of this node's probes of another member, and the revisions that they exchanged."""
+    """The results of this node's probes of another member, and the last revision announced to it."""
 
     round_trip_s: float | None = None
     answered_at: float | None = None

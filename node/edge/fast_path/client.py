@@ -17,6 +17,7 @@ import socket
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -94,28 +95,22 @@ def _raise(counter: TrafficCounter, packets: int, size: int) -> tuple[int, int]:
     return more, more_bytes
 
 
+@dataclass(eq=False, repr=False)
 class DirectTraffic:
     """Sends the node's statements to the fast path, and counts the frames that bypass the switchboard.
 
     ``set_offload`` turns an interface's offloads on or off. ``lost`` gets the reason if the fast path ends.
     """
 
-    def __init__(
-        self,
-        fast_path: FastPathConnection,
-        policy: FastPathPolicy,
-        wires: Wires,
-        counters: Counters,
-        set_offload: Callable[[End, bool], None],
-        lost: Callable[[str], None],
-    ) -> None:
+    _fast_path: FastPathConnection
+    _fast_path_policy: FastPathPolicy
+    _wires: Wires
+    _counters: Counters
+    _set_offload: Callable[[End, bool], None]
+    _lost: Callable[[str], None]
+
+    def __post_init__(self) -> None:
         """Needs the running event loop."""
-        self._set_offload = set_offload
-        self._lost = lost
-        self._fast_path = fast_path
-        self._fast_path_policy = policy
-        self._wires = wires
-        self._counters = counters
         self._direct: set[int] = set()
         self._permitted = NONE
         self._asked = self._answered = self._awaited = 0
@@ -124,12 +119,12 @@ class DirectTraffic:
         self._loop = asyncio.get_running_loop()
         self._gathering: asyncio.TimerHandle | None = None
         self._counting = self._loop.call_later(COUNT_S, self._count_again)
-        fast_path.socket.setblocking(False)
+        self._fast_path.socket.setblocking(False)
         self._poll = select.poll()
-        self._poll.register(fast_path.socket, select.POLLIN)
-        self._loop.add_reader(fast_path.socket.fileno(), self._receive)
-        policy.listeners.append(self.state_now)
-        wires.noticed = self._state_soon
+        self._poll.register(self._fast_path.socket, select.POLLIN)
+        self._loop.add_reader(self._fast_path.socket.fileno(), self._receive)
+        self._fast_path_policy.listeners.append(self.state_now)
+        self._wires.noticed = self._state_soon
 
     def _state_soon(self) -> None:
         if self._gathering is None:

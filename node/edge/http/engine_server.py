@@ -169,7 +169,7 @@ class HttpServer:
         loop = asyncio.get_running_loop()
         work = loop.create_task(self._app.handle(request))
         self._working[work] = None
-        work.add_done_callback(self._done)
+        work.add_done_callback(lambda done: self._working.pop(done, None))
         try:
             await asyncio.wait((work,))
         except asyncio.CancelledError:
@@ -182,9 +182,6 @@ class HttpServer:
             loop.call_exception_handler({"message": f"{place} failed", "exception": error})
             return json_response({"message": f"{place} met a bug in the node: {error!r}"}, 500)
         return work.result()
-
-    def _done(self, work: asyncio.Task[Answer]) -> None:
-        self._working.pop(work, None)
 
     async def _stream(self, request: web.BaseRequest, answer: Stream) -> web.StreamResponse:
         """Send the headers at once, then stream the body."""
