@@ -59,6 +59,7 @@ class Leader:
     _down_after_s: float
 
     def __post_init__(self) -> None:
+        self._gone_after_s = self._down_after_s, ORPHANED_AFTER_S
         self._term = 0
         """The revision of the leader's key that this node has written; 0 while it does not lead."""
         self._observations = Observations()
@@ -173,9 +174,7 @@ class Leader:
 
     def _services_due(self) -> Sequence[str]:
         view, now = self._cache.view, self._clock.now()
-        down, given_up = (
-            self._observations.gone_for(after_s, now) for after_s in (self._down_after_s, ORPHANED_AFTER_S)
-        )
+        down, given_up = (self._observations.gone_for(after_s, now) for after_s in self._gone_after_s)
         if self._check_all or (down, given_up) != self._gone:
             self._check_all, self._gone = False, (down, given_up)
             self._observations.catch_up(view, now)
@@ -189,9 +188,7 @@ class Leader:
         """
         due, timer = math.inf, None
         if self._term:
-            gone_at = self._observations.next_gone_at(
-                (self._down_after_s, ORPHANED_AFTER_S), self._clock.now()
-            )
+            gone_at = self._observations.next_gone_at(self._gone_after_s, self._clock.now())
             due = min(gone_at, *self._due.values(), math.inf)
         elif self._membership.is_manager and self._cache.view.services.leader is None:
             due = self._clock.now() + RETRY_S

@@ -130,7 +130,7 @@ class TcpStream(Socket):
 
     def _release(self) -> None:
         self._connection.close(self._namespace.clock.now())
-        self._connection.notify = _noop
+        self._connection.notify = lambda: None
         self._flush()
 
     def _flush(self) -> None:
@@ -197,7 +197,7 @@ def begin(
     connection = tcp.connect(
         (parse_ipv4(remote[0]), remote[1]),
         (parse_ipv4(source[0]), source[1]),
-        _noop,
+        lambda: None,
         namespace.clock.now(),
     )
     try:
@@ -221,7 +221,3 @@ async def connect(
         stream.abort()
         raise
     return stream
-
-
-def _noop() -> None:
-    """Do nothing; the callback until a TcpStream owns the connection."""

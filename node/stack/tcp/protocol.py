@@ -191,7 +191,7 @@ class Tcp:
         if (old := self.table.find(ends.local, ends.remote)) is not None:
             old.end(0)
             self.table.remove(old)
-        connection = self._make(ends, _noop, now)
+        connection = self._make(ends, lambda: None, now)
         connection.accept(segment, now)
         self.flush(connection, now)
         return connection
@@ -208,7 +208,7 @@ class Tcp:
             self._counters.drop(Drop.BACKLOG_FULL)  # the client will try again
             return
         try:
-            connection = self._make(ends, _noop, now)
+            connection = self._make(ends, lambda: None, now)
         except OSError:
             self._counters.drop(Drop.BACKLOG_FULL)
             return
@@ -261,10 +261,6 @@ class Tcp:
             dont_fragment=True,
         )
         output.send(packet, path, now)
-
-
-def _noop() -> None:
-    """Do nothing; the callback of a connection that was not accepted yet."""
 
 
 def _is_new_incarnation(connection: Connection, segment: Segment) -> bool:
