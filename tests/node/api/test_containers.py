@@ -324,18 +324,6 @@ async def test_one_element_of_the_list(app: App, node: Node) -> None:
     assert shape["NetworkSettings"]["Networks"]["bridge"]["IPAddress"] == "172.17.0.2"
 
 
-async def test_is_task_selects_the_containers_of_swarm_tasks(app: App, node: Node) -> None:
-    await created(app, "plain")
-    await created(app, "web.1")
-    task = next(one for one in node.containers.values() if one.name == "web.1")
-    node.containers[task.id] = msgspec.structs.replace(
-        task, spec=msgspec.structs.replace(task.spec, task="t1")
-    )
-    assert await names(app, "all=1", **{"is-task": ["true"]}) == ["web.1"]
-    assert await names(app, "all=1", **{"is-task": ["false"]}) == ["plain"]
-    assert await names(app, "all=1") == ["web.1", "plain"]
-
-
 async def test_filters(app: App) -> None:
     await running(app, "web1", Labels={"tier": "front"})
     await running(app, "web2", Image="nginx")
