@@ -119,7 +119,7 @@ class Switchboard:
         finally:
             self._moving = False
 
-    def _forward(self, port: Port, frame: bytes, now: float, faults_applied: bool = False) -> None:
+    def _forward(self, port: Port, frame: bytes, now: float, treated: bool = False) -> None:
         segment = port.segment
         if segment is None or not port.up:
             self._drop(Drop.PORT_DOWN, segment, port.name, frame, now)
@@ -130,9 +130,9 @@ class Switchboard:
         if len(frame) > port.mtu + ETHERNET_BYTES:
             self._drop(Drop.FRAME_TOO_BIG, segment, port.name, frame, now)
             return
-        if (emit := self.observers.emit) is not None and not faults_applied:
+        if (emit := self.observers.emit) is not None and not treated:
             emit(now, port.sends, frame)
-        if self.intercept is not None and not faults_applied and self.intercept(port, frame, now, True):
+        if self.intercept is not None and not treated and self.intercept(port, frame, now, True):
             return
         bridge = segment.bridge
         source = frame[6:12]
@@ -273,16 +273,14 @@ class Switchboard:
 
     # -- to a sandbox -----------------------------------------------------------------------------
 
-    def _deliver(
-        self, segment: Segment, port: Port, frame: bytes, now: float, faults_applied: bool = False
-    ) -> None:
+    def _deliver(self, segment: Segment, port: Port, frame: bytes, now: float, treated: bool = False) -> None:
         if not port.up:
             self._drop(Drop.PORT_DOWN, segment, port.name, frame, now)
             return
         if len(frame) > port.mtu + ETHERNET_BYTES:
             self._drop(Drop.FRAME_TOO_BIG, segment, port.name, frame, now)
             return
-        if self.intercept is not None and not faults_applied and self.intercept(port, frame, now, False):
+        if self.intercept is not None and not treated and self.intercept(port, frame, now, False):
             return
         if self.observers.emit is not None:
             self.observers.hand_over(now, port.takes, frame)
@@ -310,9 +308,9 @@ def pass_on(board: Switchboard, port: Port, frame: bytes, now: float, *, is_outg
         if port.segment is None:
             board._drop(Drop.PORT_DOWN, None, port.name, frame, now)
         elif is_outgoing:
-            board._forward(port, frame, now, faults_applied=True)
+            board._forward(port, frame, now, treated=True)
         else:
-            board._deliver(port.segment, port, frame, now, faults_applied=True)
+            board._deliver(port.segment, port, frame, now, treated=True)
     finally:
         if not is_inside:
             board._move(now)
