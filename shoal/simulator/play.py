@@ -67,15 +67,14 @@ def play(
     trace: bool = False,
     until: float = math.inf,
     at_end: AtEnd | None = None,
-    watch: Watch | None = None,
 ) -> Played:
     """Play a scenario to its end, or to time ``until``; then the result includes the containers' messages.
 
-    ``at_end`` is called with the testbed before the world is torn down. ``watch`` runs as a concurrent task.
+    ``at_end`` is called with the testbed before the world is torn down.
     Raises Unsupported if it needs a live cluster, Unavailable if this machine has no jails for its programs,
     and ConfigError for a wrong setting.
     """
-    return _run(scenario, seed, _Options(emit, trace, until + ROUNDING_S, at_end, watch))
+    return _run(scenario, seed, _Options(emit, trace, until + ROUNDING_S, at_end))
 
 
 def _run(scenario: Scenario, seed: int, options: _Options) -> Played:
@@ -90,6 +89,11 @@ def check_playable(scenario: Scenario) -> None:
         raise Unsupported(reason)
     if any(is_python(program) for _, program in all_programs(scenario)):
         require_jails(str(scenario.settings.get("python") or sys.executable))
+
+
+def play_watched(scenario: Scenario, seed: int, watch: Watch) -> Result:
+    """Play a scenario with ``watch`` as a concurrent task, cancelled at the end. Raises as `play` does."""
+    return _run(scenario, seed, _Options(watch=watch)).result
 
 
 def replayed(scenario: Scenario, result: Result) -> Result:

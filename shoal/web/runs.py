@@ -24,7 +24,7 @@ from shoal.scenario.model import ExpectStep, Scenario
 from shoal.scenario.recovery import last_end
 from shoal.scenario.result import Result
 from shoal.scenario.testbed import Testbed
-from shoal.simulator.play import play
+from shoal.simulator.play import play_watched
 from shoal.simulator.world import World
 from shoal.web.journal import Journal
 from shoal.web.recorder import Recorder
@@ -67,7 +67,7 @@ def record_simulation(scenario: Scenario, seed: int) -> tuple[Recording, Result]
             observer.look(is_last=True)
             recording.origin = world.clock.now() - testbed.now()
 
-    return recording, play(scenario, seed, watch=watch).result
+    return recording, play_watched(scenario, seed, watch)
 
 
 class _WorldObserver:
