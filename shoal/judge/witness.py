@@ -40,8 +40,8 @@ Move = tuple[Sequence[int], Hashable]
 class Guide(ABC):
     """Proposes moves for one model. Answered operations are identified by their index in ``answered``.
 
-    The window holds the operations that can come next, sorted by deadline. They all overlap, so a move can
-    take them in any order. The model must allow every move.
+    The window holds the operations that can be linearized next, sorted by end time. They all overlap in time,
+    so any order of them is valid. A move linearizes some of them, and must be legal in the model.
     """
 
     def __init__(self, operations: Iterable[Operation], initial: Hashable) -> None:

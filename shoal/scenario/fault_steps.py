@@ -2,6 +2,7 @@
 
 A row gives the step of scenario files and scripts, its part of the JSON schema, its description, and its
 `shoal chaos` command. In the command, a required field is an argument, and any other an option.
+A row without ``command`` has a hand-written one in cli/commands/chaos.py or chaos_custom.py.
 A new effect also needs a class in node/chaos/kinds.py, a case in impairments.py beside it, and a message in
 chaos.proto.
 """
@@ -308,7 +309,7 @@ class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
     text = "connection tracking keeps removed containers"
     command = ChaosCommand(
         "flows",
-        """Keep the connection tracking of containers that have gone.
+        """Keep stale conntrack entries of removed containers.
 
         A client that sends UDP all the time then still reaches the old container, and never the new one.
 

@@ -138,7 +138,7 @@ class WatchRecorder:
         """For each watch and container without a result so far: the reason."""
 
     def verdict(self) -> Verdict:
-        """Return undecided for each command that has never run to its end."""
+        """Return undecided for each watched command that never completed in one of its containers."""
         return Verdict(undecided=tuple(f"{what}: {why}" for what, why in self._unanswered.items()))
 
     async def run(self, name: str, spec: ScenarioWatch, container: str) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import TypeAlias
 
 from shoal.node.errors import NodeError
@@ -186,12 +186,11 @@ class _Names:
             yield key, str(error)
 
     @staticmethod
-    def _one(key: Key, name: str, known: object, what: str) -> Iterator[Problem]:
-        assert isinstance(known, (set, tuple))
+    def _one(key: Key, name: str, known: Collection[str], what: str) -> Iterator[Problem]:
         if name not in known:
             yield key, f'there is no {what} "{name}" in this scenario'
 
-    def _each(self, key: Key, names: tuple[str, ...], known: object, what: str) -> Iterator[Problem]:
+    def _each(self, key: Key, names: tuple[str, ...], known: Collection[str], what: str) -> Iterator[Problem]:
         for number, name in enumerate(names):
             yield from self._one((*key, number), name, known, what)
 

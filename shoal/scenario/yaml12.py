@@ -2,6 +2,9 @@
 
 In YAML 1.1, `no` is false, 1:30 is 90 and 017 is 15. Here the first two are text, and the third is 17. There
 are also limits on the size and depth of a file.
+
+ruamel.yaml cannot replace this: it reads `1_000` as a number and `2024-01-01` as a date, unlike the core
+schema, and writes `on` and `1:30` unquoted, which YAML 1.1 readers misread.
 """
 
 from __future__ import annotations

@@ -131,7 +131,8 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
         runs = played(scenario, chosen := chosen_seeds(seeds, seed), silent=as_json, machines=None)
         seed = next((one.seed for one in runs if not found.shows(one, fixed=fixed)), chosen[-1])
         runs.close()
-        click.echo(f"Played {chosen.index(seed) + 1} of {len(chosen)} seeds. The last was {seed}:", err=True)
+        last = f"The last was {seed}{'.' if as_json else ':'}"
+        click.echo(f"Played {chosen.index(seed) + 1} of {len(chosen)} seeds. {last}", err=True)
     result = _played(scenario, None if live else seed, silent=as_json)
     right = found.shows(result, fixed=fixed)
     exit_code = 0 if right else result.verdict.exit_code or 1

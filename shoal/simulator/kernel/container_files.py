@@ -202,7 +202,7 @@ class HostFolders:
     """The container and volume directories of one simulated host. ``folder`` should be on a tmpfs."""
 
     def __init__(self, folder: Path, hidden: Collection[str] = ()) -> None:
-        """``hidden`` are the paths at which programs see this machine's files."""
+        """``hidden`` lists the mount points of the machine's files, which do not count as changes."""
         self._folder = folder
         self._hidden = hidden
         self._wall: Callable[[], float] | None = None
