@@ -12,7 +12,7 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, cast
@@ -70,6 +70,17 @@ def pytest_configure(config: pytest.Config) -> None:
     """Register the exit code plugin, and the marker, as --strict-markers requires."""
     config.pluginmanager.register(_ExitCode())
     config.addinivalue_line("markers", "swarm(nodes=3): how many hosts the fixture swarm has")
+    if config.getoption("shoal_seeds", "0") != "0":
+        _seeds(config)  # during collection, a wrong value would be an error of each test file
+
+
+def _seeds(config: pytest.Config) -> Sequence[int]:
+    from shoal.cli.seed_ranges import parse_seeds
+
+    try:
+        return parse_seeds(config.getoption("shoal_seeds", "0"), limit=SEEDS_MAX)
+    except ValueError as error:
+        raise pytest.UsageError(f"--seeds: {error}") from None
 
 
 # -- the fixtures ---------------------------------------------------------------------------------
@@ -78,12 +89,7 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Parametrize a test by seed. A test that overrides the fixture ``swarm`` is left alone."""
     if SEED_FIXTURE in metafunc.fixturenames:
-        from shoal.cli.seed_ranges import parse_seeds
-
-        try:
-            chosen = parse_seeds(metafunc.config.getoption("shoal_seeds", "0"), limit=SEEDS_MAX)
-        except ValueError as error:
-            raise pytest.UsageError(f"--seeds: {error}") from None
+        chosen = _seeds(metafunc.config)
         metafunc.parametrize(SEED_FIXTURE, chosen, ids=[f"seed-{seed}" for seed in chosen], indirect=True)
 
 

@@ -78,8 +78,8 @@ def test_seeds_have_several_forms(pytester: pytest.Pytester, text: str, played: 
 def test_wrong_seeds_are_refused(pytester: pytest.Pytester, text: str, reason: str) -> None:
     pytester.makepyfile("def test_seed(swarm_seed): ...")
     told = pytester.runpytest("--seeds", text)
-    assert told.ret != 0
-    told.stdout.fnmatch_lines([f"*--seeds: *{reason}*"])
+    assert told.ret == pytest.ExitCode.USAGE_ERROR
+    told.stderr.fnmatch_lines([f"*--seeds: *{reason}*"])
 
 
 def test_a_debugger_finds_the_world_standing_still(pytester: pytest.Pytester) -> None:
