@@ -5,6 +5,7 @@ Virtual time advances only while a command at the prompt needs it.
 
 from __future__ import annotations
 
+import json
 import math
 import shlex
 import sys
@@ -100,8 +101,6 @@ class DebugPrompt:
         return (await commands[verb](arguments)).rstrip("\n")
 
     async def _ps(self, _arguments: list[str]) -> str:
-        import json
-
         lines = []
         for name, node in self._homes.items():
             outcome = await self._testbed.request(node, "GET", f"/containers/{name}/json")

@@ -25,6 +25,7 @@ class Cluster:
     ) -> None:
         """Each node gets a working directory under ``root``. ``seed`` is the run's seed."""
         self._nodes = {node.name: node for node in nodes}
+        self.names = tuple(self._nodes)
         self._new_client = new_client
         self._command = command
         self._root = root
@@ -33,11 +34,6 @@ class Cluster:
         """How often each node has started."""
         self.preparation: Body | None = None
         """The workload's setup request, sent to each node after ``init``."""
-
-    @property
-    def names(self) -> Sequence[str]:
-        """The names of all nodes."""
-        return tuple(self._nodes)
 
     async def start(self) -> None:
         """Start all nodes, and send them ``init`` and the setup request. Raises NoStart, Failure."""

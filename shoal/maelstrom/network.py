@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from collections import Counter, deque
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Literal, Protocol
 
@@ -86,7 +86,8 @@ class Network:
         self._is_flooded = False
         self._per_second_max = per_second_max
         self._receivers: dict[str, Callable[[Message], None]] = {}
-        self._nodes: frozenset[str] = frozenset()
+        self.nodes: frozenset[str] = frozenset()
+        """The names of the nodes. Faults affect only messages between them."""
         self._second, self._in_second = -1, Counter[str]()
         self._kept: deque[tuple[Message, str]] = deque(maxlen=0)
         self.cuts: frozenset[Link] = frozenset()
@@ -104,10 +105,6 @@ class Network:
         """The count of messages among nodes, and between nodes and services."""
         self.watch: Callable[[str, Message], None] = lambda event, message: None
         """Called with "send" or "recv" for each message. With "send", ``src`` is the real sender."""
-
-    def set_nodes(self, names: Iterable[str]) -> None:
-        """Set the names of the nodes. Faults affect only messages between them."""
-        self._nodes = frozenset(names)
 
     def join(self, name: str, receive: Callable[[Message], None]) -> None:
         """Deliver messages for this name to ``receive`` from now on."""
@@ -137,13 +134,9 @@ class Network:
                 await self._clock.sleep(SHORTEST_S)
                 self._deliver(message, source)
 
-    def is_node(self, name: str) -> bool:
-        """Return whether this is the name of a node, and not of a client or a service."""
-        return name in self._nodes
-
     def knows(self, name: str) -> bool:
         """Return whether this is the name of a node, a service or a client, even a departed one."""
-        return name in self._receivers or name in self._nodes or is_client(name)
+        return name in self._receivers or name in self.nodes or is_client(name)
 
     def send(self, message: Message, sender: str = "") -> None:
         """Send a message. ``sender`` overrides ``message.src``, for a node that forwards a message."""
@@ -162,7 +155,7 @@ class Network:
             self._is_flooded = True
             return self._flooded(reason)
         copies = 1
-        if source in self._nodes and destination in self._nodes:
+        if source in self.nodes and destination in self.nodes:
             self._kept.append((message, source))
             if not self.carries_nodes:
                 return None

@@ -98,7 +98,7 @@ class Node:
         return "\n".join((f"{reason}. Its last lines on standard error:", *(f"  {line}" for line in lines)))
 
     def _receive(self, message: Message) -> None:
-        if self._held is not None and self._network.is_node(message.src):
+        if self._held is not None and message.src in self._network.nodes:
             self._held.append(message)
         elif self._program is not None:
             self._program.give(written(message))

@@ -249,7 +249,7 @@ class Run:
     async def _work(self, cluster: Cluster) -> list[str]:
         """Run everything through the final reads. Return the nodes that did not answer those."""
         settings, workload = self._settings, self._workload
-        self._network.set_nodes(settings.options.nodes)
+        self._network.nodes = frozenset(settings.options.nodes)
         if any(isinstance(step, Repeat) for step in settings.script):
             self._network.keep_messages()
         if settings.has_services:

@@ -82,7 +82,7 @@ def test_only_some_errors_say_that_nothing_happened() -> None:
 def test_a_cut_holds_for_messages_that_a_node_passes_on() -> None:
     async def arrived() -> list[int]:
         network = Network(loop.VirtualClock(asyncio.get_running_loop()), random.Random(1), Latency(), print)
-        network.set_nodes(["n1", "n2"])
+        network.nodes = frozenset({"n1", "n2"})
         found: list[int] = []
         network.join("n2", lambda message: found.append(message.body["number"]))
         network.cuts = frozenset({("n1", "n2")})
