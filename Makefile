@@ -11,7 +11,7 @@ SIDE_BY_SIDE := --dist loadgroup --no-loadscope-reorder --numprocesses
 # $1 is the number of processes, and $2 narrows the choice. Most tests wait for something, so two cores can run three.
 # The exhaustive ones compute more. Tests in real time run last, and alone, also if others have failed.
 # With PASSED_LIST=FILE, the tests in that file are left out, and those that pass are added.
-PYTEST = $(PYTHON_HERE) -m pytest $(if $(PASSED_LIST),--passed-list=$(PASSED_LIST))
+PYTEST = $(PYTHON_HERE) -m pytest $(if $(CI),--durations=25) $(if $(PASSED_LIST),--passed-list=$(PASSED_LIST))
 in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) $1 -m "not alone $2"; first=$$?; \
 	$(PYTEST) -m "alone $2" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
 

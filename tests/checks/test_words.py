@@ -23,7 +23,8 @@ INSTEAD = {
     "see the module": "what the class does",
 }
 RELEASED = re.compile(
-    r"plugin.patience|fabric(\.sock|\.away|_process)|--mended|[`\"]mend(ed)?[`\":]", re.IGNORECASE
+    r"plugin.patience|fabric(\.sock|\.away|_process)|seed, \"fabric\"|--mended|[`\"]mend(ed)?[`\":]",
+    re.IGNORECASE,
 )
 """Names in the released interface or in stored data. They stay, or have an alias."""
 

@@ -240,7 +240,7 @@ def watch_skips_a_revision(stack: ExitStack) -> None:
 
 
 @defect("churn")
-def news_out_of_order(stack: ExitStack) -> None:
+def events_out_of_order(stack: ExitStack) -> None:
     """A node processes a deletion in the store after the change that follows it."""
 
     async def exchange(updates: Updates) -> Updates:

@@ -16,7 +16,7 @@ PROOFS = {
     "linear": "address-without-compare",
     "held": "held-endpoint-swept",
     "members": "lapsed-for-good",
-    "views": "news-out-of-order",
+    "views": "events-out-of-order",
     "tables": "peer-row-stays",
     "names": "shared-alias-forgotten",
     "replicas": "ended-tasks-stay",
