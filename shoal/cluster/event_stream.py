@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
-from collections.abc import AsyncGenerator, AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
 import aiomqtt
@@ -33,17 +33,18 @@ SEEN_MAX = 10_000
 
 
 async def listen(
-    broker: str, cluster: Cluster | None, *, follow: bool
+    broker: str, cluster: Cluster | None, *, follow: bool, warn: Callable[[str], None]
 ) -> AsyncGenerator[TelemetryEvent, None]:
     """Yield recent events sorted by time, and with ``follow`` also live ones. Raises ClusterError.
 
-    Without ``cluster`` these are the events of all clusters that use the broker.
+    Without ``cluster`` these are the events of all clusters that use the broker. ``warn`` is called for the
+    first message that cannot be decoded.
     """
     if not EXPECTED["broker"].holds(broker):
         raise ClusterError(f"--broker: {error_message('broker', str, broker)}")
     living = {one.config.name for one in cluster.nodes if one.is_alive} if cluster else set()
     async with connected(broker) as subscriber:
-        subscription = _Subscription(subscriber, cluster.name if cluster else "+")
+        subscription = _Subscription(subscriber, cluster.name if cluster else "+", warn)
         for event in await subscription.recent(living):
             yield event
         if not follow:
@@ -81,9 +82,11 @@ async def _wait_for(broker: str) -> None:
 class _Subscription:
     """Subscribes to the events of a cluster, and drops duplicates."""
 
-    def __init__(self, client: aiomqtt.Client, cluster: str) -> None:
+    def __init__(self, client: aiomqtt.Client, cluster: str, warn: Callable[[str], None]) -> None:
         self._client = client
         self._cluster = cluster
+        self._warn = warn
+        self._has_warned = False
         self._seen: dict[tuple[str, str, int], None] = {}
         """The node, time and sequence number of each event seen, oldest first."""
         self._status: dict[str, str] = {}
@@ -125,8 +128,13 @@ class _Subscription:
                     return self._new(recent.events)
                 case "events":
                     return self._new((msgspec.json.decode(message.payload, type=TelemetryEvent),))
-        except (msgspec.MsgspecError, RecursionError):
-            pass
+        except (msgspec.MsgspecError, RecursionError) as error:
+            if message.payload and not self._has_warned:  # an empty payload deletes a retained message
+                self._has_warned = True
+                self._warn(
+                    "Skipping messages that this Shoal cannot read. If a newer one sends them, upgrade. "
+                    f"The first is on {message.topic.value!r}: {error}"
+                )
         return []
 
     def _new(self, events: tuple[TelemetryEvent, ...]) -> list[TelemetryEvent]:

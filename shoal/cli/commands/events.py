@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from contextlib import aclosing, suppress
+from functools import partial
 from itertools import starmap
 from typing import Any
 
@@ -76,7 +77,7 @@ async def _show(
     from shoal.cluster.event_stream import listen
 
     shown = 0
-    async with aclosing(listen(broker, cluster, follow=follow)) as events:
+    async with aclosing(listen(broker, cluster, follow=follow, warn=partial(click.echo, err=True))) as events:
         async for event in events:
             if (not nodes or event.node in nodes) and kind in (None, event.kind):
                 shown += 1

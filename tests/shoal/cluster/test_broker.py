@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
+from click.testing import CliRunner
+
+from shoal.cli.commands.events import command
+from shoal.node.model.telemetry import topic
 from tests.support.real_broker import first, running_broker, subscribed
 
 
@@ -14,3 +19,13 @@ async def test_who_comes_later_hears_nothing_that_only_others_have_subscribed_to
         async with subscribed(broker.address, "shoal/event") as other:
             await one.publish("shoal/event", "news", qos=1)
             assert await first(other, "") == b"news"
+
+
+async def test_shoal_events_says_once_that_it_skips_the_messages_of_a_newer_shoal(tmp_path):
+    async with running_broker("amqtt", tmp_path) as broker, subscribed(broker.address, "other") as client:
+        for node in ("node-1", "node-2"):
+            await client.publish(topic("lab", node, "recent"), '{"version": 2}', qos=1, retain=True)
+        done = await asyncio.to_thread(CliRunner().invoke, command, ["--broker", broker.address])
+    assert done.exit_code == 0
+    assert done.stderr.count("Skipping messages that this Shoal cannot read") == 1
+    assert "$.version" in done.stderr
