@@ -42,21 +42,26 @@ BLIND: dict[type[Model], tuple[str, ...]] = {
 _CONTAINERS = (list, tuple, dict, set)
 
 
-def linearizable(operations: Iterable[Operation], model: Model, *, steps_max: int = STEPS_MAX) -> Verdict:
+def linearizable(
+    operations: Iterable[Operation], model: Model, *, steps_max: int = STEPS_MAX, must_read: bool = False
+) -> Verdict:
     """Check whether a history, or any iterable of operations, is linearizable under a model.
 
     ``steps_max`` limits the general search for each key. Failed operations are ignored. An unanswered one may
-    take effect at any time after it began, or never. The verdict is undecided if no response could have been
-    wrong. Raises ValueError if the model does not know a function.
+    take effect at any time after it began, or never. The verdict is undecided if nothing was answered, or if
+    clients tried to read, but no response could have been wrong. With ``must_read``, it is undecided also if
+    they never tried. Raises ValueError if the model does not know a function.
     """
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
         by_key.setdefault(operation.key, []).append(_with_fixed_values(operation))
     answered = {one.function for found in by_key.values() for one in found if one.outcome is Outcome.OK}
     findings, undecided = [], list(operations.gaps if isinstance(operations, History) else ())
+    blind = next((functions for kind, functions in BLIND.items() if _steps_like(model, kind)), ())
+    needs_read = must_read or any(one.function not in blind for found in by_key.values() for one in found)
     if not answered:
         undecided.append("no operation was answered, so there is nothing to judge")
-    elif any(_steps_like(model, kind) and answered <= {*blind} for kind, blind in BLIND.items()):
+    elif needs_read and answered <= {*blind}:
         undecided.append("only writes were answered, so there is nothing to judge: let a client read")
     check = _check_of(model)
     for key, found in by_key.items():
@@ -65,8 +70,7 @@ def linearizable(operations: Iterable[Operation], model: Model, *, steps_max: in
             findings += _search(model, found, steps_max) if wrong is None else wrong
         except TooManySteps as limit:
             undecided.append(_given_up(key, len(found), limit, steps_max))
-    blind = next((functions for kind, functions in BLIND.items() if _steps_like(model, kind)), ())
-    if not findings and not undecided and _is_never_read(by_key, blind):
+    if needs_read and not findings and not undecided and _is_never_read(by_key, blind):
         undecided.append("no read was answered after a write, so there is nothing to judge: read at the end")
     return Verdict(tuple(sorted(findings, key=lambda finding: finding.at)), tuple(undecided))
 

@@ -12,7 +12,7 @@ from typing import Literal
 from shoal.scenario.result import SET_UP, Result
 
 Outcome = Literal["", "failure", "error", "skipped"]
-_UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd]")
+_UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 """Characters that XML 1.0 does not allow, even escaped."""
 UNDECIDED = "the evidence is complete"
 """The name of the test case that carries the error of an undecided run."""

@@ -65,7 +65,7 @@ class ScenarioRule(Struct, frozen=True, kw_only=True):
 def describe_rule(rule: ScenarioRule) -> str:
     """Describe a rule in a few words."""
     if rule.model:
-        return f"the history is linearizable as a {rule.model}"
+        return f"linearizability as a {rule.model}"
     limits = (("at most", rule.at_most), ("at least", rule.at_least))
     counts = " and ".join(f"{words} {number}" for words, number in limits if number is not None)
     return f'{counts} {rule.counted} with "{rule.printed}"'
@@ -152,7 +152,7 @@ def _modelled(rule: ScenarioRule, history: History) -> Verdict:
         return Verdict(undecided=(f"{who} printed no operation",))
     if not any(operation.outcome is Outcome.OK for operation in history):
         return Verdict(undecided=(f"none of the {len(history):,} operations of {who} succeeded",))
-    return linearizable(history, MODELS[rule.model]())
+    return linearizable(history, MODELS[rule.model](), must_read=True)
 
 
 def _counted(rule: ScenarioRule, lines: list[tuple[float, str, str]], *, is_complete: bool) -> Verdict:

@@ -1,5 +1,6 @@
 """A run that could not check everything is undecided, in scenarios and in pytest alike."""
 
+import json
 import os
 import shutil
 import sys
@@ -151,3 +152,10 @@ def test_the_command_that_repeats_a_project_has_its_variables(tmp_path, monkeypa
         'DB_PASSWORD="$DB_PASSWORD"',
         "PLAIN=1",
     ]
+
+
+def test_a_rule_with_a_model_is_undecided_if_its_clients_only_write():
+    lines = """echo '{"begin": 1, "function": "add", "argument": 1}'; echo '{"end": 1}'"""
+    command = json.dumps(["sh", "-c", lines])
+    verdict = verdict_of(f"containers: {{app: {{on: node-1, command: {command}}}}}\njudge: [{{model: set}}]")
+    assert "only writes were answered" in str(verdict)

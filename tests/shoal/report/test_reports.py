@@ -259,3 +259,9 @@ def test_reachability_that_was_not_pinged_has_no_recovery_time(tmp_path):
         (0, False),
         (1, True),
     ]
+
+
+def test_junit_keeps_characters_beyond_the_basic_plane(tmp_path):
+    (file := tmp_path / "a.yaml").write_text("title: \U00020bb7 \U0001f600\nnodes: 1\n", "utf-8")
+    CliRunner().invoke(shoal, ["sim", str(file), "--junit", str(tmp_path / "a.xml")])
+    assert "\U00020bb7 \U0001f600" in ElementTree.parse(tmp_path / "a.xml").getroot()[0].get("name")

@@ -83,7 +83,7 @@ def test_with_an_incomplete_log_only_what_was_found_is_sure(rule, word):
 )
 def test_a_model_without_answers_is_undecided(rows, reason):
     verdict = verdict_of("model: register, containers: [one]", rows)
-    assert verdict.undecided == (f"the history is linearizable as a register: {reason}",)
+    assert verdict.undecided == (f"linearizability as a register: {reason}",)
 
 
 def test_a_line_that_a_busy_node_has_read_late_accuses_nobody():
