@@ -108,6 +108,10 @@ def ubuntu(command: Sequence[str], user: str) -> int:
         socket.send_fds(theirs, [b"."], [_listen()])
         os.execvp(command[0], command)
     theirs.close()
+    if user:  # prlimit(2) on another user's process needs CAP_SYS_RESOURCE, which containers lack
+        account = pwd.getpwnam(user)
+        os.setgid(account.pw_gid)
+        os.setuid(account.pw_uid)
     (listener,) = socket.recv_fds(ours, 1, 1)[1]
     ended = libc.syscall(434, child, 0)  # pidfd_open
     while ended not in select.select([listener, ended], [], [])[0]:
