@@ -56,7 +56,9 @@ def _check(result: int, *names: str) -> int:
 
 def unshare(kinds: int) -> None:
     """Move this process into new namespaces; with CLONE_NEWPID, only its future children (unshare(2))."""
-    _check(_libc.unshare(kinds))
+    while (result := _libc.unshare(kinds)) < 0 and ctypes.get_errno() == errno.EINTR:
+        pass  # a signal can interrupt it under a seccomp supervisor
+    _check(result)
 
 
 def setns(namespace: int, kind: int) -> None:
