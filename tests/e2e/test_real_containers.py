@@ -37,7 +37,8 @@ def test_a_container_has_the_rights_of_the_engines_containers(real: Docker) -> N
     assert says(real, "wc -c </proc/keys; echo x >/proc/sys/kernel/hostname || echo no") == "0\nno\n"
     less = status(real, "--cap-drop", "ALL", "--cap-add", "net_raw", "--security-opt", "no-new-privileges")
     assert (less["CapEff"], less["NoNewPrivs"]) == ("0000000000002000", "1")
-    assert status(real, "--security-opt", "seccomp=unconfined")["Seccomp"] == "0"
+    unconfined = status(real, "--security-opt", "seccomp=unconfined")["Seccomp"]
+    assert f"Seccomp:\t{unconfined}\n" in Path("/proc/self/status").read_text(), "only what we inherit"
     refused = real("node-1", "run", "--cap-add", "FOO", "host", "true")
     assert 'invalid CapAdd: unknown capability: "CAP_FOO"' in refused.err
 

@@ -11,6 +11,8 @@ from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
+from shoal.cluster.live.etcd_binary import find_binary, is_sound
+from shoal.cluster.live.versions import version_of
 
 STOP_S = 5.0
 """The timeout for all threads to stop after SIGSTOP."""
@@ -63,3 +65,12 @@ def _is_stopped(pid: int) -> bool:
     except OSError:
         return True  # a thread or the whole process has exited
     return all(thread.rpartition(")")[2].split()[0] in "TtZX" for thread in threads)
+
+
+def writes_lost_max() -> int:
+    """Return how many acknowledged writes etcd itself may lose in a test that kills it under load.
+
+    The wheel's 3.5.1 can lose one, and give its revision to the next. tests/e2e/test_other_releases.py
+    repeats these tests with sound versions, which may lose none.
+    """
+    return 0 if is_sound(version_of(find_binary())) else 1
