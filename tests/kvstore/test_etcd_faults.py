@@ -14,7 +14,7 @@ import pytest
 
 from shoal.cluster.live import etcd as launch
 from shoal.cluster.live.etcd import EtcdProcess, find_binary
-from shoal.kvstore.errors import OutcomeUnknown, StoreError, StoreUnavailable
+from shoal.kvstore.errors import OutcomeUnknown, StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
 from shoal.kvstore.follow import Snapshot, follow
@@ -83,8 +83,12 @@ async def test_a_change_after_etcd_was_killed_is_unavailable_not_unknown(
         etcd.kill()
         with pytest.raises(StoreUnavailable):
             await anext(batches)
-    with pytest.raises(StoreError):
-        await store.commit(put("a"))  # gRPC may just be writing into the broken connection
+    async with asyncio.timeout(TIMEOUT_S):  # until gRPC stops writing into the broken connection
+        while True:
+            with pytest.raises(StoreUnavailable) as failed:
+                await store.get("a")
+            if "did not answer" in str(failed.value):
+                break
     with pytest.raises(StoreUnavailable, match=r"etcd at 127\.0\.0\.1:\d+ did not answer within 0.3 s"):
         await store.commit(put("a"))
     with pytest.raises(StoreUnavailable):
