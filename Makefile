@@ -36,7 +36,7 @@ test-all: dev ## run all tests: also every live scenario, every lab with more se
 	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
 	exit $$failed
 
-quick: dev ## run the tests that take less than a minute together, after each edit
+quick: dev ## run the quick tests, in about two minutes
 	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not slow and not exhaustive" $(ARGS)
 
 bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update docs/: make bench DOCS=1
