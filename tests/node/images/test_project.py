@@ -118,9 +118,9 @@ def test_compose_watch_brings_changes_into_the_container(sh: Terminal, tmp_path:
     (tmp_path / "Dockerfile").write_text('FROM base\nCMD ["sleep", "99"]')
     watch = "develop: {watch: [{action: sync, path: src, target: /src}]}"
     (tmp_path / "compose.yaml").write_text(f"name: watched\nservices: {{a: {{build: ., {watch}}}}}")
-    sh(
-        """mkdir src; docker-compose watch &>log &
-        trap 'kill $!; wait; cat log; docker compose down -t 0' EXIT
+    sh(  # Compose leaves a PID file in XDG_RUNTIME_DIR, and a later run can mistake it for a lock
+        """mkdir src; XDG_RUNTIME_DIR=$PWD docker-compose watch &>log &
+        trap 'kill $! || :; wait; cat log; docker compose down -t 0' EXIT
         until docker compose exec a cat /src/new; do kill -0 $!; date >src/new; sleep 1; done""",
         tmp_path,
     )
