@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Literal
 
 from shoal.cluster.address_blocks import claim
-from shoal.cluster.live import etcd_binary, fast_path
+from shoal.cluster.live import compose_binary, etcd_binary, fast_path
 from shoal.cluster.live.versions import NoVersion, dotted, parsed, version_of, version_text
 from shoal.cluster.record import ClusterError, home, make_directory
 from shoal.maelstrom.programs import node_js
@@ -82,6 +82,14 @@ def _docker() -> Finding:
         needed = f"Shoal needs {dotted(DOCKER_MIN)}"
         return Finding("missing", f"the command docker has version {version}, and {needed}: {install}")
     return Finding("ok", version)
+
+
+def _compose() -> Finding:
+    try:
+        command, version = compose_binary.find()
+    except compose_binary.NoCompose as error:
+        return Finding("warning", str(error))
+    return Finding("ok", f"{dotted(version)}, as {' '.join(command)}")
 
 
 def _crun() -> Finding:
@@ -196,6 +204,7 @@ CHECKS: Mapping[str, Callable[[], Finding]] = {
     "python": _python,
     "etcd": _etcd,
     "docker command": _docker,
+    "compose": _compose,
     "addresses": _addresses,
     "crun": _crun,
     "real programs": _real_programs,

@@ -19,19 +19,20 @@ class NoVersion(Exception):
     """A program's version cannot be determined. The message names the program and the reason."""
 
 
-def version_of(program: Path | str) -> Version:
+def version_of(program: Path | str, arguments: tuple[str, ...] = ("--version",)) -> Version:
     """Return the version of a program as numbers. Raises NoVersion."""
-    return parsed(version_text(program))
+    return parsed(version_text(program, arguments))
 
 
-def version_text(program: Path | str) -> str:
-    """Run `PROGRAM --version`, and return the first version in its output. Raises NoVersion."""
+def version_text(program: Path | str, arguments: tuple[str, ...] = ("--version",)) -> str:
+    """Run a program, and return the first version in its output. Raises NoVersion."""
+    asked = " ".join((str(program), *arguments))
     environment = {name: value for name, value in os.environ.items() if not name.startswith(SETTINGS)}
     try:
         # crun 1.21 makes its state directory even for --version, and fails without a place for it.
         with tempfile.TemporaryDirectory(prefix="shoal-version-") as runtime_directory:
             done = subprocess.run(  # noqa: S603 - no shell, and a program that Shoal would run anyway
-                [program, "--version"],
+                [program, *arguments],
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
                 text=True,
@@ -41,14 +42,14 @@ def version_text(program: Path | str) -> str:
                 check=False,
             )
     except subprocess.TimeoutExpired:
-        raise NoVersion(f"{program} --version did not end within {TIMEOUT_S:g} s") from None
+        raise NoVersion(f"{asked} did not end within {TIMEOUT_S:g} s") from None
     except OSError as error:
         raise NoVersion(f"{program} does not start: {error.strerror}") from None
     if done.returncode:
         reason = done.stderr.strip().rpartition("\n")[2] or f"exit code {done.returncode}"
-        raise NoVersion(f"{program} --version fails: {reason}")
+        raise NoVersion(f"{asked} fails: {reason}")
     if (found := re.search(r"\d+(\.\d+)+", done.stdout)) is None:
-        raise NoVersion(f"{program} --version prints no version")
+        raise NoVersion(f"{asked} prints no version")
     return found[0]
 
 

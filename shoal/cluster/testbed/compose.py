@@ -8,13 +8,13 @@ import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 import warnings
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
+from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.text import decode_text
 from shoal.scenario.commands import last_line
@@ -67,21 +67,30 @@ class ComposeOutput:
 
 @functools.cache
 def _compose() -> tuple[str, ...]:
-    """Return the command that runs Docker Compose. Raises Unsupported if it is not installed."""
-    for command in (("docker", "compose"), ("docker-compose",)):
-        if shutil.which(command[0]) and not _run(*command, "version").returncode:
-            return command
-    raise Unsupported("this scenario needs Docker Compose: see https://docs.docker.com/compose/install/")
+    """Return the command that runs Docker Compose. Raises Unsupported if it is missing or too old."""
+    try:
+        return compose_binary.find()[0]
+    except compose_binary.NoCompose as error:
+        raise Unsupported(str(error)) from None
 
 
 def _run(*command: str, **options: Any) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command, capture_output=True, text=True, check=False, **options)  # noqa: S603 - no shell
+    return subprocess.run(command, capture_output=True, errors="replace", check=False, **options)  # noqa: S603 - no shell
 
 
 def warnings_in(output: str) -> list[str]:
     """Return the warnings in the output of Compose."""
     matches = (WARNING.search(line) for line in ESCAPE.sub("", output).splitlines())
     return [(found[1] or found[2]).replace('\\"', '"').strip() for found in matches if found]
+
+
+def _model(done: subprocess.CompletedProcess[str]) -> Mapping[str, Any] | None:
+    """Return the project that `docker compose config` has printed; None if it has printed anything else."""
+    try:
+        model = json.loads(done.stdout)
+    except ValueError:
+        return None
+    return model if isinstance(model, dict) and isinstance(model.get("services"), dict) else None
 
 
 def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapping[str, Any]:
@@ -92,7 +101,11 @@ def read_model(file: Path, warn: Callable[[str], None] = lambda _: None) -> Mapp
     for warning in warnings_in(done.stderr):
         if ": deploy." not in warning:  # Shoal honors some of these keys, and warns of the rest itself
             warn(warning)
-    model: Mapping[str, Any] = json.loads(done.stdout)
+    if (model := _model(done)) is None:
+        raise Unsupported(
+            f"{' '.join(_compose())} config prints no project in JSON for {file}. "
+            f"If that file has services, use another Compose: {compose_binary.remedy()}"
+        )
     return model
 
 
@@ -102,11 +115,10 @@ def variables_of(file: Path) -> list[str]:
     Reports and CI logs show them, so a value that looks secret is left as a reference.
     """
     done = _run(*_compose(), "--file", str(file), "config", "--no-interpolate", "--format", "json")
-    text = (
-        decode_text(file.read_bytes(), strict=False) if done.returncode else done.stdout
-    )  # an old one fails
+    model = _model(done)  # older ones fail with --no-interpolate
+    text = done.stdout if model else decode_text(file.read_bytes(), strict=False)
     names = {"COMPOSE_PROFILES", "COMPOSE_ENV_FILES", *VARIABLE.findall(text)}
-    for service in () if done.returncode else json.loads(text).get("services", {}).values():
+    for service in model["services"].values() if model else ():
         for given in (service.get("environment", ()), service.get("build", {}).get("args", ())):
             names.update(name for name in given if isinstance(given, list) or given[name] is None)
     values = {name: os.environ[name] for name in sorted(names) if name in os.environ}

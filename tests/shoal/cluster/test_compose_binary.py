@@ -1,0 +1,101 @@
+"""A Compose that is missing, old or broken is refused in a sentence, before a cluster starts."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+import shoal
+from shoal.cli import doctor
+from shoal.cli.commands import play, scenario
+from shoal.cluster import lifecycle
+from shoal.cluster.testbed import compose
+from shoal.packages import System
+from shoal.scenario.testbed import Unsupported
+from tests.support.stand_ins import stand_in
+
+MODEL = json.dumps({"services": {"box": {"image": "alpine"}}})
+OLD, NEW = "docker-compose version 1.29.2, build unknown", "Docker Compose version v2.19.0"
+
+
+@pytest.fixture
+def machine(tmp_path, monkeypatch):
+    """A Debian 13 on which no cluster may start. This folder is its PATH, and has the scenario box.yaml."""
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(System, "current", lambda: System("debian", "trixie"))
+    monkeypatch.setattr(lifecycle, "start", lambda *_: pytest.fail("a cluster starts"))
+    Path("compose.yaml").write_text(MODEL)
+    Path("box.yaml").write_text("title: One box\ncompose: ./compose.yaml\nlasts: 1s\n")
+    compose._compose.cache_clear()
+    yield tmp_path
+    compose._compose.cache_clear()
+
+
+def install(name: str, version: str, config: str = "Usage: config [options]") -> None:
+    script = f"case \"$*\" in *version) echo '{version}' ;; *) printf '{config}' ;; esac"
+    Path(name).write_text(f"#!/bin/sh\n{script}\n")
+    Path(name).chmod(0o755)
+
+
+@pytest.mark.parametrize(
+    ("programs", "words"),
+    [
+        ({}, "it is not installed"),
+        ({"docker-compose": OLD}, "docker-compose has version 1.29.2"),
+        ({"docker": "Docker Compose version v2.18.1"}, "docker compose has version 2.18.1"),
+        ({"docker-compose": "Segmentation fault"}, "docker-compose version prints no version"),
+    ],
+)
+def test_every_front_end_says_what_to_install(machine, programs, words):
+    for name, version in programs.items():
+        install(name, version)
+    played = CliRunner().invoke(play.command, ["box.yaml"], standalone_mode=False)
+    checked = CliRunner().invoke(scenario.check, ["box.yaml"])
+    with pytest.raises(Unsupported) as refused:
+        shoal.play("box.yaml", live=True)
+    found = doctor.CHECKS["compose"]()
+    assert (played.return_value, found.level) == (2, "warning")
+    for said in (played.output, checked.output, str(refused.value), found.text):
+        assert f"Compose 2.19 or newer, but {words}: sudo apt install docker-compose" in " ".join(
+            said.split()
+        )
+
+
+def test_a_docker_without_the_plugin_is_no_compose(machine):
+    stand_in(machine, "docker", "docker: unknown command: docker compose", code=1)
+    assert "but it is not installed" in doctor.CHECKS["compose"]().text
+
+
+@pytest.mark.parametrize(("good", "old"), [("docker", "docker-compose"), ("docker-compose", "docker")])
+def test_an_old_one_beside_a_good_one_is_passed_over(machine, good, old):
+    install(good, NEW, MODEL)
+    install(old, OLD)
+    assert compose.read_model(Path("compose.yaml")) == json.loads(MODEL)
+    assert doctor.CHECKS["compose"]().level == "ok"
+
+
+@pytest.mark.parametrize("config", ["", "services:\\n  box: {}", "[]", "{}", "\\377\\376"])
+def test_output_that_is_no_project_is_refused(machine, config):
+    install("docker-compose", NEW, config)
+    with pytest.raises(Unsupported, match=r"docker-compose config prints no project in JSON.*apt install"):
+        shoal.play("box.yaml", live=True)
+    assert compose.variables_of(Path("compose.yaml")) == []
+
+
+@pytest.mark.parametrize(
+    ("system", "remedy"),
+    [
+        (System("debian", "bookworm"), "sudo dpkg -i docker-compose_2.26.1-4_*.deb"),
+        (System("debian", "trixie"), "sudo apt install docker-compose"),
+        (System("ubuntu", "jammy"), "sudo apt install docker-compose-v2"),
+        (System("fedora"), "sudo dnf install docker-compose"),
+        (System(""), "https://docs.docker.com/compose/install/linux/"),
+    ],
+)
+def test_the_remedy_is_that_of_the_system(machine, monkeypatch, system, remedy):
+    monkeypatch.setattr(System, "current", lambda: system)
+    assert doctor.CHECKS["compose"]().text.endswith(remedy)
