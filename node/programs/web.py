@@ -33,7 +33,8 @@ ROOT = "/usr/share/nginx/html"
 _REQUEST = re.compile(r"(GET|HEAD|POST) ([\x21-\x7e]+) HTTP/1\.[01]")
 DOWNLOAD_S = 900.0
 _URL = re.compile(r"(?:http://)?(\[[0-9a-fA-F:.]+\]|[^/:?#\s]+)(?::(\d{1,5}))?([/?][^#\s]*)?")
-_LENGTH = re.compile(rb"\r\ncontent-length: *(\d{1,15}) *\r\n", re.IGNORECASE)
+_INTERIM = re.compile(r"HTTP/1\.1 1\d\d")
+_NO_RESPONSE, _CUT_SHORT = "error getting response", "connection closed prematurely"
 
 
 async def nginx(process: Process) -> int:
@@ -153,37 +154,94 @@ async def wget(process: Process) -> int:
                 authority = host if number == 80 else f"{host}:{number}"
                 request = f"GET {path} HTTP/1.0\r\nHost: {authority}\r\nUser-Agent: Wget\r\n\r\n"
                 await stream.write(request.encode())
-                return await _receive(process, stream, name)
+                response = _Response(stream)
+                await response.read_head()
+                await _save(process, response, name)
+                return 0
             finally:
                 stream.close()
     except TimeoutError:
         return process.fail("wget: download timed out")
+    except _BadResponse as error:
+        return process.fail(f"wget: {error}")
 
 
-async def _receive(process: Process, stream: TcpStream, name: str) -> int:
-    """Read the response, and write its body to standard output or a file. Raises OSError, NoSpace."""
-    head, end, body = b"", b"", b""
-    while not end:
-        data = await stream.read()
-        if not data or len(head) > HEAD_BYTES_MAX:
-            return process.fail("wget: error getting response")
-        head, end, body = (head + data).partition(b"\r\n\r\n")
-    status = head.partition(b"\r\n")[0].decode("latin-1")
-    if not re.fullmatch(r"HTTP/1\.[01] 2\d\d( .*)?", status):
-        return process.fail(f"wget: server returned error: {status!r}")
-    length = _LENGTH.search(head + b"\r\n")
-    left = int(length[1]) if length else None
-    kept = b""
-    while body := body[:left]:
-        if name == "-":
-            process.stdout.write(body)
+class _BadResponse(Exception):
+    """The response is an error, malformed or incomplete. The message is that of BusyBox."""
+
+
+class _Response:
+    """Reads an HTTP response from a stream (RFC 9112). Its methods raise _BadResponse and OSError."""
+
+    def __init__(self, stream: TcpStream) -> None:
+        self._stream = stream
+        self._buffer = b""
+        self._is_chunked = False
+        self._left: int | None = None
+        """The bytes left in the body, or in its current chunk. None: all until the server closes."""
+
+    async def _line(self, otherwise: str) -> str:
+        while b"\n" not in self._buffer:
+            if len(self._buffer) > HEAD_BYTES_MAX or not (data := await self._stream.read()):
+                raise _BadResponse(otherwise)
+            self._buffer += data
+        line, _, self._buffer = self._buffer.partition(b"\n")
+        return line.decode("latin-1").strip()
+
+    async def read_head(self) -> None:
+        """Read the status and the headers, which say where the body ends."""
+        lines: list[str] = []
+        size = 0
+        while (line := await self._line(_NO_RESPONSE)) or not lines or _INTERIM.match(lines[0]):
+            lines = [*lines, line] if line else []
+            if (size := size + len(line) + 1) > HEAD_BYTES_MAX:
+                raise _BadResponse(_NO_RESPONSE)
+        if not (status := re.fullmatch(r"HTTP/1\.[01] (2\d\d)( .*)?", lines[0])):
+            raise _BadResponse(f"server returned error: {ascii(lines[0])[1:-1]}")
+        headers = {
+            name: value.strip() for name, _, value in (one.lower().partition(":") for one in lines[1:])
+        }
+        if status[1] == "204":
+            self._left = 0
+        elif headers.get("transfer-encoding") == "chunked":
+            self._is_chunked, self._left = True, 0
+        elif (length := headers.get("content-length")) is not None:
+            if not re.fullmatch(r"[0-9]{1,15}", length):
+                raise _BadResponse(f"content-length {ascii(length)[1:-1]} is garbage")
+            self._left = int(length)
+
+    async def read(self) -> bytes:
+        """Return the next piece of the body; empty at its end."""
+        if self._is_chunked and not self._left:
+            line = await self._line(_CUT_SHORT) or await self._line(_CUT_SHORT)  # a line end follows a chunk
+            if not (size := re.match(r"[0-9a-fA-F]+", line)):
+                raise _BadResponse(f"bad chunk length {line!a}")
+            self._left = int(size[0], 16)
+        if self._left == 0:
+            return b""
+        data = self._buffer or await self._stream.read()
+        piece = data[: self._left]
+        self._buffer = data[len(piece) :]
+        if self._left is not None:
+            if not piece:
+                raise _BadResponse(_CUT_SHORT)
+            self._left -= len(piece)
+        return piece
+
+
+async def _save(process: Process, response: _Response, name: str) -> None:
+    """Write the body to standard output or a file, also if it is cut short. Raises NoSpace."""
+    if name == "-":
+        while piece := await response.read():
+            process.stdout.write(piece)
             await process.stdout.drain()
-        else:
-            kept += body
-            if len(kept) > FILES_BYTES_MAX:
+        return
+    kept = b""
+    try:
+        while piece := await response.read():
+            if len(kept := kept + piece) > FILES_BYTES_MAX:
                 raise NoSpace
-        left = None if left is None else left - len(body)
-        body = await stream.read() if left != 0 else b""
-    if name != "-":
+    except _BadResponse:
         process.userland.files.write(process.path(name), kept)
-    return process.fail("wget: connection closed prematurely") if left else 0
+        raise
+    process.userland.files.write(process.path(name), kept)

@@ -149,7 +149,7 @@ def test_wget_prints_or_keeps_a_page_or_says_why_not() -> None:
         assert (await wget("-qO- web")).text.startswith("Server name: ")
         assert "\nServer address: " in (await wget("-q http://web:80/?x; cat index.html")).text
         failed = {
-            "-q web/nosuch": "server returned error: 'HTTP/1.1 404 Not Found'",
+            "-q web/nosuch": "server returned error: HTTP/1.1 404 Not Found",
             "-q web:81": f"can't connect to remote host ({address}): Connection refused",
             "-q nosuch": "bad address 'nosuch'",
             "-q -T 2 172.18.0.99": "download timed out",
@@ -184,5 +184,47 @@ def test_wget_believes_no_server(answer: bytes, said: str) -> None:
                 await stream.write(answer)
             stream.close()
             assert (await running).text.strip() == said
+
+    with_nginx(scenario)
+
+
+OK, CHUNKED = b"HTTP/1.1 200 OK\r\n", b"HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked\r\n\r\n"
+CUT = Outcome(1, "abwget: connection closed prematurely\n")
+
+
+@pytest.mark.parametrize("step", [1, 1000])
+@pytest.mark.parametrize(
+    ("head", "body", "closes", "outcome"),
+    [
+        (OK + b"content-length:\t4\r\n\r\n", b"abcdef", False, Outcome(0, "abcd")),
+        (OK + b"Content-Length: 0\r\n\r\n", b"", False, Outcome(0, "")),
+        (OK + b"\r\n", b"ab\r\n\r\ncd", True, Outcome(0, "ab\r\n\r\ncd")),
+        (b"HTTP/1.0 200 OK\nContent-Length: 2\n\n", b"ab", False, Outcome(0, "ab")),
+        (b"HTTP/1.1 204 No Content\r\n\r\n", b"", False, Outcome(0, "")),
+        (b"HTTP/1.1 100 Continue\r\n\r\n", OK + b"\r\nab", True, Outcome(0, "ab")),
+        (CHUNKED, b"2;x=y\r\nab\r\nA\r\n0123456789\r\n0\r\n\r\n", False, Outcome(0, "ab0123456789")),
+        (OK + b"Content-Length: 4\r\n\r\n", b"ab", True, CUT),
+        (CHUNKED, b"4\r\nab", True, CUT),
+        (CHUNKED, b"2\r\nab\r\n", True, CUT),
+        (CHUNKED, b"-2\r\nab\r\n", True, Outcome(1, "wget: bad chunk length '-2'\n")),
+        (OK + b"Content-Length: x\r\n\r\n", b"ab", True, Outcome(1, "wget: content-length x is garbage\n")),
+    ],
+)
+def test_wget_reads_the_whole_body_whenever_it_arrives(
+    head: bytes, body: bytes, closes: bool, outcome: Outcome, step: int
+) -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        listener = client.listen_tcp("0.0.0.0", 80)
+        running = asyncio.ensure_future(run(world, "node-1", "mine", "wget", "-qO-", "172.18.0.3"))
+        stream = await listener.accept()
+        await stream.read()
+        with contextlib.suppress(OSError):
+            for piece in (head, *(body[at : at + step] for at in range(0, len(body), step))):
+                await stream.write(piece)
+                await world.clock.sleep(0.1)
+            if closes:
+                stream.finish()
+        assert await running == outcome
+        stream.close()
 
     with_nginx(scenario)
