@@ -16,7 +16,8 @@ from .options import read
 from .process import Process
 from .resolve import address_of, wanted_version
 
-SIZE_MAX_BYTES = 65_507
+SIZE_MAX_BYTES = 65_527
+"""For IPv6. IPv4 takes 20 bytes less, and its stack refuses more."""
 INTERVAL_MIN_S = 0.002
 LINGER_S = 10.0
 """How long to wait for the last reply."""

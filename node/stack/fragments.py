@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from ..wire import ipv4, ipv6
+from ..wire import ip, ipv4, ipv6
 from ..wire.ipv4 import Packet
 
 REASSEMBLY_S = 30.0
@@ -110,8 +110,8 @@ def _cost(fragment: Packet) -> int:
 def _fits(queue: _FragmentQueue, fragment: Packet) -> bool:
     """Whether a fragment is valid and consistent with those already queued."""
     begin, end = fragment.fragment_offset, fragment.fragment_offset + len(fragment.payload)
-    header_bytes = ipv4.HEADER_BYTES + len(fragment.options)
-    if begin == end or header_bytes + end > ipv4.PACKET_BYTES_MAX:
+    options = queue.fragments.get(0, fragment).options  # the whole packet gets those of the first fragment
+    if begin == end or len(options) + max(end, queue.length or 0) > ip.payload_bytes_max(fragment.source):
         return False
     if fragment.more_fragments:
         if len(fragment.payload) % 8 or (queue.length is not None and end >= queue.length):

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ..model.address import LOOPBACK_IPV6, is_link_local
-from ..wire import ipv4, ipv6
+from ..wire import ip, ipv4, ipv6
 from ..wire.ipv4 import Packet
 from .arp import AddressResolution
 from .errors import MessageTooLong, os_error
@@ -125,14 +125,11 @@ class IpOutput:
                     self.unroutable(packet)
                     return
         mtu = path.interface.mtu
-        is_ipv6 = len(packet.source) != 4
-        if packet.dont_fragment or is_ipv6:
+        if packet.dont_fragment or len(packet.source) != 4:
             mtu = self.path_mtu.of(packet.destination, mtu, now)
         size = packet.longest
-        # IPv6's length field leaves the header out.
-        if size - ipv6.HEADER_BYTES * is_ipv6 > ipv4.PACKET_BYTES_MAX or (
-            size > mtu and packet.dont_fragment
-        ):
+        is_too_long = size - ip.header_bytes(packet.source) > ip.payload_bytes_max(packet.source)
+        if is_too_long or (size > mtu and packet.dont_fragment):
             raise MessageTooLong(min(mtu, ipv4.PACKET_BYTES_MAX))
         pieces = [packet] if size <= mtu else split(packet, mtu)
         for piece in pieces:

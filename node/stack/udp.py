@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ..datapath.counters import Counters
 from ..datapath.drops import Drop
-from ..wire import icmp, ipv4, udp
+from ..wire import icmp, ip, ipv4, udp
 from ..wire.ipv4 import Packet
 from ..wire.malformed import Malformed
 from .errors import os_error
@@ -70,7 +70,7 @@ class Udp:
             raise os_error(errno.EDESTADDRREQ)
         if remote[1] == 0:
             raise os_error(errno.EINVAL)
-        if len(data) > udp.PAYLOAD_BYTES_MAX:
+        if udp.HEADER_BYTES + len(data) > ip.payload_bytes_max(remote[0]):
             raise os_error(errno.EMSGSIZE)
         if binding.local[1] == 0:
             self._table.bind(binding, (bytes(len(remote[0])), 0))

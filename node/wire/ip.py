@@ -32,6 +32,11 @@ def header_bytes(address: bytes) -> int:
     return ipv4.HEADER_BYTES if len(address) == 4 else ipv6.HEADER_BYTES
 
 
+def payload_bytes_max(address: bytes) -> int:
+    """Return the most bytes of options and payload in a packet. IPv6's length field leaves the header out."""
+    return ipv4.PACKET_BYTES_MAX - (ipv4.HEADER_BYTES if len(address) == 4 else 0)
+
+
 def ethertype(data: bytes) -> bytes:
     """Return the EtherType of the frame that carries a packet."""
     return ethernet.IPV6 if data[0] >> 4 == 6 else ethernet.IPV4

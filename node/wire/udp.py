@@ -15,7 +15,6 @@ from .ipv4 import PROTOCOL_UDP
 from .malformed import Malformed
 
 HEADER_BYTES = 8
-PAYLOAD_BYTES_MAX = 65507
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from shoal.node.chaos.faults import IpProtocol
@@ -83,5 +85,21 @@ def test_without_icc_neighbours_are_found_and_not_reached():
         text = await shell("ping -c 1 -W 1 fd00::2; ip -6 neigh")
         assert "100% packet loss" in text
         assert "REACHABLE" in text
+
+    play(scenario, nodes=1, swarm=False)
+
+
+def test_the_largest_packets_of_ipv6_are_20_bytes_larger_than_those_of_ipv4():
+    async def scenario(world):
+        shell = await two(world)
+        assert "65535 bytes from fd00::2" in await shell("ping -c 1 -s 65527 fd00::2")
+        assert "Message too long" in await shell("ping -c 1 -s 65508 127.0.0.1")
+        server, client = (sandbox_of(world, "node-1", name).udp_socket() for name in ("web", "client"))
+        server.bind("::", 7)
+        client.send(bytes(65_527), ("fd00::2", 7))
+        async with asyncio.timeout(5):
+            assert len((await server.receive())[0]) == 65_527
+        with pytest.raises(OSError, match="Message too long"):
+            client.send(bytes(65_528), ("fd00::2", 7))
 
     play(scenario, nodes=1, swarm=False)

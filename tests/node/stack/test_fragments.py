@@ -201,3 +201,15 @@ def test_the_sender_is_told_when_a_packet_stayed_incomplete() -> None:
 
     assert a.answers() == [EchoError("10.0.1.4", 11, 1, 5, None, 40.0)]
     assert b.drops() == {"reassembly_failed": 1}
+
+
+@pytest.mark.parametrize(
+    ("address_bytes", "options", "largest"),
+    [(4, b"", 65_515), (4, b"\1" * 4, 65_511), (16, b"", 65_535), (16, bytes(8), 65_527)],
+)
+def test_each_family_has_its_own_largest_packet(address_bytes: int, options: bytes, largest: int) -> None:
+    for size in (largest, largest + 1):
+        packet = Packet(bytes(address_bytes), bytes(address_bytes), 17, bytes(size), options=options)
+        reassembly = Reassembly()
+        last = [reassembly.add(one, 0.0) for one in split(packet, 1500)][-1]
+        assert isinstance(last, Packet) == (size == largest)
