@@ -22,8 +22,9 @@ services:
       - sh
       - -ec
       - |
+        master=$$(redis-cli -h redis1 client info | sed 's/.* laddr=\([^:]*\):.*/\1/')
         cat >sentinel.conf <<END
-        sentinel monitor main $$(getent hosts redis1 | cut -d' ' -f1) 6379 2
+        sentinel monitor main $$master 6379 2
         sentinel down-after-milliseconds main 3000
         sentinel failover-timeout main 5000
         END
