@@ -19,6 +19,7 @@ DELAY_S_MAX = 60.0
 FLAP_S_MIN, FLAP_S_MAX = 0.01, 1800.0
 BURST_MAX = 10_000.0
 """The longest mean length of a burst of losses, in datagrams."""
+_ROUNDING = 1e-9
 BITS_PER_S_MIN = 1_000.0
 BITS_PER_S_MAX = 100_000_000_000.0
 QUEUE_BYTES_MAX = 64 << 20
@@ -124,6 +125,18 @@ class Loss:
             raise InvalidParameter(f"a burst of losses is 1 to {BURST_MAX:g} long, not {self.burst:g}")
         if self.burst > 1 and self.rate >= 1:
             raise InvalidParameter("everything is lost already: a burst needs a loss rate below 1")
+        if self.rate > (most := self.rate_max(self.burst)) + _ROUNDING:
+            needed = math.ceil(self.rate / (1 - self.rate) - _ROUNDING)
+            advice = f"give a burst of at least {needed}" if needed <= BURST_MAX else "leave out the burst"
+            raise InvalidParameter(
+                f"bursts of {self.burst:g} can lose at most {_of_packets(math.floor(1000 * most) / 1000)}: "
+                f"for {100 * self.rate:g}%, {advice}"
+            )
+
+    @staticmethod
+    def rate_max(burst: float) -> float:
+        """Return the highest rate for a burst length: at least one packet passes between two bursts."""
+        return burst / (burst + 1) if burst > 1 else 1.0
 
     def describe(self) -> str:
         """Describe the effect."""

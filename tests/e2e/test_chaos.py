@@ -177,6 +177,7 @@ def test_mistakes_are_sentences_and_leave_nothing(shoal: Shoal) -> None:
     for arguments, code, words in (
         (("loss", "lots"), 2, '"lots" is not a fraction: write 10% or 0.1'),
         (("loss", "150%"), 2, "write 10% or 0.1, above 0 and at most 100%"),
+        (("loss", "90%", "--burst", "2"), 1, "for 90%, give a burst of at least 9"),
         (("delay", "50"), 2, "write a number and a unit, as in 50ms or 2s"),
         (("delay", "5 minutes"), 2, '"5 minutes" is not a time: write a number and a unit'),
         (("bandwidth", "fast"), 2, "write 512kbit, 10mbit or 1gbit"),

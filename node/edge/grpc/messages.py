@@ -218,6 +218,9 @@ def _kind(message: Any) -> Kind:
             continue
         default: object = field.default
         values[field.name] = _member(type(default), value) if isinstance(default, StrEnum) else value
+    if name == "loss" and given.rate < 1:
+        # Older recordings and clients can ask for more than the bursts allow. This is what they always got.
+        values["rate"] = min(given.rate, kinds.Loss.rate_max(given.burst))
     return _KINDS[name](**values)
 
 

@@ -176,3 +176,9 @@ def test_the_same_seed_judges_the_same() -> None:
 def test_impossible_faults_are_refused_with_a_message(make) -> None:  # type: ignore[no-untyped-def]
     with pytest.raises(InvalidParameter, match=r"\w+ .*\w+ .*(not|above|applies|at most|below)"):
         make()
+
+
+@pytest.mark.parametrize(("rate", "burst"), [(0.9, 9.0), (0.95, 19.0), (0.6, 1.5), (0.9, 1.0)])
+def test_the_highest_rate_of_a_burst_is_reached(rate: float, burst: float) -> None:
+    lost = [v.mode is Mode.DROP for v in treatments(table(Loss(rate, burst)))]
+    assert sum(lost) / len(lost) == pytest.approx(rate, abs=0.02)
