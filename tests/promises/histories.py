@@ -41,6 +41,10 @@ class User:
         (answer,) = (one for to, one in simulation.outputs if to == client and isinstance(one, Response))
         return json.loads(answer.body or "null")
 
+    def execute(self, node, container, *command):
+        made = self.ask(node, "POST", f"/containers/{container}/exec", {"Cmd": command})
+        self.ask(node, "POST", f"/exec/{made['Id']}/start", {"Detach": True})
+
     def network(self, name, node=1, **more):
         self.ask(
             node, "POST", "/networks/create", {"Name": name, "Driver": "overlay", "Attachable": True} | more
@@ -212,8 +216,48 @@ def faults(user):
     user.run(2, "second", "app", "nc server 80")
 
 
-def record(initial, story=None):
-    with closing(Simulation(initial)) as simulation, tempfile.TemporaryDirectory() as folder:
+def by_id(user):
+    """Each request names an id, address, port or version that an earlier one was given."""
+    own = user.ask(1, "POST", "/networks/create", {"Name": "own", "EnableIPv6": True})["Id"]
+    options = {"NetworkMode": own, "PublishAllPorts": True}
+    spec = {"Image": "nginx", "ExposedPorts": {"80/tcp": {}}, "Volumes": {"/v": {}}, "HostConfig": options}
+    server = user.ask(1, "POST", "/containers/create", spec)["Id"]
+    user.ask(1, "POST", f"/containers/{server}/start")
+    user.ask(1, "POST", "/networks/app/connect", {"Container": server})
+    user.ask(1, "POST", f"/containers/{server}/restart")
+    seen = user.ask(1, "GET", f"/containers/{server}/json")["NetworkSettings"]
+    user.run(2, "visitor", "app", f"wget -qO- {seen['Networks']['app']['IPAddress']}")
+    user.run(2, "guest", "host", f"wget -qO- 192.168.65.2:{seen['Ports']['80/tcp'][0]['HostPort']}")
+    user.run(2, "guest", "host")  # refused
+    user.run(2, "lost", "nowhere")  # created, and its start is refused
+    user.execute(1, server, "sh", "-c", "echo noted > /note")
+    user.ask(1, "POST", "/secrets/create", {"Name": "word", "Data": "c2VzYW1l"})
+    task = {"ContainerSpec": {"Image": "nginx"}, "Networks": [{"Target": "app"}]}
+    spec = {"TaskTemplate": task, "Mode": {"Replicated": {"Replicas": 4}}}
+    spec["EndpointSpec"] = {"Ports": [{"TargetPort": 80}]}
+    service = user.ask(2, "POST", "/services/create", spec)["ID"]
+    user.wait(3)
+    user.update(service)
+    user.wait(20)
+    user.execute(2, user.ask(2, "GET", "/containers/json")[0]["Id"], "true")
+
+
+def own_swarm(user):
+    """Hosts form a swarm with a token that was rotated."""
+    user.ask(1, "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377"})
+    swarm = user.ask(1, "GET", "/swarm")
+    version = str(swarm["Version"]["Index"])
+    user.ask(1, "POST", "/swarm/update", swarm["Spec"], version=version, rotateWorkerToken="true")
+    token = user.ask(1, "GET", "/swarm")["JoinTokens"]["Worker"]
+    joining = {"ListenAddr": "0.0.0.0:2377", "RemoteAddrs": ["192.168.65.2:2377"], "JoinToken": token}
+    user.ask(2, "POST", "/swarm/join", joining)
+    user.network("app")
+    user.service("web", 2)
+
+
+def record(initial, story=None, before=()):
+    """Record a story, after the inputs ``before``."""
+    with closing(Simulation(initial, before)) as simulation, tempfile.TemporaryDirectory() as folder:
         user, file = User(simulation), Path(folder, "recording")
         if story:
             user.network("app")
@@ -221,17 +265,32 @@ def record(initial, story=None):
         user.wait(4)
         for node in range(1, initial.nodes + 1):
             if simulation.world.hosts[f"node-{node}"].agent:
-                user.run(node, "last", "bridge")  # its id shows any earlier draw
+                user.run(node, "last-again" if before else "last", "bridge")  # its id shows any earlier draw
         recording.begin(file, initial)
-        for timed in user.inputs:
+        for timed in (*before, *user.inputs):
             recording.append(file, timed)
         with closing(Simulation(*recording.read(file))) as replayed:
             return {"recording": file.read_text(), "state": User(replayed).state()}
 
 
+def stored(release):
+    """Return the histories that a release has recorded."""
+    file = Path(__file__).with_name("data") / f"histories-{release}.json.xz"
+    return json.loads(lzma.decompress(file.read_bytes()))
+
+
+def continued(history):
+    with tempfile.NamedTemporaryFile("w") as file:
+        print(history["recording"], end="", file=file, flush=True)
+        initial, before = recording.read(Path(file.name))
+    return record(initial, by_id, before)
+
+
 if __name__ == "__main__":
-    stories = crowd, no_quorum, localhost, full_network, other_answers, faults
+    stories = crowd, no_quorum, localhost, full_network, other_answers, faults, by_id
     result = {story.__name__: record(recording.InitialState(seed=3, nodes=4), story) for story in stories}
+    result["own_swarm"] = record(recording.InitialState(seed=3, nodes=2, swarm=False), own_swarm)
+    result["continued"] = continued(stored("0.3.0")["faults"])
     result |= {
         name: record(recording.InitialState(seed=3, nodes=2), one) for name, one in ODD_REQUESTS.items()
     }

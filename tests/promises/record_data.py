@@ -29,6 +29,18 @@ PLACE = "@PLACE@"
 DOCKERFILE = "FROM scratch\nCOPY note.txt /note.txt\nENV COLOR=blue\n"
 NOT_KEPT = shutil.ignore_patterns("*.log", "*.sock", "*-reserve", "work", "hosts", "*.html", "config.json")
 """What is made anew at each start. It can have paths of this machine."""
+SCENARIO = """\
+title: Kept
+nodes: 2
+networks: {app: {driver: overlay}}
+containers:
+  web: {on: node-1, network: app, image: nginx}
+  probe: {on: node-2, network: app}
+traffic: [{from: probe, to: web, every: 1s}]
+timeline:
+  - {at: 1s, do: partition, groups: [[node-1], [node-2]], planes: [data], for: 2s}
+  - {at: 4s, do: expect, from: probe, fetches: web, within: 2s}
+"""
 
 
 def move_paths(store: Path, before: str, after: str) -> None:
@@ -230,6 +242,17 @@ def grades(old: Release) -> None:
     old.keep("grades", "grades")
 
 
+def kept_run(old: Release) -> None:
+    """Keep the folder of a simulated run, if the release can."""
+    if "--keep" in old.shoal("sim --help"):
+        (old.place / "kept.yaml").write_text(SCENARIO)
+        old.shoal("sim kept.yaml --keep kept")
+        old.keep("kept.yaml", "kept.yaml")
+        for file in (old.place / "kept").rglob("*.*"):
+            name = str(file.relative_to(old.place))
+            old.write(name, "" if file.suffix == ".html" else file.read_text())  # the page is large
+
+
 def anonymous(entry: tarfile.TarInfo) -> tarfile.TarInfo:
     entry.uid, entry.gid, entry.uname, entry.gname, entry.mtime = 0, 0, "", "", int(entry.mtime)
     return entry
@@ -242,6 +265,7 @@ def main(checkout: str, archive: str) -> None:
         if not old.is_first:
             simulated_cluster(old)
             grades(old)
+            kept_run(old)
         for store in Path(out).rglob("state.db"):
             move_paths(store, place, PLACE)
         with tarfile.open(archive, "w:gz") as packed:

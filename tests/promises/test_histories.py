@@ -1,20 +1,19 @@
-"""Recordings of 0.3.0 replay to the state that they had there. histories.py has made them."""
+"""Recordings of earlier releases replay to the state that they had there. histories.py has made them."""
 
 from __future__ import annotations
 
-import json
-import lzma
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.simulation import Simulation
-from tests.promises.histories import User
+from tests.promises.histories import User, stored
 from tests.promises.test_stored_data import lost
 
-HISTORIES = json.loads(lzma.decompress((Path(__file__).parent / "data/histories-0.3.0.json.xz").read_bytes()))
+HISTORIES = {
+    f"{name} of {release}": one for release in ("0.3.0", "8940870e") for name, one in stored(release).items()
+}
 
 
 @pytest.mark.slow
@@ -27,7 +26,7 @@ def test_a_recording_replays_to_the_same_state(tmp_path, name):
 
 @pytest.mark.slow
 def test_new_requests_after_an_old_recording_get_todays_rules_and_replay_too(tmp_path):
-    (tmp_path / "old").write_text(HISTORIES["other_answers"]["recording"])
+    (tmp_path / "old").write_text(HISTORIES["other_answers of 0.3.0"]["recording"])
     recording.copy(tmp_path / "old", file := tmp_path / "new")
     with closing(Simulation(*recording.read(file))) as simulation:
         user = User(simulation)
@@ -37,6 +36,6 @@ def test_new_requests_after_an_old_recording_get_todays_rules_and_replay_too(tmp
             recording.append(file, timed)
         state = user.state()
     assert state["1/later"]["NetworkSettings"]["Networks"]["six"]["GlobalIPv6Address"]
-    assert state["2/last"]["Id"] == HISTORIES["other_answers"]["state"]["2/last"]["Id"]
+    assert state["2/last"]["Id"] == HISTORIES["other_answers of 0.3.0"]["state"]["2/last"]["Id"]
     with closing(Simulation(*recording.read(file))) as simulation:
         assert User(simulation).state() == state

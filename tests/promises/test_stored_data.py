@@ -141,8 +141,9 @@ async def test_a_node_stays_in_the_swarm_that_it_has_joined(place, release):
     assert config.certificates == place.path / "guest/certificates"
 
 
-def test_recordings_and_saved_moments_play_to_the_same_state(place):
-    place.unpack(LAST)
+@pytest.mark.parametrize("release", ["c56313d1", "8940870e"])
+def test_recordings_and_saved_moments_play_to_the_same_state(place, release):
+    place.unpack(release)
     shutil.rmtree(place.path / "home/old")
     with place.cluster("up -d --simulated --nodes 2"):
         for moment in ("early", "late"):
@@ -152,6 +153,18 @@ def test_recordings_and_saved_moments_play_to_the_same_state(place):
             now |= {command: json.loads(place.shoal(f"{command} --json")) for command in ("ps", "chaos list")}
             changed = lost(place.json(f"simulated/{moment}.json"), now)
             assert [one for one in changed if not re.fullmatch(f"{COUNTED_OTHERWISE}|{REWORDED}", one)] == []
+
+
+def test_a_kept_run_has_the_same_files_and_fields(place):
+    place.unpack("8940870e")
+    place.shoal("sim kept.yaml --keep now")
+    before, now = (
+        {file.relative_to(place.path / name) for file in (place.path / name).rglob("*")}
+        for name in ("kept", "now")
+    )
+    assert before <= now
+    changed = lost(place.json("kept/verdict.json"), place.json("now/verdict.json"))
+    assert [one for one in changed if one.endswith("is '(missing)'")] == []
 
 
 def test_layers_and_the_files_of_real_containers_open(place, layers):
