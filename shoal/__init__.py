@@ -15,7 +15,7 @@ from __future__ import annotations
 
 TYPE_CHECKING = False  # importing typing takes a third as long as starting Python
 if TYPE_CHECKING:
-    from shoal.scenario.testbed import Outcome
+    from shoal.scenario.worlds.testbed import Outcome
     from shoal.scripting import Container, LogLine, Refused, Swarm, Undecided, live, play, simulated
 
 __all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]

@@ -1,6 +1,6 @@
 """Defines the effects that a node can apply to traffic: their parameters, limits, planes and descriptions.
 
-impairments.py applies them. Users request them with the steps of shoal/scenario/fault_steps.py.
+impairments.py applies them. Users request them with the steps of shoal/scenario/schema/fault_steps.py.
 The names are those of Linux netem, if it has one (tc-netem(8)).
 """
 

@@ -16,7 +16,7 @@ import click
 
 if TYPE_CHECKING:
     from shoal.judge.verdict import Verdict
-    from shoal.scenario.model import Scenario
+    from shoal.scenario.schema.model import Scenario
     from shoal.simulator.testbed import SimulatedTestbed
 
 LOG_LINES = 50

@@ -29,11 +29,11 @@ from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.config import DATA_PORT
 from shoal.node.errors import InvalidParameter
 from shoal.node.swarm.address_book import LAN
-from shoal.scenario.containers import Seconds
-from shoal.scenario.descriptions import describe
-from shoal.scenario.fault_steps import ClockSkewStep, PartitionStep
-from shoal.scenario.faults import injections, sides
-from shoal.scenario.step import ChaosCommand, FaultStep, Param
+from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
+from shoal.scenario.schema.injections import injections, sides
+from shoal.scenario.schema.step import ChaosCommand, FaultStep, Param
+from shoal.scenario.schema.values import Seconds
 from shoal.suggestions import suggested
 
 _TYPES = {Seconds: SPAN, "fraction": FRACTION, "bandwidth": BANDWIDTH, "bytes": BYTES}

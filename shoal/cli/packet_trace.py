@@ -30,7 +30,7 @@ from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.node.stack.interface import is_loopback
 from shoal.node.wire import arp, discovery, ethernet, show
 from shoal.node.wire.malformed import Malformed
-from shoal.scenario.fault_text import describe
+from shoal.scenario.schema.fault_text import describe
 
 REPORT_TIMEOUT_S = 10.0
 """The timeout for all nodes to deliver their captures after the ping."""

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 if TYPE_CHECKING:
-    from shoal.scenario.model import Scenario
-    from shoal.scenario.result import Result
-    from shoal.scenario.testbed import Testbed
+    from shoal.scenario.results.result import Result
+    from shoal.scenario.schema.model import Scenario
+    from shoal.scenario.worlds.testbed import Testbed
     from shoal.web.runs import Recording
 
 

@@ -15,8 +15,8 @@ from shoal.cli.terminal import live_line
 if TYPE_CHECKING:
     from concurrent.futures import Executor
 
-    from shoal.scenario.model import Scenario
-    from shoal.scenario.result import Result
+    from shoal.scenario.results.result import Result
+    from shoal.scenario.schema.model import Scenario
 
 SEEDS_HELP = "Play many seeds until one fails: a count (starting at --seed), or ranges: 1-100, 3,7,20-25."
 

@@ -19,9 +19,9 @@ from typing import Any, cast
 from urllib.parse import urlencode
 
 from shoal.cluster.record import NodeEntry
-from shoal.scenario import engine_api
-from shoal.scenario.engine_api import EngineError as EngineError
-from shoal.scenario.engine_api import body_of
+from shoal.scenario.worlds import engine_api
+from shoal.scenario.worlds.engine_api import EngineError as EngineError
+from shoal.scenario.worlds.engine_api import body_of
 
 TIMEOUT_S = 5.0
 LISTING_S = 2.0

@@ -14,13 +14,13 @@ from shoal.cluster.simulated.recording import InitialState
 from shoal.course.grade import Outcome, fits, shown, unmet
 from shoal.course.lab import Condition, Inspection, Lab
 from shoal.judge.verdict import Verdict
-from shoal.scenario.docker_client import error_message
-from shoal.scenario.invariant_runner import needs_events
+from shoal.scenario.docker.client import error_message
+from shoal.scenario.files.load import written
 from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.load import written
-from shoal.scenario.sequence import do_steps, find_containers
-from shoal.scenario.step import FaultStep
-from shoal.scenario.testbed import Testbed
+from shoal.scenario.observers.invariant_runner import needs_events
+from shoal.scenario.play.sequence import do_steps, find_containers
+from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.worlds.testbed import Testbed
 
 VALUE_CHARACTERS_MAX = 200
 

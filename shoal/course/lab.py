@@ -11,8 +11,9 @@ from msgspec import Meta
 from shoal.judge.verdict import MaelstromKind
 from shoal.maelstrom import steps
 from shoal.maelstrom.settings import NODES_MAX
-from shoal.scenario.containers import ScenarioTraffic, Seconds, Struct, seconds
-from shoal.scenario.model import AnyStep, Scenario
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.model import AnyStep, Scenario
+from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 Value = str | int | bool
 Measure = Literal[

@@ -19,12 +19,13 @@ from shoal.course.lab import Condition, Lab, LabError, Run
 from shoal.maelstrom import steps
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.node.text import NotText, decode_text
-from shoal.scenario import limits, validation
+from shoal.scenario.files.load import ScenarioError, converted, read
+from shoal.scenario.files.yaml12 import EXPANDED_BYTES_MAX
 from shoal.scenario.invariants.catalogue import KINDS
-from shoal.scenario.load import ScenarioError, converted, read
-from shoal.scenario.validation import Problem
-from shoal.scenario.workload_models import wrong_traffic
-from shoal.scenario.yaml12 import EXPANDED_BYTES_MAX
+from shoal.scenario.validation import limits
+from shoal.scenario.validation import problems as validation
+from shoal.scenario.validation.problems import Problem
+from shoal.scenario.validation.traffic import wrong_traffic
 from shoal.suggestions import suggested
 
 LABS = Path(__file__).parents[1] / "labs"

@@ -13,7 +13,7 @@ from shoal.node.model.overview import HostOverview, Overview
 from shoal.node.swarm.address_book import LAN
 from shoal.report import messages as report
 from shoal.report.messages import Row
-from shoal.scenario import result as scenario_result
+from shoal.scenario.results import result as scenario_result
 from shoal.web import document
 from shoal.web.journal import Journal
 from shoal.web.recorder import Recorder

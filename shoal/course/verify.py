@@ -12,8 +12,8 @@ from shoal.course.lab import Lab, LabError
 from shoal.course.load import load, read_text
 from shoal.course.students import ANSWERS
 from shoal.course.submissions import with_library
-from shoal.scenario.containers import Struct
-from shoal.scenario.load import ScenarioError, converted, read
+from shoal.scenario.files.load import ScenarioError, converted, read
+from shoal.scenario.schema.values import Struct
 
 SOLUTION = "solution"
 WRONG = "wrong.yaml"

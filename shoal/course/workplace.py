@@ -25,7 +25,7 @@ from shoal.course.lab import Lab, LabError
 from shoal.course.load import LABS, LabFile, find, load, read_text
 from shoal.course.students import ANSWERS, PROGRAMS, STUDENT, pairs_of, seed_of, student_file
 from shoal.course.submissions import STARTERS, read_work, write_files
-from shoal.scenario.sequence import prepare
+from shoal.scenario.play.sequence import prepare
 from shoal.stored_formats import WORKPLACE, UnknownFormat
 from shoal.suggestions import suggested
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from shoal.maelstrom import steps
 from shoal.maelstrom.network import Link
-from shoal.scenario.containers import Seconds
+from shoal.scenario.schema.values import Seconds
 
 RATE = 0.2
 """The fraction of the messages that "loss" drops, and that "duplicate" delivers twice."""

@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import msgspec
 
 from shoal.maelstrom.network import Link
-from shoal.scenario.containers import Seconds, Struct, seconds
+from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 Rate = Annotated[float, msgspec.Meta(ge=0, le=1)]
 

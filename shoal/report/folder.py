@@ -9,9 +9,9 @@ from urllib.parse import quote
 import msgspec
 
 from shoal.report.summary import failure, moment, summary
-from shoal.scenario.model import Scenario
-from shoal.scenario.result import Result
-from shoal.scenario.transcript import Printed
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.transcript import Printed
 
 PAGE = "report.html"
 

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from shoal.scenario.result import SET_UP, Result
+from shoal.scenario.results.result import SET_UP, Result
 
 Outcome = Literal["", "failure", "error", "skipped"]
 _UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")

@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 
-from shoal.scenario.result import Message, Result
+from shoal.scenario.results.result import Message, Result
 
 LANES_MAX = 12
 LANE_CHARACTERS = 12

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 
 from shoal.report.markup import Content, Markup, document, section, table, tag
 from shoal.report.seeds import Seeds
-from shoal.scenario.model import Scenario
-from shoal.scenario.recovery import NOT_PINGED
-from shoal.scenario.result import Recovered, Result
+from shoal.scenario.observers.recovery import NOT_PINGED
+from shoal.scenario.results.result import Recovered, Result
+from shoal.scenario.schema.model import Scenario
 
 MEASURES = (("tables", "tables_s"), ("names", "names_s"), ("all reachable", "after_s"))
 HEADS = ("after", "recovered", "fastest", "median", "90 %", "slowest", "never")

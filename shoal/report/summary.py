@@ -8,11 +8,11 @@ from collections.abc import Iterator
 
 from shoal.node.chaos.durations import span
 from shoal.report import messages
-from shoal.scenario.fault_effects import fault_lines
-from shoal.scenario.judge_rules import describe_rule
-from shoal.scenario.model import Scenario
-from shoal.scenario.result import Line, Result, Sample, ServiceResult
-from shoal.scenario.workload_result import KINDS, WorkloadResult
+from shoal.scenario.results.fault_effects import fault_lines
+from shoal.scenario.results.result import Line, Result, Sample, ServiceResult
+from shoal.scenario.results.workload_result import KINDS, WorkloadResult
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.rules import describe_rule
 
 STORY_LINES = 15
 """Events to show before a failure."""

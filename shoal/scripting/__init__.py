@@ -8,7 +8,7 @@ All calls block until they are done. In a simulated world time passes only durin
 from __future__ import annotations
 
 from shoal.judge.verdict import Undecided
-from shoal.scenario.testbed import Outcome
+from shoal.scenario.worlds.testbed import Outcome
 from shoal.scripting.container import Container
 from shoal.scripting.logs import LogLine
 from shoal.scripting.session import Refused

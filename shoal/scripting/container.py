@@ -5,10 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
-from shoal.scenario.commands import last_line
-from shoal.scenario.docker_client import Verb, error_message, ok
-from shoal.scenario.recovery import MAY_NOT_PING, NO_PING
-from shoal.scenario.testbed import Outcome
+from shoal.scenario.docker.client import Verb, error_message, ok
+from shoal.scenario.docker.commands import last_line
+from shoal.scenario.observers.recovery import MAY_NOT_PING, NO_PING
+from shoal.scenario.worlds.testbed import Outcome
 from shoal.scripting.logs import LogLine
 from shoal.scripting.session import Refused, Session
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from shoal.judge.verdict import Line, Undecided
-from shoal.scenario.transcript import Printed
+from shoal.scenario.worlds.transcript import Printed
 
 
 class LogLine(NamedTuple):

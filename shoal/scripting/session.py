@@ -17,24 +17,24 @@ import msgspec
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
-from shoal.scenario import model
-from shoal.scenario.containers import Seconds
-from shoal.scenario.descriptions import describe
-from shoal.scenario.docker_client import DockerClient, error_message, ok
-from shoal.scenario.fault_counter import Subject
-from shoal.scenario.fault_effects import FaultEffect
-from shoal.scenario.fault_verdict import idle_text, unreached
-from shoal.scenario.invariant_runner import InvariantRunner
+from shoal.scenario.checks.idle_faults import idle_text, unreached
+from shoal.scenario.checks.started import failed_starts
+from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.faults.counter import Subject
+from shoal.scenario.files.load import explain_error, explain_step, span, with_folders
 from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.load import explain_error, explain_step, span, with_folders
-from shoal.scenario.model import AnyStep
-from shoal.scenario.roles import NotAimed, roles_of, wrong_aims
-from shoal.scenario.start_check import failed_starts
-from shoal.scenario.step_executor import StepExecutor, StepFailed
-from shoal.scenario.testbed import Testbed, Unsupported
-from shoal.scenario.traffic import Traffic
-from shoal.scenario.validation import all_programs, is_python, live_only, nodes_of
-from shoal.scenario.watches import WatchRecorder
+from shoal.scenario.observers.invariant_runner import InvariantRunner
+from shoal.scenario.observers.watches import WatchRecorder
+from shoal.scenario.play.step_executor import StepExecutor, StepFailed
+from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.schema import model
+from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.model import AnyStep
+from shoal.scenario.schema.roles import NotAimed, roles_of, wrong_aims
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.validation.problems import all_programs, is_python, live_only, nodes_of
+from shoal.scenario.workload.traffic import Traffic
+from shoal.scenario.worlds.testbed import Testbed, Unsupported
 from shoal.scripting.logs import LogLine, Logs, log_lines
 from shoal.simulator.kernel.runtime import require_jails
 

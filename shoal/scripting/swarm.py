@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from shoal.judge.verdict import Verdict
-from shoal.scenario.fault_effects import FaultEffect
+from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scripting.container import Container
 from shoal.scripting.logs import LogLine
 from shoal.scripting.session import PROPAGATION_S, Session

@@ -10,14 +10,14 @@ from typing import Any
 from shoal.cluster.testbed.compose import ComposeOutput, RunningProject, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
-from shoal.scenario import limits
-from shoal.scenario.project import Project
-from shoal.scenario.roles import NotAimed, wrong_role, wrong_watch
-from shoal.scenario.set_up import set_up
-from shoal.scenario.testbed import Unsupported
-from shoal.scenario.workload import Workload as Clients
-from shoal.scenario.workload_models import CLIENTS_MAX, wrong_traffic
-from shoal.scenario.workload_result import WorkloadResult
+from shoal.scenario.compose.project import Project
+from shoal.scenario.docker.set_up import set_up
+from shoal.scenario.results.workload_result import WorkloadResult
+from shoal.scenario.schema.roles import NotAimed, wrong_role, wrong_watch
+from shoal.scenario.validation import limits
+from shoal.scenario.validation.traffic import CLIENTS_MAX, wrong_traffic
+from shoal.scenario.workload.clients import Workload as Clients
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.scripting.container import Container
 from shoal.scripting.session import PROPAGATION_S, Refused, Session, scenario_part
 

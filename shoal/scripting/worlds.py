@@ -16,8 +16,8 @@ from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.judge.verdict import Verdict
-from shoal.scenario.load import load
-from shoal.scenario.result import Result
+from shoal.scenario.files.load import load
+from shoal.scenario.results.result import Result
 from shoal.scripting.session import Session, check_no_loop
 from shoal.scripting.swarm import Swarm
 from shoal.simulator.loop import VirtualLoop

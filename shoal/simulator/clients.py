@@ -13,8 +13,8 @@ import msgspec
 
 from shoal.node.api.frames import text_of
 from shoal.node.api.http import Hijack, Request, Response
-from shoal.scenario import engine_api
-from shoal.scenario.testbed import Outcome
+from shoal.scenario.worlds import engine_api
+from shoal.scenario.worlds.testbed import Outcome
 from shoal.simulator.world import World
 
 TIMEOUT_S = 60.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from shoal.scenario.crashes import Crashes
+from shoal.scenario.worlds.crashes import Crashes
 
 DROPPED = "log.cut"
 EVENTS_MAX = 500_000

@@ -17,7 +17,7 @@ from shoal.kvstore.errors import OutcomeUnknown, StoreError
 from shoal.kvstore.store import Batch, Store
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
 from shoal.node.interfaces import Clock, Control, ControlHandler, Unreachable
-from shoal.scenario.exchanges import Exchange
+from shoal.scenario.worlds.exchanges import Exchange
 
 ABOUT = {"grant": "for {:g} s", "renew": "lease {}", "revoke": "lease {}", "compact": "to revision {}"}
 """Format strings for the store operations whose argument is a bare number."""

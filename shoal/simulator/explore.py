@@ -9,9 +9,9 @@ from functools import partial
 import msgspec
 
 from shoal.process_pool import play_seeds, play_seeds_on
-from shoal.scenario.load import parse, written
-from shoal.scenario.model import Scenario
-from shoal.scenario.result import Result
+from shoal.scenario.files.load import parse, written
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario
 from shoal.simulator.play import play
 
 

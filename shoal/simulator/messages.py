@@ -19,7 +19,7 @@ from shoal.node.model.ids import short
 from shoal.node.wire import ethernet, ipv4, tcp, udp
 from shoal.node.wire.malformed import Malformed
 from shoal.report import messages as report
-from shoal.scenario.result import Message
+from shoal.scenario.results.result import Message
 from shoal.simulator.world import World, WorldListener
 
 KEPT = 4000

@@ -16,13 +16,13 @@ import msgspec
 
 from shoal.node.interfaces import Channel
 from shoal.report.difference import first_difference
-from shoal.scenario.chaos import drawn
-from shoal.scenario.exchanges import Exchange, describe_exchange
-from shoal.scenario.model import AnyStep, Scenario
-from shoal.scenario.result import Line, Message, Result
-from shoal.scenario.runner import Emit, ScenarioRunner, ignore
-from shoal.scenario.testbed import Unsupported
-from shoal.scenario.validation import all_programs, is_python, live_only
+from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.play.run import Emit, ScenarioRunner, ignore
+from shoal.scenario.results.result import Line, Message, Result
+from shoal.scenario.schema.model import AnyStep, Scenario
+from shoal.scenario.validation.problems import all_programs, is_python, live_only
+from shoal.scenario.worlds.exchanges import Exchange, describe_exchange
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator import loop
 from shoal.simulator.kernel.runtime import require_jails
 from shoal.simulator.messages import ContainerMessages

@@ -17,14 +17,14 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding
-from shoal.scenario import model
-from shoal.scenario.chaos import drawn
-from shoal.scenario.containers import Seconds
-from shoal.scenario.judge_rules import describe_rule
-from shoal.scenario.model import Scenario
-from shoal.scenario.recovery import LASTING
-from shoal.scenario.step import FaultStep
-from shoal.scenario.validation import problems
+from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.schema import model
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import LASTING
+from shoal.scenario.schema.rules import describe_rule
+from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.validation.problems import problems
 from shoal.simulator.play import play
 
 PLAYS_MAX = 400

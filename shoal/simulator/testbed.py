@@ -1,4 +1,4 @@
-"""Adapts a simulated world to the Testbed interface of scenarios (shoal/scenario/testbed.py)."""
+"""Adapts a simulated world to the Testbed interface of scenarios (shoal/scenario/worlds/testbed.py)."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
 from shoal.node.containers.output_tap import tap_output
 from shoal.node.datapath.hop import Hop
-from shoal.scenario.exchanges import Exchange
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
-from shoal.scenario.model import DiskStep
-from shoal.scenario.result import Line
-from shoal.scenario.testbed import DataLoss, RunObserver, Unsupported
-from shoal.scenario.transcript import Printed, Transcript
+from shoal.scenario.results.result import Line
+from shoal.scenario.schema.model import DiskStep
+from shoal.scenario.worlds.exchanges import Exchange
+from shoal.scenario.worlds.testbed import DataLoss, RunObserver, Unsupported
+from shoal.scenario.worlds.transcript import Printed, Transcript
 from shoal.simulator.clients import EngineClients
 from shoal.simulator.kernel.disk import DiskFault
 from shoal.simulator.latencies import Timing, timing_of

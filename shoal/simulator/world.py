@@ -29,7 +29,7 @@ from shoal.node.dependencies import Dependencies, Interceptors
 from shoal.node.interfaces import NoOutside, NoPlugins, Outside, Plugins
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.tasks import bug_fields
-from shoal.scenario.exchanges import OWN, SWARM, Exchange
+from shoal.scenario.worlds.exchanges import OWN, SWARM, Exchange
 from shoal.simulator.event_log import WORLD, EventLog
 from shoal.simulator.exchange_reporter import ExchangeReporter, ReportingControl, ReportingStore
 from shoal.simulator.kernel.disk import Disk

@@ -17,7 +17,7 @@ from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.overview import Overview
-from shoal.scenario.packets import FRAME_BYTES
+from shoal.scenario.worlds.packets import FRAME_BYTES
 from shoal.web.journal import Journal
 from shoal.web.recorder import Recorder, State
 from shoal.web.walks import Walks

@@ -12,7 +12,7 @@ from shoal.node.chaos.kinds import Flows, Partition, Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.datapath.drops import Drop
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
-from shoal.scenario.fault_text import describe
+from shoal.scenario.schema.fault_text import describe
 from shoal.web.journal import Journal
 
 State = Literal["alive", "silent", "frozen", "dead"]

@@ -19,19 +19,19 @@ from shoal.node.observe.captures import Capture
 from shoal.node.swarm.address_book import LAN
 from shoal.report import messages
 from shoal.report.summary import summary
-from shoal.scenario.descriptions import describe
-from shoal.scenario.fork import forks_of
-from shoal.scenario.model import ExpectStep, Scenario
-from shoal.scenario.recovery import last_end
-from shoal.scenario.result import Result
-from shoal.scenario.testbed import Testbed
-from shoal.scenario.transcript import Gap, Printed
+from shoal.report.system import about_system
+from shoal.scenario.faults.fork import forks_of
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.model import ExpectStep, Scenario
+from shoal.scenario.schema.planned import last_end
+from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.transcript import Gap, Printed
 from shoal.simulator.play import play_watched
 from shoal.simulator.world import World
 from shoal.web.journal import Journal
 from shoal.web.plain_words import plain_hop
 from shoal.web.recorder import Recorder
-from shoal.web.system import about_system
 from shoal.web.walks import Walks
 
 TICK_S = 0.05

@@ -15,7 +15,7 @@ from shoal.web.collector import Collector
 from shoal.web.journal import KEPT_S, Journal
 
 if TYPE_CHECKING:
-    from shoal.scenario.model import Scenario
+    from shoal.scenario.schema.model import Scenario
 
 
 class Source(Protocol):
@@ -73,7 +73,7 @@ class RunSource:
         self.journal, self.about = self._thread.submit(self._play, []).result()
 
     def _play(self, forks: list[str]) -> tuple[Journal, dict[str, Any]]:
-        from shoal.scenario.fork import forked
+        from shoal.scenario.faults.fork import forked
         from shoal.web.runs import about_run, record_simulation
 
         scenario = forked(self._scenario, forks)

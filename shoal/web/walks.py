@@ -14,7 +14,7 @@ from shoal.cluster.capture.packets import outer_headers
 from shoal.node.model.capture import CapturedFrames, CapturePoint
 from shoal.node.model.times import NANOSECONDS
 from shoal.node.wire import show
-from shoal.scenario.packets import layers
+from shoal.scenario.worlds.packets import layers
 from shoal.web.journal import Journal
 
 PACKETS_PER_S_MAX = 400

@@ -25,7 +25,7 @@ ALLOWED = {
     ): "the first command of a page, whose others name no cluster either",
     ("shoal/cli/commands/incident.py", "shoal env"): "the same",
     ("shoal/cluster/capture/recording.py", "shoal capture"): "the program that wrote a file",
-    ("shoal/scenario/fault_steps.py", "shoal chaos"): "the examples in help texts",
+    ("shoal/scenario/schema/fault_steps.py", "shoal chaos"): "the examples in help texts",
     **{("shoal/cli/overview.py", f"shoal {word}"): "the same" for word in ("up", "env", "down")},
 }
 

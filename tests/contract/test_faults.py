@@ -17,8 +17,8 @@ import pytest
 
 import shoal
 from shoal.node.chaos import kinds
-from shoal.scenario import model
-from shoal.scenario.step import FaultStep
+from shoal.scenario.schema import model
+from shoal.scenario.schema.step import FaultStep
 from tests.contract.fault_bench import COUNT, SIZE, Arrival, Bench
 from tests.support.session import need_command
 

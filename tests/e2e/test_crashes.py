@@ -3,7 +3,7 @@
 import pytest
 
 from shoal.cluster.testbed.play import play
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
 
 PLANT = """\
 from shoal.node.networks.name_server import NameServer

@@ -19,7 +19,7 @@ from shoal.cluster.record import existing
 from shoal.cluster.testbed.disks import LiveDisks
 from shoal.cluster.testbed.play import play
 from shoal.node.edge.keeper.disk import status
-from shoal.scenario.load import load
+from shoal.scenario.files.load import load
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.usefixtures("fuse", "namespaces")]
 NAME = "disks"

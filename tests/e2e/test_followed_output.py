@@ -12,7 +12,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.testbed.compose import ComposeWarning, warnings_in
 from shoal.cluster.testbed.play import play
 from shoal.node.edge.telemetry.output_journal import JOURNALS
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
 from tests.support.waiting import wait_until
 
 SENDER = """\

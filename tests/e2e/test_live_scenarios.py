@@ -17,10 +17,10 @@ from typing import Any
 
 import pytest
 
+from shoal.scenario.files.load import load
 from shoal.scenario.incidents.incident import incident, names
-from shoal.scenario.load import load
-from shoal.scenario.model import Scenario
-from shoal.scenario.recovery import last_end
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import last_end
 from tests.e2e.side_by_side import Environment, side_by_side
 
 EXAMPLES = Path(__file__).parents[2] / "examples"

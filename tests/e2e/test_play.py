@@ -19,8 +19,8 @@ from shoal.cluster.testbed import play as live
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Loss
-from shoal.scenario.load import load, parse
-from shoal.scenario.testbed import Unsupported
+from shoal.scenario.files.load import load, parse
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator import play as simulated
 from tests.support.choice import sampled
 from tests.support.waiting import wait_until

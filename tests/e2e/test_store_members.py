@@ -18,7 +18,7 @@ from shoal.cluster.lifecycle import send_command, start, stop
 from shoal.cluster.processes import alive
 from shoal.cluster.record import Cluster, ClusterError, existing
 from shoal.cluster.testbed import play
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
 from tests.support.waiting import wait_until
 
 

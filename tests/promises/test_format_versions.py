@@ -28,7 +28,7 @@ from shoal.node.edge.http.join_client import joined
 from shoal.node.edge.images import store as layer_store
 from shoal.node.errors import NodeError
 from shoal.node.images.content import BuiltStep
-from shoal.scenario.load import ScenarioError, parse
+from shoal.scenario.files.load import ScenarioError, parse
 from shoal.stored_formats import RECORD, Format, UnknownFormat
 from tests.promises.engine_api import call, request
 from tests.shoal.simulator.play import play

@@ -5,9 +5,9 @@ import json
 from types import SimpleNamespace
 
 from shoal.node.tasks import TaskScope
-from shoal.scenario import workload as workloads
-from shoal.scenario.load import parse
-from shoal.scenario.testbed import Outcome
+from shoal.scenario.files.load import parse
+from shoal.scenario.workload import clients as workloads
+from shoal.scenario.worlds.testbed import Outcome
 from shoal.simulator import loop
 
 COMMANDS = {

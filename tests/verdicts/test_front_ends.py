@@ -73,7 +73,7 @@ SCRIPTS = {
         "undecided",
         "is incomplete",
         "swarm.run('app', 'sh', '-c', 'echo a; echo PANIC'); swarm.sleep(1); assert swarm.logs",
-        ("shoal.scenario.transcript.CONTAINER_LINES_MAX", 1),
+        ("shoal.scenario.worlds.transcript.CONTAINER_LINES_MAX", 1),
     ),
 }
 

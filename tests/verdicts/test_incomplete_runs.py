@@ -14,7 +14,7 @@ from shoal.cluster.testbed import compose
 from shoal.cluster.testbed.crash_logs import CrashLogs
 from shoal.judge import Verdict
 from shoal.node.config import NodeConfig
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
 from shoal.scripting import worlds
 from shoal.simulator.play import play
 from tests.verdicts.ways import Way, check, run_pytest

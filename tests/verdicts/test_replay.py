@@ -9,7 +9,7 @@ from shoal.course.grading import Job, grade
 from shoal.course.load import LabFile
 from shoal.judge.verdict import Line
 from shoal.report.difference import first_difference
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
 from tests.verdicts.test_front_ends import ECHO, LAB
 from tests.verdicts.ways import CUT, PAIR, run_pytest, typed
@@ -72,7 +72,7 @@ def test_the_difference_is_shown_also_late_in_a_long_line_and_at_the_end():
 def test_what_a_seed_plays_does_not_depend_on_the_description_of_a_step(monkeypatch):
     scenario = parse(f"title: It\nnodes: 2\n{PAIR}{CUT}")
     (before,) = play(scenario, 5).result.steps
-    monkeypatch.setattr("shoal.scenario.descriptions.span", lambda _: "a while")
+    monkeypatch.setattr("shoal.scenario.schema.descriptions.span", lambda _: "a while")
     (after,) = play(scenario, 5).result.steps
     assert after.what != before.what
     assert after.began == before.began > 0

@@ -176,7 +176,7 @@ WAYS = {
         "undecided",
         "is incomplete",
         app("one", "two", "PANIC") + NO_PANIC,
-        ("shoal.scenario.transcript.CONTAINER_LINES_MAX", 1),
+        ("shoal.scenario.worlds.transcript.CONTAINER_LINES_MAX", 1),
     ),
     "search gave up": Way(
         "undecided",

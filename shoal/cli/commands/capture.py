@@ -21,7 +21,7 @@ from shoal.cluster.capture.live import Capture, Limits, Progress
 from shoal.cluster.capture.sink import Sink
 from shoal.cluster.record import ClusterError, NodeEntry, existing
 from shoal.node.model.capture import CaptureFilter
-from shoal.scenario.fault_text import describe
+from shoal.scenario.schema.fault_text import describe
 
 ALL = "all"
 

@@ -16,10 +16,10 @@ from shoal.cluster.lifecycle import send_command
 from shoal.cluster.record import ClusterError, existing
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Partition, Plane
-from shoal.scenario.containers import Seconds
-from shoal.scenario.fault_steps import EVERYWHERE, FAULT_STEPS, PartitionStep
-from shoal.scenario.fault_text import describe
-from shoal.scenario.faults import WITHOUT_PEERS
+from shoal.scenario.schema.fault_steps import EVERYWHERE, FAULT_STEPS, PartitionStep
+from shoal.scenario.schema.fault_text import describe
+from shoal.scenario.schema.injections import WITHOUT_PEERS
+from shoal.scenario.schema.values import Seconds
 from shoal.suggestions import suggested
 
 STILL_READY = "The store is still reached, so the swarm shows Ready: --unplug cuts that, too."

@@ -13,8 +13,7 @@ from shoal.cluster.lifecycle import send_command
 from shoal.cluster.record import ClusterError, live
 from shoal.node.chaos import kinds
 from shoal.node.chaos.kinds import Mode, Plane
-from shoal.scenario.containers import Seconds
-from shoal.scenario.fault_steps import (
+from shoal.scenario.schema.fault_steps import (
     ClockSkewStep,
     DelayStep,
     LossStep,
@@ -22,7 +21,8 @@ from shoal.scenario.fault_steps import (
     PartitionStep,
     PortDeadStep,
 )
-from shoal.scenario.step import FaultStep
+from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.values import Seconds
 from shoal.suggestions import suggested
 
 

@@ -16,8 +16,8 @@ from shoal.suggestions import extending_path, is_on_path, suggested
 
 if TYPE_CHECKING:
     from shoal.scenario.incidents.incident import Command, Incident
-    from shoal.scenario.model import Scenario
-    from shoal.scenario.result import Result
+    from shoal.scenario.results.result import Result
+    from shoal.scenario.schema.model import Scenario
 
 WIDTH_MAX = 96
 

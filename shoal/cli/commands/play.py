@@ -48,9 +48,9 @@ def command(
     from shoal.cluster.testbed.compose import read_model, variables_of
     from shoal.cluster.testbed.play import play
     from shoal.report.summary import moment
-    from shoal.scenario.chaos import drawn
-    from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.testbed import Unsupported
+    from shoal.scenario.faults.chaos import drawn
+    from shoal.scenario.files.load import ScenarioError, load
+    from shoal.scenario.worlds.testbed import Unsupported
 
     starting = StartProgress()
 

@@ -28,8 +28,8 @@ def command() -> None:
 def check(files: tuple[Path, ...]) -> int:
     """Check scenario files. Errors have a line and column."""
     from shoal.cluster.testbed.compose import read_model
-    from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.testbed import Unsupported
+    from shoal.scenario.files.load import ScenarioError, load
+    from shoal.scenario.worlds.testbed import Unsupported
 
     wrong = 0
     for file in files:
@@ -50,7 +50,7 @@ def check(files: tuple[Path, ...]) -> int:
 @command.command()
 def schema() -> None:
     """Print the JSON schema of scenario files, for editors."""
-    from shoal.scenario.load import schema as described
+    from shoal.scenario.files.load import schema as described
 
     click.echo(json.dumps(described(), indent=2, sort_keys=True))
 
@@ -59,7 +59,7 @@ def schema() -> None:
 @json_option
 def list_steps(as_json: bool) -> None:
     """List the steps that a timeline can have, and their keys."""
-    from shoal.scenario.load_errors import FAULT_KEYS, steps
+    from shoal.scenario.files.load_errors import FAULT_KEYS, steps
 
     if as_json:
         print_json([asdict(step) for step in steps()])

@@ -17,8 +17,8 @@ from shoal.cli.terminal import live_line
 from shoal.suggestions import suggested
 
 if TYPE_CHECKING:
-    from shoal.scenario.model import Scenario
-    from shoal.scenario.result import Result
+    from shoal.scenario.results.result import Result
+    from shoal.scenario.schema.model import Scenario
 
 
 @click.command()
@@ -79,10 +79,10 @@ def command(file: Path, seed: int, seeds: str | None, as_json: bool, reports: Re
     from shoal.dask_pool import machines_at
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
-    from shoal.scenario.chaos import drawn
-    from shoal.scenario.fork import forked
-    from shoal.scenario.load import ScenarioError, load
-    from shoal.scenario.testbed import Unsupported
+    from shoal.scenario.faults.chaos import drawn
+    from shoal.scenario.faults.fork import forked
+    from shoal.scenario.files.load import ScenarioError, load
+    from shoal.scenario.worlds.testbed import Unsupported
     from shoal.simulator.play import replayed, with_messages
 
     trace: Path | None = options["trace"]
@@ -150,7 +150,7 @@ def command_for(file: Path, python: dict[str, str]) -> str:
 
 def _versions(scenario: Scenario) -> str:
     """Return the versions needed to reproduce a run of a scenario's programs; "" if it has no programs."""
-    from shoal.scenario.validation import all_programs
+    from shoal.scenario.validation.problems import all_programs
     from shoal.simulator.versions import versions
 
     folders = {program.files for _, program in all_programs(scenario) if program.files}
@@ -213,7 +213,7 @@ def _shrink(
     from msgspec.structs import replace
 
     from shoal.report.messages import text
-    from shoal.scenario.load import with_relative_folders, written
+    from shoal.scenario.files.load import with_relative_folders, written
     from shoal.simulator.play import play, with_messages
     from shoal.simulator.shrink import Shrinker
 

@@ -43,8 +43,8 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
     from shoal.cli.commands.sim import command_for
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
-    from shoal.scenario.chaos import drawn
-    from shoal.scenario.load import ScenarioError, load
+    from shoal.scenario.faults.chaos import drawn
+    from shoal.scenario.files.load import ScenarioError, load
     from shoal.web.address import open_port
     from shoal.web.server import Server
     from shoal.web.sources import ClusterSource, RunSource, Source

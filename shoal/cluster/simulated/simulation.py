@@ -27,8 +27,8 @@ from shoal.node.model.address import with_port
 from shoal.node.model.earlier_rules import IS_REPLAYING
 from shoal.node.model.network import ANY_IPV4, ANY_IPV6, lan_address6
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
-from shoal.scenario.load import parse
-from shoal.scenario.sequence import prepare
+from shoal.scenario.files.load import parse
+from shoal.scenario.play.sequence import prepare
 from shoal.simulator.latencies import Timing
 from shoal.simulator.loop import SteppedLoop
 from shoal.simulator.testbed import open_world

@@ -17,10 +17,10 @@ from typing import Any
 from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.text import decode_text
-from shoal.scenario.commands import last_line
-from shoal.scenario.docker_client import DockerClient, error_message, ok
-from shoal.scenario.project import NAME, Project
-from shoal.scenario.testbed import Unsupported
+from shoal.scenario.compose.project import NAME, Project
+from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.commands import last_line
+from shoal.scenario.worlds.testbed import Unsupported
 
 READY_S = 600.0
 """The timeout for a service to become healthy, or for a one-shot service to exit."""

@@ -9,7 +9,7 @@ from shoal.cluster.log_files import LogFile
 from shoal.cluster.record import Cluster
 from shoal.judge.verdict import Verdict
 from shoal.node.edge.telemetry.log_lines import read
-from shoal.scenario.crashes import Crashes
+from shoal.scenario.worlds.crashes import Crashes
 
 
 class CrashLogs:

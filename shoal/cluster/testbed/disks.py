@@ -17,10 +17,10 @@ from urllib.parse import quote
 from shoal.judge.verdict import Verdict
 from shoal.node.edge.keeper.disk import fault_files, status
 from shoal.node.model.mount import DATA_LABEL
-from shoal.scenario.data_folders import ADVICE
-from shoal.scenario.fault_effects import counted
-from shoal.scenario.model import DiskStep
-from shoal.scenario.testbed import DataLoss, Outcome, Unsupported
+from shoal.scenario.results.fault_effects import counted
+from shoal.scenario.schema.model import DiskStep
+from shoal.scenario.validation.data_folders import ADVICE
+from shoal.scenario.worlds.testbed import DataLoss, Outcome, Unsupported
 
 ASK_S = 5.0
 """How long a node may take to list its containers. Without an answer, the last list counts."""

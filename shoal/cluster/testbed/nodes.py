@@ -22,7 +22,7 @@ from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, Unavailable
 from shoal.node.interfaces import Unreachable
-from shoal.scenario.testbed import Unsupported
+from shoal.scenario.worlds.testbed import Unsupported
 
 ANSWER_S = 10.0
 """The timeout for a node to answer gRPC calls after it has started."""
@@ -32,7 +32,7 @@ Result = TypeVar("Result")
 
 
 class LiveNodes:
-    """Controls the nodes of a live cluster. Implements Hosts (shoal/scenario/testbed.py)."""
+    """Controls the nodes of a live cluster. Implements Hosts (shoal/scenario/worlds/testbed.py)."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster.name

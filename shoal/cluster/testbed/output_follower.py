@@ -35,8 +35,8 @@ from shoal.node.edge.telemetry.output_journal import (
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.output_events import Named, Wrote
-from shoal.scenario.commands import STARTING_S
-from shoal.scenario.transcript import Gap, Printed, Transcript
+from shoal.scenario.docker.commands import STARTING_S
+from shoal.scenario.worlds.transcript import Gap, Printed, Transcript
 
 SYNC_S = 20.0
 """The timeout for a node to drain the pipes of its containers."""

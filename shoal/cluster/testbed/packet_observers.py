@@ -20,8 +20,8 @@ from shoal.node.errors import NodeError
 from shoal.node.interfaces import Unreachable
 from shoal.node.model import capture
 from shoal.node.model.capture import CaptureFilter
-from shoal.scenario.packets import FRAME_BYTES, KEPT
-from shoal.scenario.testbed import RunObserver
+from shoal.scenario.worlds.packets import FRAME_BYTES, KEPT
+from shoal.scenario.worlds.testbed import RunObserver
 
 RETRY_S = 0.5
 """The delay before reconnecting to a node."""

@@ -13,13 +13,13 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed, impossible, refusal
-from shoal.scenario.chaos import drawn
-from shoal.scenario.fault_steps import StoreMemberLostStep
-from shoal.scenario.model import ExpectStep, Scenario
-from shoal.scenario.project import Project
-from shoal.scenario.result import Result
-from shoal.scenario.runner import Emit, ScenarioRunner, ignore
-from shoal.scenario.testbed import Unsupported
+from shoal.scenario.compose.project import Project
+from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.play.run import Emit, ScenarioRunner, ignore
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.model import ExpectStep, Scenario
+from shoal.scenario.worlds.testbed import Unsupported
 
 Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
 """A hook that takes the cluster's name and testbed, and returns a context to play the scenario in."""

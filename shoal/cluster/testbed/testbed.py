@@ -1,4 +1,4 @@
-"""Plays scenarios on a live cluster: the Testbed of shoal/scenario/testbed.py for real processes.
+"""Plays scenarios on a live cluster: the Testbed of shoal/scenario/worlds/testbed.py for real processes.
 
 At the end the cluster is as before: the testbed heals its own faults, removes its networks and containers,
 and starts the nodes that it killed.
@@ -28,14 +28,15 @@ from shoal.cluster.testbed.user_changes import UserChanges
 from shoal.judge.verdict import Verdict
 from shoal.node.edge.keeper.disk.requests import why_unavailable
 from shoal.node.model.output_events import Named
-from shoal.scenario import data_folders, model
-from shoal.scenario.commands import COMMAND_S
-from shoal.scenario.engine_api import NotStarted
-from shoal.scenario.fault_steps import StoreMemberLostStep
+from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
-from shoal.scenario.swarm_steps import RemoveNodeStep
-from shoal.scenario.testbed import DataLoss, Outcome, RunObserver
-from shoal.scenario.transcript import Printed
+from shoal.scenario.schema import model
+from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.swarm_steps import RemoveNodeStep
+from shoal.scenario.validation import data_folders
+from shoal.scenario.worlds.engine_api import NotStarted
+from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver
+from shoal.scenario.worlds.transcript import Printed
 from shoal.suggestions import suggested
 
 SPREAD_TRIES = 40

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 import msgspec
 
 from shoal.cluster.testbed.nodes import POLL_S
-from shoal.scenario.testbed import Outcome
+from shoal.scenario.worlds.testbed import Outcome
 
 REMOVE_TRIES = 40
 """Attempts to remove a network. Its last endpoint must disappear from the store first."""

@@ -9,10 +9,10 @@ from urllib.parse import quote
 
 from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.scenario.container_body import container_body
-from shoal.scenario.containers import ScenarioContainer
-from shoal.scenario.docker_client import error_message, ok
-from shoal.scenario.testbed import Outcome
+from shoal.scenario.docker.client import error_message, ok
+from shoal.scenario.docker.container_body import container_body
+from shoal.scenario.schema.containers import ScenarioContainer
+from shoal.scenario.worlds.testbed import Outcome
 
 NETWORK = "maelstrom"
 CARRIER_AT = "/carrier"

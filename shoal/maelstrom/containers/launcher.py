@@ -24,8 +24,8 @@ from shoal.maelstrom.containers.container import CARRIER_AT, NETWORK, Container,
 from shoal.maelstrom.containers.packet_faults import PacketFaults
 from shoal.maelstrom.programs.choose import Choice
 from shoal.maelstrom.programs.launcher import Lines, NoStart, Output, Program, Start, ending
-from shoal.scenario.container_body import FILES_AT
-from shoal.scenario.docker_client import error_message, ok
+from shoal.scenario.docker.client import error_message, ok
+from shoal.scenario.docker.container_body import FILES_AT
 from shoal.suggestions import suggested
 
 START_S = 60.0

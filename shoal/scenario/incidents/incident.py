@@ -1,6 +1,6 @@
 """Reads incidents: a page that explains a failure, and a scenario that shows it, with and without the fix.
 
-A file has two YAML documents: the page (Page), and the scenario that fails (shoal/scenario/model.py). The
+A file has two YAML documents: the page (Page), and the scenario that fails (../schema/model.py). The
 fixed scenario has fewer faults or better settings, so that its expectations are met. Nodes have no special
 code for incidents: real settings and real faults are enough.
 """
@@ -15,9 +15,9 @@ from typing import Any
 import msgspec
 
 from shoal.node.model.times import parse_duration
-from shoal.scenario.load import ScenarioError, read, scenario_of
-from shoal.scenario.model import Scenario
-from shoal.scenario.result import Result
+from shoal.scenario.files.load import ScenarioError, read, scenario_of
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.model import Scenario
 
 HERE = Path(__file__).parent
 SEPARATOR = "\n---\n"

@@ -14,9 +14,9 @@ from shoal.node.chaos.kinds import Mode
 from shoal.node.chaos.senders import MARK, Senders, split_trailer
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
-from shoal.scenario.fault_steps import DelayStep, PartitionStep
-from shoal.scenario.faults import injections
-from shoal.scenario.step import FaultStep
+from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
+from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.step import FaultStep
 from shoal.simulator.world import World
 from tests.node.networks.test_ipvlan import ipvlan_paths
 from tests.node.services.asking import ask, create

@@ -9,9 +9,9 @@ from shoal.node.chaos.kinds import Plane
 from shoal.node.errors import InvalidParameter
 from shoal.node.interfaces import Channel
 from shoal.node.model.capture import CaptureFilter
-from shoal.scenario.containers import Seconds
-from shoal.scenario.fault_steps import PartitionStep
-from shoal.scenario.faults import injections
+from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.values import Seconds
 from shoal.simulator.world import World
 from tests.node.forming.test_forming import ask, init, joining, refusal, token
 from tests.shoal.simulator.breaking import heal, two

@@ -6,8 +6,8 @@ import pytest
 
 from shoal.node.chaos.kinds import Mode, Partition, Plane
 from shoal.node.errors import InvalidParameter
-from shoal.scenario.fault_steps import PartitionStep
-from shoal.scenario.faults import injections
+from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.injections import injections
 from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, refused, service_body
 from tests.shoal.simulator.breaking import fault

@@ -5,9 +5,10 @@ import json
 import pytest
 
 from shoal.judge import History, Queue, Register, Set, linearizable, read_history
-from shoal.scenario.judge_rules import ScenarioRule, judged
-from shoal.scenario.result import Line
-from shoal.scenario.transcript import Printed
+from shoal.scenario.checks.rules import judged
+from shoal.scenario.results.result import Line
+from shoal.scenario.schema.rules import ScenarioRule
+from shoal.scenario.worlds.transcript import Printed
 
 
 def client(*operations, name="app", start=0.0):

@@ -7,9 +7,9 @@ from click.testing import CliRunner
 
 from shoal.cli.commands import play, sim
 from shoal.report.folder import keep
-from shoal.scenario.load import parse
-from shoal.scenario.result import Line, Result
-from shoal.scenario.transcript import Gap, Printed
+from shoal.scenario.files.load import parse
+from shoal.scenario.results.result import Line, Result
+from shoal.scenario.worlds.transcript import Gap, Printed
 
 pytestmark = pytest.mark.slow
 

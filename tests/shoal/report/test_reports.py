@@ -18,9 +18,9 @@ from shoal.report.junit import junit
 from shoal.report.markup import tag
 from shoal.report.reconvergence import measured
 from shoal.report.summary import failure, summary
-from shoal.scenario.load import parse
-from shoal.scenario.model import Scenario
-from shoal.scenario.result import Answer, Line, Recovered, Result, Sample, StepResult
+from shoal.scenario.files.load import parse
+from shoal.scenario.results.result import Answer, Line, Recovered, Result, Sample, StepResult
+from shoal.scenario.schema.model import Scenario
 from shoal.simulator.play import play
 from shoal.web.runs import Recording, about_run
 from tests.tools.defects.defects import DEFECTS

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from shoal.judge import Finding
-from shoal.scenario import model
-from shoal.scenario.chaos import drawn
-from shoal.scenario.load import ScenarioError, parse, written
+from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.files.load import ScenarioError, parse, written
+from shoal.scenario.schema import model
 from shoal.simulator.play import play
 
 CHAOS = """\

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from shoal.scenario.descriptions import describe
-from shoal.scenario.load import parse
-from shoal.scenario.project import Project
+from shoal.scenario.compose.project import Project
+from shoal.scenario.files.load import parse
+from shoal.scenario.schema.descriptions import describe
 
 
 def project(place: dict[str, str], **services: dict[str, Any]) -> Project:

@@ -8,9 +8,9 @@ import shoal
 from shoal.cli import doctor
 from shoal.cluster.testbed.play import play
 from shoal.node.edge.keeper.disk import requests
-from shoal.scenario.load import ScenarioError, parse
-from shoal.scenario.project import Project
-from shoal.scenario.testbed import Unsupported
+from shoal.scenario.compose.project import Project
+from shoal.scenario.files.load import ScenarioError, parse
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator.play import play as simulate
 
 DB = "title: t\ncontainers: {db: {on: node-2, image: redis, data: /data}, web: {on: node-1, image: redis}}\n"

@@ -7,8 +7,9 @@ import pytest
 import shoal
 from shoal.node.containers import execs
 from shoal.report.summary import summary
-from shoal.scenario import traffic, transcript
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
+from shoal.scenario.workload import traffic
+from shoal.scenario.worlds import transcript
 from shoal.simulator.kernel import guest
 from shoal.simulator.play import play
 

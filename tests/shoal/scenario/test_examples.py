@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.scenario.load import load
-from shoal.scenario.result import Result
+from shoal.scenario.files.load import load
+from shoal.scenario.results.result import Result
 from shoal.simulator.play import play
 
 FOLDER = Path(__file__).parents[3] / "examples"

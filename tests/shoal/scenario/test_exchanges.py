@@ -16,7 +16,15 @@ from shoal.kvstore.store import (
     absent,
 )
 from shoal.node.state import keys
-from shoal.scenario.exchanges import KEPT, OWN, SWARM, Exchange, ExchangeLog, describe_exchange, operation
+from shoal.scenario.worlds.exchanges import (
+    KEPT,
+    OWN,
+    SWARM,
+    Exchange,
+    ExchangeLog,
+    describe_exchange,
+    operation,
+)
 
 IDENTITY = "0123456789ab" + 52 * "c"
 CHANGE = Transaction(

@@ -12,10 +12,10 @@ import shoal
 from shoal.cli.commands.sim import command as sim
 from shoal.judge.verdict import Undecided
 from shoal.report.summary import summary
-from shoal.scenario.chaos import drawn
-from shoal.scenario.fork import forked
-from shoal.scenario.load import parse, written
-from shoal.scenario.result import Result
+from shoal.scenario.faults.chaos import drawn
+from shoal.scenario.faults.fork import forked
+from shoal.scenario.files.load import parse, written
+from shoal.scenario.results.result import Result
 from shoal.simulator.play import play
 
 SWARM = """
@@ -192,7 +192,7 @@ def test_a_recovery_without_pings_says_so() -> None:
 
 
 def test_faults_beyond_the_limit_leave_a_script_undecided(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("shoal.scenario.fault_counter.FAULTS_MAX", 2)
+    monkeypatch.setattr("shoal.scenario.faults.counter.FAULTS_MAX", 2)
 
     def script(faults: int) -> None:
         with shoal.simulated(nodes=1) as swarm:

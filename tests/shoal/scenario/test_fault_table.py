@@ -10,12 +10,12 @@ from click.testing import CliRunner
 from shoal.cli.commands.chaos import command
 from shoal.node.chaos.faults import Fault
 from shoal.node.chaos.table import ActiveFault
-from shoal.scenario import fault_text
-from shoal.scenario.descriptions import describe
-from shoal.scenario.fault_steps import FAULT_STEPS
-from shoal.scenario.faults import injections
-from shoal.scenario.load import parse
-from shoal.scenario.step import FaultStep
+from shoal.scenario.files.load import parse
+from shoal.scenario.schema import fault_text
+from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.fault_steps import FAULT_STEPS
+from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.step import FaultStep
 
 
 def step_of(line: str, monkeypatch: pytest.MonkeyPatch) -> FaultStep:

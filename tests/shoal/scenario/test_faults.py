@@ -6,11 +6,11 @@ import pytest
 
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Partition, Plane
-from shoal.scenario.faults import injections
-from shoal.scenario.load import ScenarioError, parse
-from shoal.scenario.model import Scenario
-from shoal.scenario.recovery import end_of, last_end
-from shoal.scenario.step import FaultStep
+from shoal.scenario.files.load import ScenarioError, parse
+from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import end_of, last_end
+from shoal.scenario.schema.step import FaultStep
 
 NODES = ("node-1", "node-2", "node-3")
 HOMES = {"web": ("node-1",), "db": ("node-2",)}

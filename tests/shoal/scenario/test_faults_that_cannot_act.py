@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.scenario.load import ScenarioError, parse
+from shoal.scenario.files.load import ScenarioError, parse
 
 PROJECT = "compose: compose.yaml\n"
 PYTHON = "containers: {db: {on: node-2, image: python}}\n"

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from shoal.node.model.address import parse_ip
 from shoal.node.wire import ethernet
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
 from tests.shoal.scenario.invariants.snapshots import FIRST, SECOND, moment
 from tests.shoal.scenario.invariants.test_hops import BLUE, RED, hop, watching

@@ -8,10 +8,10 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.scenario import judge_rules
-from shoal.scenario.load import ScenarioError, load, parse
-from shoal.scenario.result import Line
-from shoal.scenario.transcript import Gap, Printed
+from shoal.scenario.checks import rules as judge_rules
+from shoal.scenario.files.load import ScenarioError, load, parse
+from shoal.scenario.results.result import Line
+from shoal.scenario.worlds.transcript import Gap, Printed
 
 HEAD = "title: x\ncontainers:\n  one: {on: node-1}\n  two: {on: node-2}\njudge:\n  - {%s}\n"
 PRINTED = (

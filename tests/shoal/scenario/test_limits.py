@@ -5,9 +5,9 @@ import pytest
 from msgspec import inspect
 
 from shoal.course.lab import Lab
-from shoal.scenario import limits
-from shoal.scenario.containers import Seconds
-from shoal.scenario.load import ScenarioError, load, parse
+from shoal.scenario.files.load import ScenarioError, load, parse
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.validation import limits
 
 START = "title: x\ncontainers: {aa: {on: node-1}}\nservices: {web: {}}\n"
 

@@ -12,10 +12,10 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.commands.scenario import list_steps
-from shoal.scenario.containers import ScenarioTraffic
-from shoal.scenario.fault_steps import PartitionStep
-from shoal.scenario.load import ScenarioError, load, parse, read, schema, written
-from shoal.scenario.model import ExpectStep
+from shoal.scenario.files.load import ScenarioError, load, parse, read, schema, written
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.model import ExpectStep
 
 GOOD = """\
 title: Two hosts part

@@ -10,10 +10,10 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.scenario.container_body import container_body
-from shoal.scenario.load import ScenarioError, load, parse
-from shoal.scenario.model import RunStep
-from shoal.scenario.testbed import Unsupported
+from shoal.scenario.docker.container_body import container_body
+from shoal.scenario.files.load import ScenarioError, load, parse
+from shoal.scenario.schema.model import RunStep
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator.play import play
 from shoal.simulator.versions import versions
 

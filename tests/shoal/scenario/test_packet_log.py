@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from shoal.node.datapath.hop import Hop, ObservationPoint
 from shoal.node.wire import ethernet, ipv4, tcp
-from shoal.scenario.packets import FRAME_BYTES, GAP, LOST, NOT_SHOWN, PacketLog
+from shoal.scenario.worlds.packets import FRAME_BYTES, GAP, LOST, NOT_SHOWN, PacketLog
 
 ONE, TWO = bytes((10, 0, 1, 2)), bytes((10, 0, 1, 3))
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.scenario.load import parse
-from shoal.scenario.model import Scenario
+from shoal.scenario.files.load import parse
+from shoal.scenario.schema.model import Scenario
 
 PAGE = Path(__file__).parents[3] / "docs" / "scenarios.md"
 PIECES = re.findall(r"^```yaml\n(.*?)^```$", PAGE.read_text(), re.DOTALL | re.MULTILINE)

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from shoal.report.summary import service_text, traffic_text
-from shoal.scenario.project_history import DONE, NO_HOST, changed, left_behind, state_of
-from shoal.scenario.result import Sample, ServiceResult
-from shoal.scenario.traffic import http_status
+from shoal.scenario.compose.outages import DONE, NO_HOST, changed, left_behind, state_of
+from shoal.scenario.results.result import Sample, ServiceResult
+from shoal.scenario.workload.traffic import http_status
 
 
 def after(*states: str) -> ServiceResult:

@@ -4,9 +4,9 @@ import pytest
 
 import shoal
 from shoal.report.summary import summary
-from shoal.scenario.load import ScenarioError, parse
-from shoal.scenario.result import Answer
-from shoal.scenario.roles import rivals, two_leaders
+from shoal.scenario.files.load import ScenarioError, parse
+from shoal.scenario.observers.leaders import rivals, two_leaders
+from shoal.scenario.results.result import Answer
 from shoal.simulator.play import play
 
 SYSTEM = """

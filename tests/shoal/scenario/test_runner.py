@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.scenario.load import parse
-from shoal.scenario.result import Result
-from shoal.scenario.testbed import Unsupported
+from shoal.scenario.files.load import parse
+from shoal.scenario.results.result import Result
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator.play import play
 
 HEAD = """\

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.scenario.load import ScenarioError, parse
-from shoal.scenario.result import Result
+from shoal.scenario.files.load import ScenarioError, parse
+from shoal.scenario.results.result import Result
 from shoal.simulator.play import play
 
 HEAD = """\

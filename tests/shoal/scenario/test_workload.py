@@ -7,9 +7,9 @@ from unittest.mock import patch
 import pytest
 
 from shoal.node.tasks import TaskScope
-from shoal.scenario import workload as workloads
-from shoal.scenario.load import ScenarioError, parse, written
-from shoal.scenario.testbed import Outcome
+from shoal.scenario.files.load import ScenarioError, parse, written
+from shoal.scenario.workload import clients as workloads
+from shoal.scenario.worlds.testbed import Outcome
 from shoal.simulator import loop
 from tests.support.workloads import COMMANDS, Store, changed, run, scenario_with
 

@@ -3,8 +3,8 @@
 import pytest
 
 from shoal.judge import Outcome as Known
-from shoal.scenario.containers import ScenarioCommand
-from shoal.scenario.workload_replies import reply_of
+from shoal.scenario.schema.background import ScenarioCommand
+from shoal.scenario.workload.replies import reply_of
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.scenario.load import load, parse, schema, written
+from shoal.scenario.files.load import load, parse, schema, written
 
 ROOT = Path(__file__).parents[3]
 

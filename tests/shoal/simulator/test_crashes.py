@@ -11,8 +11,8 @@ import shoal
 from shoal.node.networks.name_server import NameServer
 from shoal.node.programs import ping
 from shoal.node.programs.shell.shell import Shell
+from shoal.scenario.files.load import parse
 from shoal.scenario.invariants.linearizability import Linear
-from shoal.scenario.load import parse
 from shoal.simulator import event_log
 from shoal.simulator.play import play
 

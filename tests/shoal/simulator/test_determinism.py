@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.scenario.load import load
+from shoal.scenario.files.load import load
 from shoal.simulator.play import Played, play
 
 pytestmark = pytest.mark.slow

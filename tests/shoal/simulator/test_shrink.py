@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
 from shoal.simulator.explore import explore
 from shoal.simulator.play import play
 from shoal.simulator.shrink import Shrinker

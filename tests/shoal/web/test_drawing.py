@@ -13,8 +13,8 @@ from shoal.node.chaos.faults import Fault, Scope
 from shoal.node.chaos.kinds import Loss
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
-from shoal.scenario.load import parse
-from shoal.scenario.result import Result
+from shoal.scenario.files.load import parse
+from shoal.scenario.results.result import Result
 from shoal.web import document
 from shoal.web.recorder import Recorder
 from shoal.web.runs import Recording, about_run, record_simulation

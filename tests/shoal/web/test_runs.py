@@ -11,9 +11,9 @@ from playwright.sync_api import expect
 from shoal.judge import Finding, Verdict
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
-from shoal.scenario.fork import forked
-from shoal.scenario.load import load, parse
-from shoal.scenario.result import Answer, Line, Result
+from shoal.scenario.faults.fork import forked
+from shoal.scenario.files.load import load, parse
+from shoal.scenario.results.result import Answer, Line, Result
 from shoal.simulator.play import play
 from shoal.web import document
 from shoal.web.recorder import Recorder

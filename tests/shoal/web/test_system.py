@@ -10,13 +10,13 @@ from playwright.sync_api import expect
 
 from shoal.judge import Finding, Operation, Outcome, Verdict
 from shoal.node.datapath.drops import Drop
-from shoal.scenario.load import parse
-from shoal.scenario.result import Answer, Rivals
-from shoal.scenario.workload_result import OperationResult, Silence, WorkloadResult
+from shoal.report.system import about_system
+from shoal.scenario.files.load import parse
+from shoal.scenario.results.result import Answer, Rivals
+from shoal.scenario.results.workload_result import OperationResult, Silence, WorkloadResult
 from shoal.simulator.play import play
 from shoal.web import document
 from shoal.web.runs import about_run, record_simulation
-from shoal.web.system import about_system
 from tests.shoal.web.browser import EVIL, assert_accessible, details, headline, opened
 
 pytestmark = pytest.mark.slow

@@ -14,9 +14,11 @@ import time
 from pathlib import Path
 from typing import Any
 
-from shoal.scenario.containers import ScenarioContainer, ScenarioNetwork, ScenarioTraffic, Seconds
-from shoal.scenario.load import load, parse
-from shoal.scenario.model import Scenario
+from shoal.scenario.files.load import load, parse
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.containers import ScenarioContainer, ScenarioNetwork
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.values import Seconds
 from shoal.simulator.explore import explore
 from shoal.simulator.play import play
 

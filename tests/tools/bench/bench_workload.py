@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from shoal.cluster.testbed.play import play
-from shoal.scenario.load import parse
+from shoal.scenario.files.load import parse
 from tests.tools.bench.figures import ratio_row
 
 TARGET = 100

@@ -14,7 +14,7 @@ from shoal.node.networks import reconciler
 from shoal.node.networks.endpoints import EndpointLifecycle
 from shoal.node.state import keys, store_cache, transactions, view, vni
 from shoal.node.swarm import membership
-from shoal.scenario.exchanges import SWARM
+from shoal.scenario.worlds.exchanges import SWARM
 from shoal.simulator.exchange_reporter import ReportingStore
 from tests.tools.defects.planting import defect, swap
 

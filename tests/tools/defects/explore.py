@@ -14,8 +14,8 @@ from pathlib import Path
 import msgspec
 
 from shoal.node.errors import NodeError
-from shoal.scenario.load import load
-from shoal.scenario.model import Scenario
+from shoal.scenario.files.load import load
+from shoal.scenario.schema.model import Scenario
 from shoal.simulator.play import play
 from tests.tools.defects.defects import Defect
 

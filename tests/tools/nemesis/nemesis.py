@@ -9,9 +9,8 @@ import msgspec
 
 from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.node.errors import NodeError, Unavailable
-from shoal.scenario.containers import Seconds
-from shoal.scenario.descriptions import describe
-from shoal.scenario.fault_steps import (
+from shoal.scenario.schema.descriptions import describe
+from shoal.scenario.schema.fault_steps import (
     ClockSkewStep,
     CorruptStep,
     DelayStep,
@@ -28,9 +27,10 @@ from shoal.scenario.fault_steps import (
     StoreUnavailableStep,
     WatchStalledStep,
 )
-from shoal.scenario.faults import injections
-from shoal.scenario.step import FaultStep
-from shoal.scenario.testbed import Testbed
+from shoal.scenario.schema.injections import injections
+from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.worlds.testbed import Testbed
 from tests.tools.nemesis.history import Absences, History
 
 LASTS_S = (1, 3, 8, 15)

@@ -12,14 +12,14 @@ from dataclasses import dataclass
 
 from shoal.node.networks.bootstrap import INGRESS
 from shoal.node.state import keys
-from shoal.scenario.commands import PlacedContainer
-from shoal.scenario.containers import ScenarioContainer
-from shoal.scenario.docker_client import DockerClient, error_message
-from shoal.scenario.invariant_runner import InvariantRunner
+from shoal.scenario.docker.client import DockerClient, error_message
+from shoal.scenario.docker.commands import PlacedContainer
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
-from shoal.scenario.recovery import Recovery
-from shoal.scenario.testbed import Testbed
+from shoal.scenario.observers.invariant_runner import InvariantRunner
+from shoal.scenario.observers.recovery import Recovery
+from shoal.scenario.schema.containers import ScenarioContainer
+from shoal.scenario.worlds.testbed import Testbed
 from tests.tools.nemesis.history import Absences, History
 from tests.tools.nemesis.nemesis import Nemesis
 from tests.tools.nemesis.users import PREFIX, User

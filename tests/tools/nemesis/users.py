@@ -12,8 +12,8 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Any
 
-from shoal.scenario.docker_client import error_message
-from shoal.scenario.testbed import Outcome, Testbed
+from shoal.scenario.docker.client import error_message
+from shoal.scenario.worlds.testbed import Outcome, Testbed
 from tests.tools.nemesis.history import Absences, History
 
 NETWORKS_MAX = 8

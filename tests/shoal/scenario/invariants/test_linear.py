@@ -8,10 +8,10 @@ import pytest
 
 from shoal.kvstore.store import Delete, Put, Transaction, absent
 from shoal.node.state import keys
-from shoal.scenario.invariant_runner import InvariantRunner
 from shoal.scenario.invariants import linearizability
 from shoal.scenario.invariants.invariant import Operation
 from shoal.scenario.invariants.linearizability import Linear
+from shoal.scenario.observers.invariant_runner import InvariantRunner
 from tests.shoal.scenario.invariants.snapshots import moment
 
 KEY = keys.address("n1", "10.0.1.2")

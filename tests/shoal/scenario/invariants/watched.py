@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable
 from shoal.judge.verdict import Finding
 from shoal.node.agent import Agent
 from shoal.node.datapath.hop import Hop
-from shoal.scenario.exchanges import Exchange, operation
 from shoal.scenario.invariants.catalogue import create_invariants
+from shoal.scenario.worlds.exchanges import Exchange, operation
 from shoal.simulator import loop
 from shoal.simulator.snapshots import WorldStateReader
 from shoal.simulator.world import World, WorldListener

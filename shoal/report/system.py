@@ -1,0 +1,128 @@
+"""Builds the part of a report that is about the user's system. page/system.js draws it.
+
+Times are seconds since the timeline began. No operation of the result is left out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Literal, TypeAlias
+
+from shoal.scenario.observers.leaders import LEADERS
+from shoal.scenario.play.step_executor import NOT_DONE
+from shoal.scenario.results.result import Result, StepResult
+from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
+from shoal.scenario.schema import model
+from shoal.scenario.schema.step import FaultStep
+
+Mark: TypeAlias = Literal["ok", "failed", "unknown", "lost", "wrong"]
+PHASES = {"first": " (the first read)", "run": "", "final": " (a final read)"}
+VALUE_LENGTH_MAX = 100
+
+
+def about_system(scenario: model.Scenario, result: Result) -> dict[str, Any] | None:
+    """Return the verdict, the faults and the plots; None if the run tests only Shoal's own swarm."""
+    if not (result.workloads or scenario.compose or scenario.watch or scenario.judge):
+        return None
+    aimed = {role.partition("=")[2] for step in result.steps for role in step.aimed}
+    plots = [plot for workload in result.workloads for plot in _workload_plots(workload, result)]
+    return {
+        "sentence": _sentence(result),
+        "faults": [*_bands(scenario, result)],
+        "plots": [*plots, *_traffic_plots(scenario, result)],
+        "notes": [note for workload in result.workloads for note in _notes(workload, result)],
+        "leaders": sorted({*LEADERS, *(value.lower() for value in aimed)}),
+    }
+
+
+def _sentence(result: Result) -> str:
+    if result.headline:
+        return result.headline
+    return result.failures[0].sentence.partition("\n")[0] if result.failures else "no check has failed"
+
+
+def _notes(workload: WorkloadResult, result: Result) -> Iterator[str]:
+    if len(result.workloads) > 1:
+        yield f"{workload.name}: {workload.sentence}"
+    yield from (f"{workload.name}: {note}" for note in workload.notes)
+    if workload.lost and not any(one.is_lost for one in workload.operations):
+        yield f"{workload.name}: it is not known which writes were lost, so none is marked"
+
+
+def _bands(scenario: model.Scenario, result: Result) -> Iterator[dict[str, Any]]:
+    """Yield each fault that was done, with the time in which it was in force."""
+    done = {one.number: one for one in result.steps if not one.problem}
+    undoing = [one for one in done.values() if one.kind in ("heal", "start")]
+    for effect in result.faults:
+        if (its := done.get(effect.step)) is None or its.said.startswith(NOT_DONE):
+            continue
+        step = scenario.timeline[effect.step]
+        lasts_s = getattr(step, "lasts", 0.0)
+        ends = [result.lasted_s, *(one.began for one in undoing if _undoes(scenario, one, its))]
+        if lasts_s or not isinstance(step, model.KillStep):
+            ends.append(effect.at + lasts_s if lasts_s else its.ended)
+        notes = [f"{role} was {name}" for role, name in its.aimed.items()]
+        is_told = any(note.startswith("healed early") for note in effect.notes)
+        if lasts_s and min(ends) < min(effect.at + lasts_s, result.lasted_s) and not is_told:
+            notes.append("a step ended it early")
+        if not effect.matched:
+            notes.append(
+                "it touched nothing that was counted" if effect.is_lower_bound else "it touched nothing"
+            )
+        notes += filter(None, (effect.unreached, *effect.notes))
+        yield {"from": effect.at, "until": max(effect.at, min(ends)), "text": effect.what, "notes": notes}
+
+
+def _undoes(scenario: model.Scenario, later: StepResult, fault: StepResult) -> bool:
+    """Return whether a `heal` or `start` has ended a fault."""
+    undoing, step = scenario.timeline[later.number], scenario.timeline[fault.number]
+    if later.number < fault.number:
+        return False
+    if not isinstance(undoing, model.HealStep):
+        return isinstance(step, model.KillStep) and later.subject == fault.subject
+    if isinstance(step, FaultStep):
+        return not undoing.ids or (step.id or f"step-{fault.number}") in undoing.ids
+    return isinstance(step, model.DiskStep) and not undoing.ids
+
+
+def _workload_plots(workload: WorkloadResult, result: Result) -> Iterator[dict[str, Any]]:
+    """Yield a plot for the writes and one for the reads."""
+    findings = workload.verdict.findings
+    wrong = {(one.client, round(one.begin, 6)) for finding in findings for one in finding.operations}
+    for kind in KINDS:
+        operations = [one for one in workload.operations if one.kind == kind]
+        if not operations:
+            continue
+        name = f" of {workload.name}" if len(result.workloads) > 1 else ""
+        yield {
+            "title": f"{kind.capitalize()}s{name}",
+            "noun": kind,
+            "is_minor": all(one.phase != "run" for one in operations),
+            "points": [_point(one, (one.client, one.began) in wrong) for one in operations],
+            "silences": [(one.began, one.ended) for one in workload.outages if one.kind == kind],
+        }
+
+
+def _point(one: OperationResult, is_wrong: bool) -> tuple[float, float | None, Mark, str, str, str]:
+    """Return (began, latency in seconds or None without an end, mark, who, what, said)."""
+    mark: Mark = "lost" if one.is_lost else "wrong" if is_wrong and one.outcome == "ok" else one.outcome
+    has_end = one.outcome != "unknown" or one.ended > one.began
+    what = one.function + _value(" ", one.argument) + _value(" → ", one.result) + PHASES[one.phase]
+    took_s = round(one.ended - one.began, 6) if has_end else None
+    return round(one.began, 4), took_s, mark, one.client, what, one.said
+
+
+def _value(before: str, value: object) -> str:
+    text = "" if value is None else f"{before}{value}"
+    return text if len(text) <= VALUE_LENGTH_MAX else f"{text[:VALUE_LENGTH_MAX]}..."
+
+
+def _traffic_plots(scenario: model.Scenario, result: Result) -> Iterator[dict[str, Any]]:
+    for number, traffic in enumerate(scenario.traffic):
+        points = [
+            (one.at, one.took_s, "ok" if one.ok else "failed", traffic.source, traffic.kind, one.said)
+            for one in result.samples
+            if one.traffic == number
+        ]
+        if points:
+            yield {"title": traffic.name, "noun": "request", "points": points, "silences": None}

@@ -1,0 +1,106 @@
+"""Checks that a scenario's programs really ran. Otherwise its rules would hold vacuously."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+
+from shoal.judge.verdict import Verdict
+from shoal.scenario.schema import model
+from shoal.scenario.schema.containers import Program as Spec
+from shoal.scenario.schema.services import ScenarioService
+from shoal.scenario.schema.swarm_steps import CreateServiceStep
+from shoal.scenario.worlds.transcript import Printed, Program
+
+SIMPLE_NAME = re.compile(r"(?!node-\d+$)[A-Za-z][\w-]*")
+"""Matches a plain container or service name: not an address, a URL, a host, or a name with a domain."""
+ERRORS_MAX = 20
+
+
+def never_started(scenario: model.Scenario, printed: Printed) -> Verdict:
+    """Return undecided if a container that is named, or a program under test, has not started."""
+    ran = {program.container for program in printed.programs}
+    missing = [f"{part} names {name}, which never ran" for part, name in _named(scenario) if name not in ran]
+    specs = dict(_specs(scenario))
+    tested = _under_test(scenario, printed)
+    services = {program.service for program in printed.programs}
+    missing += [
+        f"no task of the service {name} ever ran"
+        for name, spec in specs.items()
+        if isinstance(spec, ScenarioService) and spec.replicas != 0 and name in tested - services
+    ]
+    if scenario.judge and not printed.programs:
+        missing.append("the rules of judge have nothing to judge: no container ever ran")
+    missing += _unknown_targets(scenario, printed)
+    has_no_time = not (scenario.timeline or scenario.lasts)
+    can_break = any(rule.model or rule.at_most is not None for rule in scenario.judge)
+    if can_break and has_no_time and any(one.is_running for one in printed.programs):
+        missing.append("the scenario ends at once, while its programs still run: give it steps, or `lasts`")
+    if any(not gap.container for gap in printed.gaps):  # then nobody knows what ran
+        missing = [str(gap) for gap in printed.gaps if missing and not gap.container]
+    return Verdict(undecided=(*dict.fromkeys(missing), *failed_starts(printed.programs, tested)))
+
+
+def ended_with_errors(scenario: model.Scenario, printed: Printed) -> tuple[str, ...]:
+    """Return a message for each program under test that started properly, and later exited with an error."""
+    tested = _under_test(scenario, printed)
+    return tuple(
+        f"{one.container} ended with {one.error}"
+        for one in printed.programs
+        if one.error and not one.failed_start and (one.service or one.container) in tested
+    )[:ERRORS_MAX]
+
+
+def _under_test(scenario: model.Scenario, printed: Printed) -> set[str]:
+    """Return the containers and services with the user's own programs, and all that a rule applies to."""
+    specs = dict(_specs(scenario))
+    tested = {name for name, spec in specs.items() if spec.files}
+    for rule in scenario.judge:
+        tested.update(
+            rule.containers or (*specs, *(one.service or one.container for one in printed.programs))
+        )
+    return tested
+
+
+def _unknown_targets(scenario: model.Scenario, printed: Printed) -> Iterator[str]:
+    """Yield a message for each unknown target of a probe that may fail, where a typo would pass unnoticed."""
+    if scenario.compose:  # its file has further names
+        return
+    steps = scenario.timeline
+    known = {"localhost", *(name for one in printed.programs for name in (one.container, one.service))}
+    for name, spec in _specs(scenario, with_refused=True):
+        known.update((name, *getattr(spec, "aliases", ())))
+    targets = [one.to for one in steps if isinstance(one, model.ExpectStep) and one.reachable is False]
+    for name in (*targets, *(one.to for one in scenario.traffic if one.may_lose is None)):
+        if SIMPLE_NAME.fullmatch(name) and name.lower() not in map(str.lower, known):
+            yield f'no container, service or alias has the name "{name}": correct it, or write an address'
+
+
+def failed_starts(programs: Sequence[Program], names: Collection[str]) -> Iterator[str]:
+    """Yield a message for each container or service in ``names`` that failed to start, or was aborted."""
+    for one in programs:
+        if one.aborted and (one.service or one.container) in names:
+            yield f"the simulation could not run the program of {one.container} to its end: {one.aborted}"
+    working = {one.service or one.container for one in programs if not one.failed_start}
+    failed = {one.service or one.container: one.failed_start for one in programs}
+    for name, reason in failed.items():
+        if name in names and name not in working:
+            yield f"the program of {name} never started: {reason}"
+
+
+def _named(scenario: model.Scenario) -> Iterator[tuple[str, str]]:
+    """Yield (part of the scenario, container) for each container that a rule, watch or traffic names."""
+    yield from (("a rule of judge", name) for rule in scenario.judge for name in rule.containers)
+    yield from ((f"watch {key}", name) for key, watch in scenario.watch.items() for name in watch.containers)
+    yield from (("traffic", name) for traffic in scenario.traffic for name in traffic.sources)
+
+
+def _specs(scenario: model.Scenario, *, with_refused: bool = False) -> Iterator[tuple[str, Spec]]:
+    """Yield all containers and services that are meant to start, by name."""
+    yield from scenario.containers.items()
+    yield from scenario.services.items()
+    for step in scenario.timeline:
+        if isinstance(step, model.RunStep) and (with_refused or not step.fails):
+            yield step.name, step.container
+        if isinstance(step, CreateServiceStep) and (with_refused or not step.fails):
+            yield step.name, step.service

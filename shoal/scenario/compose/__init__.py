@@ -1,0 +1,1 @@
+"""Makes a Compose project part of a scenario."""

@@ -1,0 +1,111 @@
+"""Records when the containers of a Compose project go down, and when they come back."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.node.tasks import TaskScope
+from shoal.scenario.docker.client import DockerClient, ok
+from shoal.scenario.results.result import Outage, ServiceResult
+from shoal.scenario.worlds.testbed import Outcome, Testbed
+
+POLL_S = 0.25
+ANSWER_S = 3.0
+"""The timeout of a poll. A host that takes longer counts as down."""
+STATES_MAX = 100
+"""How many states of one outage are kept. The last one is always the newest."""
+NO_HOST = "without its host"
+DONE = "exited (0)"
+UP = ("running", "healthy")
+
+
+def state_of(listed: Mapping[str, Any]) -> str:
+    """Return a container's state from its entry in `docker ps`, such as "healthy" or "exited (1)"."""
+    state, detail = str(listed["State"]), re.search(r"\((?:health: )?(.+?)\)", listed["Status"])
+    if detail and state == "exited":
+        return f"exited ({detail[1]})"
+    return detail[1] if detail and state == "running" else state
+
+
+def changed(service: ServiceResult, state: str, at: float) -> ServiceResult:
+    """Return the service with a new state and updated outages. A job done before the start is never down."""
+    outages = service.outages
+    if outages and outages[-1].ended is None:
+        if state in UP:
+            outages = (*outages[:-1], replace(outages[-1], ended=at))
+        elif state != service.state:
+            later = (*outages[-1].later[: STATES_MAX - 1], (at, state))
+            outages = (*outages[:-1], replace(outages[-1], later=later))
+    elif state not in UP and (service.state in UP or (not service.state and state != DONE)):
+        outages = (*outages, Outage(began=at, why=state))
+    return replace(service, state=state, outages=outages)
+
+
+def left_behind(service: ServiceResult, restart: str) -> str:
+    """Return a message if a service's host came back but it did not, having no restart policy; else ""."""
+    lost = any(outage.ended is None and outage.why == NO_HOST for outage in service.outages)
+    if lost and restart == "no" and service.state.startswith("exited"):
+        return f"{service.name} did not come back with {service.node}, because it has no `restart:` policy"
+    return ""
+
+
+class ProjectHistory:
+    """Polls the state of a project's containers. ``say`` gets a line of text for each change."""
+
+    def __init__(self, testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> None:
+        self.services: dict[str, ServiceResult] = {}
+        self._testbed, self._docker, self._say = testbed, docker, say
+        self._following: dict[str, asyncio.Task[None]] = {}
+
+    async def begin(self, tasks: TaskScope) -> None:
+        """Poll each host once, and then keep polling in the background."""
+        for name, placed in self._docker.containers.items():
+            if placed.service:
+                self.services[name] = ServiceResult(name=name, node=placed.node, state="")
+        for node in sorted({one.node for one in self.services.values()}):
+            await self._look(node)
+            self._following[node] = tasks.start(self._follow(node), f"services on {node}")
+
+    async def end(self) -> dict[str, str]:
+        """Poll a last time. Return a message for each container that did not come back with its host."""
+        for node, task in self._following.items():
+            task.cancel()
+            await self._look(node)
+        return {
+            name: text
+            for name, placed in self._docker.containers.items()
+            if placed.service and (text := left_behind(self.services[name], placed.spec.restart))
+        }
+
+    async def _follow(self, node: str) -> None:
+        while True:
+            await self._testbed.sleep_until(self._testbed.now() + POLL_S)
+            await self._look(node)
+
+    async def _look(self, node: str) -> None:
+        asked = self._testbed.now()
+        asking = asyncio.ensure_future(self._testbed.request(node, "GET", "/containers/json?all=1"))
+        try:
+            # A frozen host gets no second request, for each one holds a thread.
+            await asyncio.wait([asking], timeout=ANSWER_S)
+            if not asking.done():
+                self._record(node, Outcome(-1, ""), asked)
+            self._record(node, await asking, self._testbed.now())
+        finally:
+            asking.cancel()
+
+    def _record(self, node: str, answer: Outcome, at: float) -> None:
+        listed = json.loads(answer.text) if ok(answer) else ()
+        states = {name: state_of(one) for one in listed for name in one["Names"]}
+        for name, service in self.services.items():
+            state = states.get(f"/{name}", "removed" if ok(answer) else NO_HOST)
+            if service.node == node and state != service.state:
+                self.services[name] = changed(service, state, at)
+                if service.state:
+                    self._say(f"{name} on {node}: {state}")

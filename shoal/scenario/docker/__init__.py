@@ -1,0 +1,1 @@
+"""Uses the Engine API of a testbed as the docker command does."""

@@ -1,0 +1,162 @@
+"""Creates and changes the networks and containers of a scenario through the Engine API, in either world."""
+
+from __future__ import annotations
+
+import json
+from typing import Any, Literal
+from urllib.parse import quote
+
+from shoal.node.model.reference import parse_reference
+from shoal.scenario.docker.commands import Commands, PlacedContainer, last_line
+from shoal.scenario.docker.container_body import container_body
+from shoal.scenario.schema.containers import ScenarioContainer, ScenarioNetwork
+from shoal.scenario.worlds.testbed import Outcome, Testbed
+
+Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
+"""A lifecycle operation on a container. "crash" is a restart without a grace period."""
+PATHS = {"stop": "stop?t=0", "crash": "restart?t=0"}
+
+
+class DockerClient(Commands):
+    """Sends the requests of the docker CLI, and tracks where each container is and whether it should run."""
+
+    def __init__(self, testbed: Testbed) -> None:
+        super().__init__(testbed)
+        self.ended_nodes: set[str] = set()
+        """The nodes that were killed or restarted."""
+        self.power_failures: list[tuple[float, bool]] = []
+        """When a live host with containers was killed, and whether they had data folders."""
+
+    # -- networks ---------------------------------------------------------------------------------
+
+    async def create_network(self, node: str, name: str, spec: ScenarioNetwork) -> Outcome:
+        """Create a network on a node, as `docker network create` does."""
+        blocks = [
+            {"Subnet": spec.subnet, "IPRange": spec.range, "Gateway": spec.gateway},
+            {"Subnet": spec.subnet6, "IPRange": spec.range6, "Gateway": spec.gateway6},
+        ]
+        body: dict[str, Any] = {
+            "Name": name,
+            "Driver": spec.driver,
+            "Attachable": spec.driver == "overlay" and not spec.ingress,
+            "Ingress": spec.ingress,
+            "Internal": spec.internal,
+            "Options": spec.options,
+            "IPAM": {"Config": [block for block in blocks if any(block.values())]},
+        }
+        if not spec.enable_ipv4:  # a field would override the driver option of the same meaning
+            body["EnableIPv4"] = False
+        if spec.enable_ipv6 or any(blocks[1].values()):
+            body["EnableIPv6"] = True
+        return await self._testbed.request(node, "POST", "/networks/create", body)
+
+    async def knows_network(self, node: str, name: str) -> bool:
+        """Return whether a node can connect to a network. A worker shows an unused overlay only by scope."""
+        for query in ("", "?scope=swarm"):
+            if (await self._testbed.request(node, "GET", f"/networks/{quote(name)}{query}")).code == 200:
+                return True
+        return False
+
+    async def remove_network(self, node: str, name: str) -> Outcome:
+        """Remove a network, as `docker network rm` does."""
+        return await self._testbed.request(node, "DELETE", f"/networks/{quote(name)}")
+
+    # -- containers -------------------------------------------------------------------------------
+
+    async def run(self, name: str, spec: ScenarioContainer) -> Outcome:
+        """Create and start a container, as `docker run -d` does. Pull the image if it is missing."""
+        create = spec.on, "POST", f"/containers/create?name={quote(name)}", container_body(spec)
+        outcome = await self._testbed.request(*create)
+        if outcome.code == 404 and error_message(outcome).startswith("No such image"):
+            image = quote(str(parse_reference(spec.image)))
+            outcome = await self._testbed.request(spec.on, "POST", f"/images/create?fromImage={image}")
+            if ok(outcome):
+                error = json.loads(outcome.text.splitlines()[-1]).get("error")
+                outcome = Outcome(-1, error) if error else await self._testbed.request(*create)
+        if outcome.code == 201:
+            outcome = await self._testbed.request(spec.on, "POST", f"/containers/{quote(name)}/start")
+        if ok(outcome):
+            self.containers[name] = PlacedContainer(spec.on, spec, list(spec.joins))
+        return outcome
+
+    async def change(self, name: str, verb: Verb, node: str = "") -> Outcome:
+        """Apply a lifecycle operation to a container, and record whether it should be running.
+
+        With ``node``, the container need not be tracked here: the node reports any error.
+        """
+        placed = self.containers.get(name) or PlacedContainer(node, ScenarioContainer(on=node))
+        was_expected = placed.expected
+        if verb != "unpause":
+            placed.expected = verb not in ("kill", "stop")
+        path = f"/containers/{quote(name)}/{PATHS.get(verb, verb)}"
+        outcome = await self._testbed.request(node or placed.node, "POST", path)
+        if not is_done(outcome) and verb not in ("stop", "unpause"):
+            placed.expected = was_expected
+        return outcome
+
+    async def recreate(self, name: str) -> Outcome:
+        """Remove a container and run a new one from the same spec, so that its files are lost."""
+        placed = self.containers[name]
+        outcome = await self.remove(name)
+        if ok(outcome):
+            outcome = await self.run(name, placed.spec)
+        self.containers[name] = placed
+        placed.expected |= ok(outcome)
+        return outcome
+
+    async def remove(self, name: str) -> Outcome:
+        """Remove a container, as `docker rm -f` does. Its data folders go with it."""
+        placed = self.containers.pop(name)
+        query = "force=1&v=1" if placed.spec.data else "force=1"
+        return await self._testbed.request(placed.node, "DELETE", f"/containers/{quote(name)}?{query}")
+
+    async def change_network(
+        self, name: str, network: str, verb: Literal["connect", "disconnect"]
+    ) -> Outcome:
+        """Connect a container to a network, or disconnect it."""
+        path = f"/networks/{quote(network)}/{verb}"
+        return await self._testbed.request(self.containers[name].node, "POST", path, {"Container": name})
+
+    async def addresses(self, name: str) -> tuple[str, ...]:
+        """Return a container's addresses, IPv4 first; none if it is unknown or its node does not answer."""
+        if name not in self.containers:
+            return ()
+        outcome = await self.ask(name, "GET", "/json")
+        if outcome.code != 200:
+            return ()
+        networks = json.loads(outcome.text)["NetworkSettings"]["Networks"]
+        return tuple(
+            one[key] for key in ("IPAddress", "GlobalIPv6Address") for one in networks.values() if one[key]
+        )
+
+    async def ask(self, name: str, method: str, rest: str) -> Outcome:
+        """Send a request about a container to its node; ``rest`` is the end of the path."""
+        node = self.containers[name].node
+        return await self._testbed.request(node, method, f"/containers/{quote(name)}{rest}")
+
+    def node_ended(self, node: str) -> None:
+        """Record that a node went down. Only containers that always restart are expected to come back."""
+        self.ended_nodes.add(node)
+        for placed in self.containers.values():
+            if placed.node == node and placed.spec.restart not in ("always", "unless-stopped"):
+                placed.expected = False
+
+
+def ok(outcome: Outcome) -> bool:
+    """Return whether a request succeeded."""
+    return 200 <= outcome.code < 300
+
+
+def is_done(outcome: Outcome) -> bool:
+    """Return whether a request succeeded, or had nothing to change."""
+    return ok(outcome) or outcome.code == 304
+
+
+def error_message(outcome: Outcome) -> str:
+    """Return the error message of a failed request."""
+    if outcome.code < 0:
+        return outcome.text
+    try:
+        return str(json.loads(outcome.text)["message"])
+    except (ValueError, KeyError, TypeError):
+        return f"HTTP {outcome.code}: {last_line(outcome.text)}"

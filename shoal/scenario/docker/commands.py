@@ -1,0 +1,150 @@
+"""Runs commands in the containers of a scenario, as `docker exec` does."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import re
+import signal
+from dataclasses import dataclass, field, replace
+
+from shoal.node.runtime.console import LOST
+from shoal.scenario.schema.containers import ScenarioContainer
+from shoal.scenario.worlds.testbed import Outcome, Testbed
+
+COMMAND_S = 60.0
+"""The default timeout of a command."""
+TIMEOUT_S = 1.0
+"""The grace period beyond a command's own timeout."""
+STARTING_S = 10.0
+"""How long a real program may need to start on a busy machine."""
+THROUGHPUT_S = 0.5
+THROUGHPUT_BYTES_MAX = 1 << 22
+THROUGHPUT_PORT = 5201
+CLOCK_S = 0.001
+"""The lower bound of a measured duration, which avoids a division by zero."""
+LISTENING_S = 0.05
+"""How long to wait for the server to listen. If it needs longer, the client is refused and retries."""
+TIMED_OUT = (124, 128 + signal.SIGTERM)
+"""The exit codes of `timeout`, from coreutils and from BusyBox, if the command took too long."""
+NOT_EXECUTABLE = 126
+"""Exit codes from here up mean that a command could not be started, or was killed by a signal."""
+NO_ANSWER = "no answer within"
+REFUSED = "Connection refused"
+_BY_ID = re.compile(r"^([Cc]ontainer )[0-9a-f]{64}")
+"""Matches the start of an engine's error message that has a container's id where users expect its name."""
+
+
+@dataclass(slots=True)
+class PlacedContainer:
+    """A container that the scenario has started: its node, its spec, and whether it should be running."""
+
+    node: str
+    spec: ScenarioContainer
+    networks: list[str] = field(default_factory=list)
+    expected: bool = True
+    """Whether it should be running: it was not stopped or killed, nor lost with its node."""
+    service: str = ""
+    """Its service, if it belongs to a Compose project."""
+
+
+class Commands:
+    """Runs commands in containers by name, and tracks the node of each container."""
+
+    def __init__(self, testbed: Testbed) -> None:
+        self.containers: dict[str, PlacedContainer] = {}
+        self.down_nodes: set[str] = set()
+        """The nodes that the run has killed, and not started again."""
+        self._testbed = testbed
+
+    def has_lost_host(self, name: str) -> bool:
+        """Return whether the run has killed the host of a container."""
+        return self.containers[name].node in self.down_nodes
+
+    async def execute(self, name: str, command: tuple[str, ...], limit_s: float = COMMAND_S) -> Outcome:
+        """Run a command as `docker exec` does. The code is -1 after ``limit_s``, or if output was lost."""
+        placed = self.containers.get(name)
+        if placed is None:
+            return Outcome(-1, f"container {name} does not run", is_unsent=True)
+        try:
+            async with asyncio.timeout(limit_s):
+                outcome = await self._testbed.execute(placed.node, name, command, max(limit_s, COMMAND_S))
+        except TimeoutError:
+            return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s")
+        if outcome.code < 0 and placed.node in self.down_nodes:
+            return replace(outcome, text=f"{placed.node} is down")
+        if outcome.code < 0:
+            return replace(outcome, text=_BY_ID.sub(lambda found: found[1] + name, outcome.text))
+        return Outcome(-1, outcome.text) if outcome.text.endswith(LOST) else outcome
+
+    async def has_run(self, name: str, outcome: Outcome) -> bool:
+        """Return whether a command really ran. If not, its failure says nothing about the network."""
+        if outcome.code < 0 and outcome.text.startswith(NO_ANSWER):  # it hangs, or its host does
+            return (await self.execute(name, ("true",), self._timeout_s)).code >= 0
+        return 0 <= outcome.code < NOT_EXECUTABLE
+
+    async def ping(self, source: str, to: str, timeout_s: float = 1.0) -> Outcome:
+        """Send one ICMP echo request from container ``source`` to a name or address."""
+        command = ("ping", "-c", "1", "-W", self._limit(timeout_s), to)
+        return await self.execute(source, command, timeout_s + self._timeout_s)
+
+    async def resolve(self, source: str, name: str, timeout_s: float = 5.0) -> Outcome:
+        """Resolve a name with nslookup in container ``source``."""
+        return await self.execute(source, ("nslookup", name), timeout_s + TIMEOUT_S)
+
+    async def fetch(self, source: str, address: str, timeout_s: float = 2.0) -> Outcome:
+        """Fetch a URL with wget in container ``source``. The scheme defaults to http."""
+        url = address if "://" in address else f"http://{address}"
+        # BusyBox 1.35, of Debian 12, crashes with `wget -T`.
+        command = ("timeout", self._limit(timeout_s), "wget", "-q", "-O", "-", url)
+        outcome = await self.execute(source, command, timeout_s + self._timeout_s)
+        if outcome.code in TIMED_OUT:
+            return Outcome(outcome.code, f"{NO_ANSWER} {self._limit(timeout_s)} s")
+        return outcome
+
+    @property
+    def _timeout_s(self) -> float:
+        """The grace period beyond a command's own timeout. Slow process startup is not a failure."""
+        return TIMEOUT_S if self._testbed.world == "simulated" else STARTING_S
+
+    def _limit(self, timeout_s: float) -> str:
+        """Format a timeout as a command argument. Real BusyBox accepts only whole seconds."""
+        return f"{timeout_s if self._testbed.world == 'simulated' else math.ceil(timeout_s):g}"
+
+    async def bits_per_second(self, source: str, to: str, wanted: float) -> tuple[float, str]:
+        """Measure the TCP throughput between two containers. If it is 0, also return the reason.
+
+        It sends what the ``wanted`` rate would transfer in half a second; a simulated link can be much
+        faster, which does not matter. Process startup time is subtracted. It uses BusyBox's nc, which exits
+        when the peer closes the connection.
+        """
+        size = min(int(wanted / 8 * THROUGHPUT_S) + 1, THROUGHPUT_BYTES_MAX)
+        limit_s = 10 * THROUGHPUT_S + TIMEOUT_S
+        serve = f"sleep {limit_s:g} | busybox nc -l -p {THROUGHPUT_PORT} >/dev/null"
+        send = f"head -c {size} /dev/zero | busybox nc {to} {THROUGHPUT_PORT}"
+        serving = asyncio.ensure_future(self.execute(to, ("sh", "-c", serve), limit_s))
+        try:
+            while True:
+                await self._testbed.sleep_until(self._testbed.now() + LISTENING_S)
+                _, start_s = await self._timed(source, "true", limit_s)
+                outcome, took_s = await self._timed(source, send, limit_s)
+                if REFUSED not in outcome.text or serving.done():
+                    break
+        finally:
+            serving.cancel()
+            await asyncio.gather(serving, return_exceptions=True)
+        if outcome.code != 0:
+            return 0.0, last_line(outcome.text)
+        return size * 8 / max(took_s - start_s, CLOCK_S), ""
+
+    async def _timed(self, name: str, text: str, limit_s: float) -> tuple[Outcome, float]:
+        """Run a shell command line. Return its outcome and its duration in seconds."""
+        begun = self._testbed.now()
+        outcome = await self.execute(name, ("sh", "-c", text), limit_s)
+        return outcome, self._testbed.now() - begun
+
+
+def last_line(text: str) -> str:
+    """Return the last line that is not empty."""
+    lines = [line.strip() for line in text.splitlines() if line.strip()]
+    return lines[-1] if lines else "it printed nothing"

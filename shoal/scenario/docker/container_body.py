@@ -1,0 +1,62 @@
+"""Builds the Engine API request body for a scenario's container, as `docker run` does."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from shoal.node.model.mount import DATA_LABEL
+from shoal.scenario.schema.containers import Program, ScenarioContainer, listed_folders
+
+FOREVER = ("sleep", "infinity")
+"""The default command for the images in SHELLS, whose own shell would exit at once."""
+FILES_AT = "/app"
+"""Where a container sees the folder in `files`."""
+SHELLS = ("host", "python", "alpine", "busybox", "debian", "ubuntu", "nicolaka/netshoot")
+
+
+def container_body(spec: ScenarioContainer) -> dict[str, Any]:
+    """Return the body of POST /containers/create."""
+    networks = spec.joins
+    endpoint: dict[str, Any] = {"Aliases": list(spec.aliases)} if spec.aliases else {}
+    static = {"IPv4Address": spec.address, "IPv6Address": spec.address6}
+    first = {**endpoint, "IPAMConfig": static} if spec.address or spec.address6 else endpoint
+    bindings: dict[str, list[dict[str, str]]] = {}
+    for published, port, protocol in ports_of(spec):
+        bindings.setdefault(f"{port}/{protocol}", []).append({"HostPort": published})
+    folder = {"Type": "bind", "Source": spec.files, "Target": FILES_AT, "ReadOnly": True}
+    data = listed_folders(spec.data)
+    return {
+        "Image": spec.image,
+        **({"Labels": {DATA_LABEL: ":".join(data)}} if data else {}),
+        "Cmd": list(command_of(spec)),
+        "Env": [f"{name}={value}" for name, value in spec.environment.items()],
+        "User": spec.user,
+        "WorkingDir": FILES_AT if spec.files else "",
+        "ExposedPorts": {port: {} for port in bindings},
+        "HostConfig": {
+            "NetworkMode": networks[0],
+            "RestartPolicy": {"Name": spec.restart},
+            "PortBindings": bindings,
+            "Mounts": ([folder] if spec.files else []) + [{"Type": "volume", "Target": one} for one in data],
+            "CapAdd": list(spec.cap_add),
+        },
+        "NetworkingConfig": {
+            "EndpointsConfig": {name: first if name == networks[0] else endpoint for name in networks}
+            if endpoint or first or len(networks) > 1
+            else {}
+        },
+    }
+
+
+def command_of(spec: Program) -> tuple[str, ...]:
+    """Return the command to run. For an image in SHELLS, it defaults to `sleep infinity`."""
+    return spec.command or (FOREVER if spec.image.partition(":")[0] in SHELLS else ())
+
+
+def ports_of(spec: Program) -> Iterator[tuple[str, str, str]]:
+    """Yield (host port, container port, protocol) for each published port."""
+    for text in spec.publish:
+        rest, _, protocol = text.partition("/")
+        published, _, port = rest.rpartition(":")
+        yield published, port, protocol or "tcp"

@@ -1,0 +1,106 @@
+"""Creates the networks, containers and services of a scenario before its timeline starts."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+
+from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.swarm_client import SwarmClient
+from shoal.scenario.schema.containers import ScenarioContainer
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.testbed import Testbed
+
+KNOWN_S = 10.0
+"""How long it may take until all nodes know a new network."""
+POLL_S = 0.02
+INGRESS = "ingress"
+RUNNING_S = 60.0
+"""How long it may take until all tasks of a new service run."""
+SERVICE_POLL_S = 0.2
+"""The polling interval while waiting for a new service."""
+
+StartProject = Callable[[DockerClient], Awaitable[str]]
+"""Starts the services of a Compose project. Returns what went wrong, or ""."""
+
+
+async def set_up(
+    scenario: Scenario, testbed: Testbed, docker: DockerClient, project: StartProject | None = None
+) -> str:
+    """Create the networks, Compose project, containers and services. Return the first error, or ""."""
+    return (
+        await _create_networks(scenario, testbed, docker)
+        or (await project(docker) if project else "")
+        or await _run_containers(scenario, docker)
+        or await _create_services(scenario, testbed)
+    )
+
+
+async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerClient) -> str:
+    for name, network in scenario.networks.items():
+        everywhere = testbed.nodes() if network.driver != "overlay" else testbed.nodes()[:1]
+        if network.ingress:  # there is always one
+            await docker.remove_network(testbed.nodes()[0], INGRESS)
+        for node in network.on or everywhere:
+            outcome = await docker.create_network(node, name, network)
+            if not ok(outcome):
+                return f"network {name} cannot be created on {node}: {error_message(outcome)}"
+    # Changes arrive in order: a node that knows the last network knows all of them.
+    shared = [name for name, network in scenario.networks.items() if network.driver == "overlay"]
+    if shared and (node := await _node_without(testbed, docker, shared[-1])):
+        return f"{node} does not know network {shared[-1]} after {KNOWN_S:g} s"
+    return ""
+
+
+async def _run_containers(scenario: Scenario, docker: DockerClient) -> str:
+    for some in _independent(scenario.containers):
+        outcomes = await asyncio.gather(*(docker.run(name, container) for name, container in some.items()))
+        for (name, container), outcome in zip(some.items(), outcomes, strict=True):
+            if not ok(outcome):
+                return f"container {name} cannot be run on {container.on}: {error_message(outcome)}"
+    return ""
+
+
+async def _create_services(scenario: Scenario, testbed: Testbed) -> str:
+    """Create all services, and wait until their tasks run."""
+    swarm = SwarmClient(testbed, testbed.nodes())
+    for name, service in scenario.services.items():
+        outcome = await swarm.create_service(name, service)
+        if not ok(outcome):
+            return f"service {name} cannot be created: {error_message(outcome)}"
+    deadline = testbed.now() + RUNNING_S
+    for name in scenario.services:
+        while problem := await swarm.why_not_running(name):
+            if testbed.now() > deadline:
+                return f"service {name} does not run after {RUNNING_S:g} s: {problem}"
+            await testbed.sleep_until(testbed.now() + SERVICE_POLL_S)
+    return ""
+
+
+def _independent(containers: Mapping[str, ScenarioContainer]) -> Iterator[dict[str, ScenarioContainer]]:
+    """Yield groups of containers that can start at the same time: no two share a node or a network.
+
+    Containers of the same network or node start in the order of the file, because their addresses depend on
+    it.
+    """
+    some: dict[str, ScenarioContainer] = {}
+    used: set[str] = set()
+    for name, container in containers.items():
+        needed = {container.on, *container.joins}
+        if used & needed:
+            yield some
+            some, used = {}, set()
+        some[name] = container
+        used |= needed
+    yield some
+
+
+async def _node_without(testbed: Testbed, docker: DockerClient, network: str) -> str:
+    """Wait until all nodes know a network. Return the first that does not within KNOWN_S, or ""."""
+    deadline = testbed.now() + KNOWN_S
+    for node in testbed.nodes():
+        while not await docker.knows_network(node, network):
+            if testbed.now() > deadline:
+                return node
+            await testbed.sleep_until(testbed.now() + POLL_S)
+    return ""

@@ -1,0 +1,143 @@
+"""Creates and changes the services and nodes of a swarm through the Engine API of its managers."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from base64 import b64encode
+from collections.abc import Callable, Collection
+from typing import Any
+from urllib.parse import quote
+
+from shoal.scenario.docker.client import ok
+from shoal.scenario.docker.service_body import service_body, update_spec
+from shoal.scenario.docker.service_state import ServiceState, service_state
+from shoal.scenario.schema import swarm_steps as steps
+from shoal.scenario.schema.services import ScenarioService
+from shoal.scenario.worlds.testbed import Outcome, Testbed
+
+ANSWER_S = 2.0
+"""The timeout of the request that tests whether a node is a manager."""
+OUTDATED = "update out of sequence"
+"""SwarmKit's error for a version conflict: the service or node changed between read and write."""
+TRIES = 10
+EXISTS = 409
+
+
+class SwarmClient:
+    """Sends commands to a manager. ``living`` has the names of the nodes that are up; it can change."""
+
+    def __init__(self, testbed: Testbed, living: Collection[str]) -> None:
+        self._testbed = testbed
+        self._living = living
+
+    async def do(self, step: steps.SwarmStep) -> Outcome:
+        """Send the command of a step."""
+        manager = step.on or await self._manager()
+        match step:
+            case steps.CreateServiceStep():
+                return await self.create_service(step.name, step.service, manager)
+            case steps.UpdateServiceStep():
+                return await self._change(
+                    manager, f"/services/{quote(step.service)}", lambda spec: update_spec(spec, step)
+                )
+            case steps.ScaleStep():
+                return await self._change(
+                    manager, f"/services/{quote(step.service)}", lambda spec: _scale(spec, step.replicas)
+                )
+            case steps.RollbackStep():
+                path = f"/services/{quote(step.service)}"
+                return await self._change(manager, path, lambda spec: None, "&rollback=previous")
+            case steps.RemoveServiceStep():
+                return await self._testbed.request(manager, "DELETE", f"/services/{quote(step.service)}")
+            case steps.UpdateNodeStep():
+                return await self._change(
+                    manager, f"/nodes/{quote(step.node)}", lambda spec: _update_node(spec, step)
+                )
+            case steps.RemoveNodeStep():
+                force = "?force=1" if step.force else ""
+                return await self._testbed.request(manager, "DELETE", f"/nodes/{quote(step.node)}{force}")
+        raise AssertionError(f"{type(step).__name__} is no command")
+
+    async def create_service(self, name: str, spec: ScenarioService, manager: str = "") -> Outcome:
+        """`docker service create -d`, after `docker secret create` for secrets that the swarm lacks."""
+        manager = manager or await self._manager()
+        secrets = {}
+        for secret, text in spec.secrets.items():
+            body = {"Name": secret, "Data": b64encode(text.encode()).decode()}
+            outcome = await self._testbed.request(manager, "POST", "/secrets/create", body)
+            if outcome.code == EXISTS:
+                outcome = await self._testbed.request(manager, "GET", f"/secrets/{quote(secret)}")
+            if not ok(outcome):
+                return outcome
+            secrets[secret] = json.loads(outcome.text)["ID"]
+        body = service_body(name, spec, secrets)
+        return await self._testbed.request(manager, "POST", "/services/create", body)
+
+    async def look(self, service: str) -> ServiceState | str:
+        """Return the state of a service, or an error message if it cannot be read."""
+        manager = await self._manager()
+        of_service = {"service": {service: True}}
+        paths = (
+            f"/services?status=1&filters={_filters(name={service: True})}",
+            f"/tasks?filters={_filters(**of_service)}",
+            f"/tasks?filters={_filters(**of_service, **{'_up-to-date': {'true': True}})}",
+            "/nodes",
+        )
+        answers = [await self._testbed.request(manager, "GET", path) for path in paths]
+        if not all(ok(answer) for answer in answers):
+            return f"there is no service {service}, or {manager} does not answer"
+        services, tasks, up_to_date, nodes = (json.loads(answer.text) for answer in answers)
+        found = next((one for one in services if one["Spec"]["Name"] == service), None)
+        if found is None:
+            return f"there is no service {service}"
+        return service_state(found, tasks, up_to_date, nodes)
+
+    async def why_not_running(self, service: str) -> str:
+        """Describe a service that has not converged; "" if it has."""
+        state = await self.look(service)
+        return "" if isinstance(state, ServiceState) and state.is_converged else str(state)
+
+    async def _manager(self) -> str:
+        """Return a manager that answers; if there is none, the first node."""
+        for node in self._living:
+            try:
+                async with asyncio.timeout(ANSWER_S):
+                    if ok(await self._testbed.request(node, "GET", "/swarm")):
+                        return node
+            except TimeoutError:
+                continue
+        return self._testbed.nodes()[0]
+
+    async def _change(
+        self, manager: str, path: str, change: Callable[[dict[str, Any]], None], option: str = ""
+    ) -> Outcome:
+        """Read, modify and write the spec of a service or node. Retry on a version conflict."""
+        for _ in range(TRIES):
+            outcome = await self._testbed.request(manager, "GET", path)
+            if not ok(outcome):
+                return outcome
+            found = json.loads(outcome.text)
+            change(found["Spec"])
+            version = f"?version={found['Version']['Index']}{option}"
+            outcome = await self._testbed.request(manager, "POST", f"{path}/update{version}", found["Spec"])
+            if OUTDATED not in outcome.text:
+                break
+        return outcome
+
+
+def _filters(**filters: dict[str, bool]) -> str:
+    return quote(json.dumps(filters))
+
+
+def _scale(spec: dict[str, Any], replicas: int) -> None:
+    spec["Mode"]["Replicated"] = {"Replicas": replicas}
+
+
+def _update_node(spec: dict[str, Any], step: steps.UpdateNodeStep) -> None:
+    if step.availability is not None:
+        spec["Availability"] = step.availability
+    if step.role is not None:
+        spec["Role"] = step.role
+    labels = {**(spec.get("Labels") or {}), **step.labels}
+    spec["Labels"] = {name: value for name, value in labels.items() if value is not None}

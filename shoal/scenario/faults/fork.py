@@ -1,0 +1,59 @@
+"""Forks a simulated run: the fork is identical up to a given time, and then lacks one of the faults."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from shoal.node.errors import InvalidParameter
+from shoal.scenario.schema.model import AnyStep, HealStep, KillStep, PauseStep, Scenario, StartStep
+from shoal.scenario.schema.planned import end_of, last_end
+from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.schema.variant import Variant
+
+
+def forks_of(scenario: Scenario) -> dict[int, float]:
+    """Return the steps that a fork can remove: timeline index -> the time before which it must begin."""
+    return {
+        number: float(end_of(scenario.timeline, number) if isinstance(step, FaultStep) else step.at)
+        for number, step in enumerate(scenario.timeline)
+        if isinstance(step, KillStep) or (isinstance(step, (FaultStep, PauseStep)) and step.lasts)
+    }
+
+
+def forked(scenario: Scenario, forks: Sequence[str]) -> Scenario:
+    """Apply forks in order. "2@7.5" means: from 7.5 s on, without step 2. Raises InvalidParameter."""
+    for text in forks:
+        if (found := re.fullmatch(r"([0-9]{1,5})@([0-9]{1,5}(?:\.[0-9]+)?)s?", text)) is None:
+            raise InvalidParameter(f'"{text}" is not STEP@SECONDS, such as 2@7.5')
+        number, at = int(found[1]) - 1, Seconds(found[2])
+        if at >= forks_of(scenario).get(number, -1.0):
+            raise InvalidParameter(f"step {number + 1} is no fault that could be left out from {at:g} s on")
+        scenario = _without(scenario, number, at)
+    return scenario
+
+
+def _without(scenario: Scenario, number: int, at: Seconds) -> Scenario:
+    # Heal the fault instead of shortening it, so that the run stays identical up to that time.
+    steps: list[AnyStep] = [
+        replace(step, id=step.id or f"step-{place}") if isinstance(step, FaultStep) else step
+        for place, step in enumerate(scenario.timeline)
+    ]
+    lasts = Seconds(
+        max(scenario.lasts, last_end(steps), *(step.at + getattr(step, "lasts", 0.0) for step in steps))
+    )
+    fork = replace(Variant.of(scenario), is_fork=True)
+    if isinstance(step := steps[number], FaultStep) and step.at < at:
+        fork = replace(fork, cut_short=(*fork.cut_short, step.id))
+        steps.append(HealStep(at=at, ids=(step.id,)))
+    else:
+        del steps[number]
+        if isinstance(step, KillStep) and not step.lasts:  # it needs no start now
+            for start in [
+                one for one in steps[number:] if isinstance(one, StartStep) and one.subject == step.subject
+            ][:1]:
+                steps.remove(start)
+    return replace(fork, timeline=tuple(sorted(steps, key=lambda one: one.at)), lasts=lasts)

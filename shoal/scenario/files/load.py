@@ -1,0 +1,373 @@
+"""Reads and writes scenario files. An error names the line and column of the problem.
+
+    text -> YAML nodes with their positions -> plain values -> msgspec -> validation.py -> Scenario
+
+Only plain YAML is allowed: no tags, and no aliases that make a small file huge.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable, Iterable, Iterator
+from difflib import get_close_matches
+from enum import Enum
+from pathlib import Path
+from typing import Any, TypeAlias, TypeVar
+
+import msgspec
+import yaml
+from msgspec.structs import replace
+
+from shoal.node.chaos import durations
+from shoal.node.errors import NodeError
+from shoal.node.model.times import DURATION_PATTERN, parse_duration
+from shoal.node.text import NotText, decode_text
+from shoal.scenario.compose.project import Project
+from shoal.scenario.files.load_errors import explain
+from shoal.scenario.files.yaml12 import (
+    DEPTH_MAX,
+    EXPANDED_BYTES_MAX,
+    KEY_LENGTH_MAX,
+    NODES_MAX,
+    Yaml12Dumper,
+    Yaml12Loader,
+    value_of,
+)
+from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.model import AnyStep, RunStep, Scenario
+from shoal.scenario.schema.swarm_steps import CreateServiceStep
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.validation.problems import Problem, live_only, problems
+from shoal.scenario.validation.programs import unreadable_programs, wrong_folders, wrong_names
+from shoal.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
+
+FILE_BYTES_MAX = 1 << 20
+REASON_LENGTH_MAX = 300
+
+_PATH = re.compile(r" - at `\$([^`]*)`$")
+_PART = re.compile(r"\[(\d+)\]|(\[\.\.\.\])|\.([^.\[]+)")
+
+Whole = TypeVar("Whole")
+AnyProgram = TypeVar("AnyProgram", bound=Program)
+Position: TypeAlias = tuple[int, int]
+Key: TypeAlias = tuple[str | int | None, ...]
+"""The path to a value. A part is None where msgspec does not name the key of a mapping."""
+Positions: TypeAlias = dict[Key, Position]
+
+
+class ScenarioError(Exception):
+    """A scenario file has an error. The text has the file, line, column and reason."""
+
+
+def load(path: Path, *, simulated: bool = False, read_model: Callable[[Path], Any] | None = None) -> Scenario:
+    """Read a scenario file. Raises ScenarioError.
+
+    With ``simulated``, reject what only a live cluster can play. ``read_model`` parses its Compose file.
+    """
+    try:
+        with path.open("rb") as file:
+            content = file.read(FILE_BYTES_MAX + 1)
+    except FileNotFoundError:
+        near = get_close_matches(path.name, [file.name for file in path.parent.glob("*.y*ml")], n=1)
+        meant = f': did you mean "{path.with_name(near[0])}"?' if near else ""
+        raise ScenarioError(f"{path}: there is no such file{meant}") from None
+    except OSError as error:
+        raise ScenarioError(f"{path}: it cannot be read: {error.strerror}") from None
+    if len(content) > FILE_BYTES_MAX:
+        raise ScenarioError(f"{path}: a scenario has at most {FILE_BYTES_MAX} bytes")
+    try:
+        text = decode_text(content)
+    except NotText as error:
+        raise ScenarioError(f"{path}: {error}") from None
+    value, positions = read(text, str(path))
+    if _is_compose_file(value):
+        raise ScenarioError(
+            f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
+            "(docs/compose-projects.md)"
+        )
+    scenario = scenario_of(value, positions, str(path))
+    for key, reason in live_only(scenario) if simulated else wrong_folders(scenario, path.parent):
+        raise _error(str(path), _position(positions, key), reason)
+    for key, reason in (*wrong_names(scenario), *unreadable_programs(scenario, path.parent)):
+        raise _error(str(path), _position(positions, key), reason)
+    if scenario.compose:
+        compose = (path.parent / scenario.compose).absolute()
+        for key, reason in Project.of(read_model(compose), scenario).problems(scenario) if read_model else ():
+            raise _error(str(path), _position(positions, key), reason)
+        scenario = msgspec.structs.replace(scenario, compose=str(compose))
+    return with_folders(scenario, path.parent)
+
+
+def _is_compose_file(value: Any) -> bool:
+    return isinstance(value, dict) and "services" in value and not {"title", "timeline"} & value.keys()
+
+
+def parse(text: str, name: str = "scenario") -> Scenario:
+    """Read a scenario from text. ``name`` is the name of the file in errors. Raises ScenarioError."""
+    value, positions = read(text, name)
+    return scenario_of(value, positions, name)
+
+
+def read(text: str, name: str) -> tuple[Any, Positions]:
+    """Return the plain values of a YAML text, without its version mark, and the position of each.
+
+    Raises ScenarioError.
+    """
+    try:
+        root = yaml.compose(text, Loader=Yaml12Loader)
+    except yaml.MarkedYAMLError as error:
+        where = _mark(error.problem_mark) if error.problem_mark is not None else (1, 1)
+        raise _error(name, where, f"invalid YAML: {_invisible_cause(text, where) or error.problem}") from None
+    except yaml.YAMLError as error:
+        raise _error(name, (1, 1), f"invalid YAML: {error}") from None
+    if root is None:
+        raise _error(name, (1, 1), "the file is empty: a scenario has at least a title")
+    positions: Positions = {}
+    value = _Values(name, positions).of(root, ())
+    try:
+        USER_FILE.check(value.pop(MARK, FIRST) if isinstance(value, dict) else FIRST, "this file")
+    except UnknownFormat as error:
+        raise _error(name, _position(positions, (MARK,)), str(error)) from None
+    return value, positions
+
+
+def _invisible_cause(text: str, where: Position) -> str:
+    """Return the advice for white space that YAML does not accept, at the error or on the line before."""
+    lines = text.split("\n")[max(where[0] - 2, 0) : where[0]]
+    if lines and re.match(r" *\t", lines[-1]):
+        return "this line is indented with a tab: use spaces"
+    if any(re.search(r"(^ *|:)\xa0", line) for line in lines):
+        return "this line or the one before has a no-break space (U+00A0): type an ordinary space"
+    return ""
+
+
+def scenario_of(value: Any, positions: Positions, name: str) -> Scenario:
+    """Convert plain values into a scenario. Raises ScenarioError."""
+    return converted(value, positions, name, Scenario, problems)
+
+
+def converted(
+    value: Any,
+    positions: Positions,
+    name: str,
+    kind: type[Whole],
+    check: Callable[[Whole], Iterable[Problem]],
+) -> Whole:
+    """Convert plain values into ``kind``, then validate with ``check``. Raises ScenarioError."""
+    try:
+        whole = msgspec.convert(value, kind, dec_hook=_special, strict=True)
+    except (msgspec.ValidationError, NodeError) as error:
+        reason, key = _split(str(error))
+        raise _error(
+            name, _position(positions, _deeper(key, reason)), explain(reason, value, key, kind)
+        ) from None
+    for key, reason in check(whole):
+        raise _error(name, _position(positions, key), reason)
+    return whole
+
+
+def explain_error(error: msgspec.ValidationError, scenario: dict[str, Any]) -> str:
+    """Return a readable message for msgspec's error about the plain values of a scenario."""
+    reason, key = _split(str(error))
+    return explain(reason, scenario, key)
+
+
+def explain_step(error: msgspec.ValidationError, step: dict[str, Any]) -> str:
+    """Return a readable message for msgspec's error about a single step."""
+    reason, key = _split(str(error))
+    return explain(reason, {"timeline": [step]}, ("timeline", 0, *key))
+
+
+class _Values:
+    """Converts YAML nodes into plain values, and notes the position of each."""
+
+    def __init__(self, name: str, positions: dict[Key, Position]) -> None:
+        self._name = name
+        self._positions = positions
+        self._count = self._bytes = 0
+
+    def of(self, node: yaml.Node, key: Key) -> Any:
+        """Return the value of a node. Raises ScenarioError."""
+        self._count += 1
+        where = self._positions.setdefault(key, _mark(node.start_mark))
+        if self._count > NODES_MAX or len(key) > DEPTH_MAX:
+            raise _error(self._name, where, "the file has too many values, or they are nested too deep")
+        if isinstance(node, yaml.MappingNode):
+            return dict(self._items(node, key))
+        if isinstance(node, yaml.SequenceNode):
+            return [self.of(item, (*key, number)) for number, item in enumerate(node.value)]
+        assert isinstance(node, yaml.ScalarNode), "YAML has three kinds of nodes"
+        self._count_bytes(node.value, where)
+        try:
+            return value_of(node)
+        except ValueError as error:
+            raise _error(self._name, _mark(node.start_mark), f"this value cannot be read: {error}") from None
+
+    def _count_bytes(self, text: str, where: Position) -> None:
+        try:
+            self._bytes += len(text.encode())
+        except UnicodeEncodeError:
+            reason = r"this text has half a surrogate pair: write the character itself, or as \U0001F600"
+            raise _error(self._name, where, reason) from None
+        if self._bytes > EXPANDED_BYTES_MAX:
+            reason = f"with its aliases expanded, the file has more than {EXPANDED_BYTES_MAX >> 20} MiB"
+            raise _error(self._name, where, reason)
+
+    def _items(self, node: yaml.MappingNode, key: Key) -> Iterator[tuple[str, Any]]:
+        seen: set[str] = set()
+        for name, value in node.value:
+            where = _mark(name.start_mark)
+            text = name.value if isinstance(name, yaml.ScalarNode) else ""
+            if not 0 < len(text) <= KEY_LENGTH_MAX:
+                raise _error(self._name, where, "a key is a word")
+            if text in seen:
+                raise _error(self._name, where, f'duplicate key "{text}"')
+            seen.add(text)
+            self._count_bytes(text, where)
+            self._positions[(*key, text)] = where
+            yield text, self.of(value, (*key, text))
+
+
+def _special(kind: type[Any], value: object) -> object:
+    """Decode durations, the only custom type (msgspec's dec_hook)."""
+    assert kind is Seconds, f"scenarios hold no {kind}"
+    return span(value)
+
+
+def span(value: object) -> Seconds:
+    """Parse a duration such as "250ms". Raises ValueError, which msgspec turns into a ValidationError."""
+    return Seconds(parse_duration(value))
+
+
+# -- where ----------------------------------------------------------------------------------------
+
+
+def _mark(mark: yaml.Mark) -> Position:
+    return mark.line + 1, mark.column + 1
+
+
+def _error(name: str, place: Position, reason: str) -> ScenarioError:
+    shown = reason if len(reason) <= REASON_LENGTH_MAX else f"{reason[:REASON_LENGTH_MAX]}..."
+    return ScenarioError(f"{name}, line {place[0]}, column {place[1]}: {shown}")
+
+
+def _split(text: str) -> tuple[str, Key]:
+    """Split an error message of msgspec into the reason and the path."""
+    match = _PATH.search(text)
+    if match is None:
+        return text, ()
+    key: list[str | int | None] = []
+    for number, unknown, name in _PART.findall(match[1]):
+        key.append(int(number) if number else None if unknown else name)
+    return text[: match.start()], tuple(key)
+
+
+def _deeper(key: Key, reason: str) -> Key:
+    """Add the name of an unknown field to its path: msgspec names it only in the reason."""
+    unknown = re.search(r"unknown field `([^`]+)`", reason)
+    return (*key, unknown[1]) if unknown is not None else key
+
+
+def _position(positions: dict[Key, Position], key: Key) -> Position:
+    """Return the position of a key, or of the nearest part of its path that has one."""
+    while key:
+        for known, place in positions.items():
+            if len(known) == len(key) and all(b in (a, None) for a, b in zip(known, key, strict=True)):
+                return place
+        key = key[:-1]
+    return 1, 1
+
+
+def schema() -> dict[str, Any]:
+    """Return the JSON schema of scenario files, for editors."""
+
+    def describe(kind: type[Any]) -> dict[str, Any]:
+        assert kind is Seconds
+        return {
+            "type": "string",
+            "pattern": f"^{DURATION_PATTERN}$",
+            "description": 'A time with its unit: "250ms", "10s", "2m", "1h".',
+        }
+
+    whole = msgspec.json.schema(Scenario, schema_hook=describe)
+    whole["$defs"]["Scenario"]["properties"][MARK] = {
+        "type": "integer",
+        "minimum": FIRST,
+        "maximum": USER_FILE.version,
+        "default": FIRST,
+    }
+    return whole
+
+
+def with_folders(scenario: Scenario, beside: Path) -> Scenario:
+    """Return the scenario with absolute paths of its folders."""
+    return _with_folders(scenario, lambda folder: str((beside / folder).resolve()))
+
+
+def with_relative_folders(scenario: Scenario, beside: Path) -> Scenario:
+    """Return the scenario with folder paths relative to ``beside``, for writing it there."""
+    return _with_folders(scenario, lambda folder: os.path.relpath(folder, beside.resolve()))
+
+
+def _with_folders(scenario: Scenario, changed: Callable[[str], str]) -> Scenario:
+    def found(program: AnyProgram) -> AnyProgram:
+        if not program.files:
+            return program
+        return replace(program, files=changed(program.files))
+
+    def located(step: AnyStep) -> AnyStep:
+        match step:
+            case RunStep():
+                return replace(step, container=found(step.container))
+            case CreateServiceStep():
+                return replace(step, service=found(step.service))
+        return step
+
+    return replace(
+        scenario,
+        containers={name: found(container) for name, container in scenario.containers.items()},
+        services={name: found(service) for name, service in scenario.services.items()},
+        timeline=tuple(located(step) for step in scenario.timeline),
+    )
+
+
+def written(scenario: Scenario) -> str:
+    """Return a scenario as YAML: ``parse(written(s)) == s``."""
+    keys = Scenario.__struct_encode_fields__  # a Variant has more
+    plain = {key: value for key, value in _plain(scenario).items() if key in keys}
+    return yaml.dump(plain, Dumper=Yaml12Dumper, sort_keys=False, allow_unicode=True, width=110)
+
+
+def _plain(value: object) -> Any:
+    match value:
+        case msgspec.Struct():
+            return _fields(value)
+        case Seconds():
+            return durations.span(value)
+        case Enum():
+            return value.value
+        case dict():
+            return {key: _plain(item) for key, item in value.items()}
+        case tuple() | list():
+            return [_plain(item) for item in value]
+    return value
+
+
+def _fields(value: msgspec.Struct) -> dict[str, Any]:
+    settings = type(value).__struct_config__
+    shown: dict[str, Any] = {}
+    for field in msgspec.structs.fields(value):
+        content = getattr(value, field.name)
+        if field.default is not msgspec.NODEFAULT:
+            default = field.default
+        elif field.default_factory is not msgspec.NODEFAULT:
+            default = field.default_factory()
+        else:
+            default = msgspec.NODEFAULT
+        if content != default:
+            shown[field.encode_name] = _plain(content)
+    if settings.tag is not None:
+        at = {"at": shown.pop("at")} if "at" in shown else {}
+        shown = {**at, str(settings.tag_field): settings.tag, **shown}
+    return shown

@@ -1,0 +1,127 @@
+"""Explains errors in scenario files, and lists the steps that a timeline can have.
+
+msgspec: Object contains unknown field `rates`  -->  "rates" means nothing here: did you mean "rate"?
+
+The allowed keys and values come from the types in model.py, so nothing is listed twice.
+"""
+
+from __future__ import annotations
+
+import difflib
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any, get_args
+
+from msgspec import inspect, structs
+
+from shoal.scenario.schema import model
+from shoal.scenario.schema.step import FaultStep, Step
+from shoal.suggestions import suggested
+
+_FIELD = re.compile(r"Object (contains unknown|missing required) field `([^`]+)`")
+_VALUE = re.compile(r"Invalid (?:enum )?value '([^']*)'")
+_KIND = re.compile(r"Expected `(\w+)[^`]*`, got `\w+`")
+_KINDS = {
+    "array": "a list is expected here, as in [one, two]",
+    "object": "keys with values are expected here, as in {key: value}",
+    "int": "a whole number is expected here",
+    "float": "a number is expected here, as in 0.1",
+    "bool": "true or false is expected here",
+    "str": 'a text is expected here: put it between quotes, as in "8080"',
+}
+
+FAULT_KEYS = tuple(
+    field.encode_name for field in structs.fields(FaultStep) if field.name not in Step.__struct_fields__
+)
+"""The keys that all faults have. The first one, `for`, is required."""
+
+
+@dataclass(frozen=True, slots=True)
+class StepShape:
+    """One value for `do` in a timeline, with its keys."""
+
+    name: str
+    needs: tuple[str, ...]
+    may_have: tuple[str, ...]
+    is_fault: bool
+    sentence: str
+
+
+def explain(reason: str, root: Any, key: Sequence[str | int | None], whole: type = model.Scenario) -> str:
+    """Rewrite a msgspec validation error for the user, with suggestions for unknown keys and values.
+
+    ``root`` is the whole file, and ``key`` is the path to the error.
+    """
+    if (field := _FIELD.match(reason)) is not None:
+        if field[1] == "missing required":
+            return f'"{field[2]}" is missing here'
+        return f'"{field[2]}" means nothing here{_instead(field[2], _known(root, key, whole))}'
+    if (value := _VALUE.match(reason)) is not None:
+        steps_are = f' ("{suggested("scenario list-steps")}" describes them)'
+        more = steps_are if key and key[-1] == "do" else ""
+        return f'"{value[1]}" means nothing here{_instead(value[1], _known(root, key, whole))}{more}'
+    kind = _KIND.match(reason)
+    if kind is not None and "object | array" in reason:  # a command: the list is its usual form
+        return _KINDS["array"]
+    return _KINDS.get(kind[1], reason) if kind is not None else reason
+
+
+def steps() -> Iterator[StepShape]:
+    """Yield all steps that a timeline can have. The key `at` is left out, because every step needs it."""
+    for kind in get_args(model.AnyStep):
+        shape = inspect.type_info(kind)
+        assert isinstance(shape, inspect.StructType)
+        fields = [field for field in shape.fields if field.name != "at"]
+        yield StepShape(
+            str(shape.tag),
+            tuple(field.encode_name for field in fields if field.required),
+            tuple(field.encode_name for field in fields if not field.required),
+            issubclass(kind, FaultStep),
+            " ".join((kind.__doc__ or "").split()),
+        )
+
+
+def _instead(wrong: str, known: Sequence[str]) -> str:
+    if close := difflib.get_close_matches(wrong, known, 1, cutoff=0.7):
+        return f': did you mean "{close[0]}"?'
+    return f": write one of {', '.join(known)}" if known else ""
+
+
+def _known(root: Any, key: Sequence[str | int | None], whole: type) -> list[str]:
+    """Return the keys or enum values that are allowed at a path."""
+    kind, value = inspect.type_info(whole), root
+    for part in key:
+        match kind:
+            case inspect.UnionType() if part == "do":
+                return [str(one.tag) for one in kind.types if isinstance(one, inspect.StructType)]
+            case inspect.StructType():
+                kind = next(field.type for field in kind.fields if field.encode_name == part)
+            case inspect.DictType():
+                kind = kind.value_type
+            case inspect.VarTupleType():
+                kind = kind.item_type
+        value = value[part] if part is not None and value is not None else None
+        kind = _chosen(kind, value)
+    match kind:
+        case inspect.StructType():
+            return [field.encode_name for field in kind.fields]
+        case inspect.EnumType():
+            return [str(member.value) for member in kind.cls]
+        case inspect.LiteralType():
+            return [str(word) for word in kind.values]
+    return []
+
+
+def _chosen(kind: inspect.Type, value: Any) -> inspect.Type:
+    """Resolve a union type: to the step that ``value`` names with `do`, or to an optional field's type."""
+    if not isinstance(kind, inspect.UnionType):
+        return kind
+    tag = value.get("do") if isinstance(value, dict) else None
+    for one in sorted(
+        kind.types, key=lambda one: isinstance(one, inspect.StructType) != isinstance(value, dict)
+    ):
+        has_words = isinstance(one, inspect.StructType | inspect.LiteralType | inspect.VarTupleType)
+        if has_words and getattr(one, "tag", None) == tag:
+            return one
+    return kind

@@ -1,0 +1,1 @@
+"""The models of workloads, one class each. table.py lists them."""

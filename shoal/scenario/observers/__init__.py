@@ -1,0 +1,1 @@
+"""Watches a swarm and the user's system during a run."""

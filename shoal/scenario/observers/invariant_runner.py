@@ -1,0 +1,114 @@
+"""Runs invariants on everything that happens on a testbed, and reports what they find."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import islice
+
+from shoal.judge.verdict import Finding, Verdict
+from shoal.node.datapath.hop import Hop
+from shoal.scenario.invariants.invariant import Invariant
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.worlds.exchanges import Exchange, ExchangeLog, operation
+from shoal.scenario.worlds.packets import PacketLog
+from shoal.scenario.worlds.testbed import Testbed
+
+INTERVAL_S = 0.5
+"""The interval between periodic snapshots."""
+NODES_PER_INTERVAL = 10
+"""With more nodes, the interval is longer, because a snapshot takes more work."""
+BROKEN_MAX = 20
+REASONS_MAX = 3
+"""How many reasons one invariant may give for being undecided."""
+
+
+class InvariantRunner:
+    """Passes snapshots, hops and operations to invariants (RunObserver in testbed.py).
+
+    ``report`` is called for every violation, and ``look`` for every snapshot. The last packets and exchanges
+    are kept for the report of a failure.
+    """
+
+    def __init__(
+        self,
+        invariants: Sequence[Invariant],
+        report: Callable[[Finding], None],
+        now: Callable[[], float],
+        look: Callable[[SwarmSnapshot], None] = lambda _: None,
+    ) -> None:
+        self.invariants = tuple(invariants)
+        self.packets = PacketLog(now)
+        self.exchanges = ExchangeLog(now)
+        self.broken: list[Finding] = []
+        self.snapshots = 0
+        """How many snapshots were checked."""
+        self._report = report
+        self._look = look
+        self._now = now
+        self._of_hops = tuple(one for one in invariants if type(one).hop is not Invariant.hop)
+
+    async def run_regularly(self, testbed: Testbed) -> None:
+        """Take and check a snapshot at every interval, until cancelled."""
+        interval_s = INTERVAL_S * max(1, len(testbed.nodes()) // NODES_PER_INTERVAL)
+        while True:
+            await testbed.sleep_until(testbed.now() + interval_s)
+            self.snapshot(await testbed.snapshot())
+
+    def snapshot(self, snapshot: SwarmSnapshot) -> None:
+        """Check a snapshot against all invariants, unless it is inconsistent."""
+        self._look(snapshot)
+        if not snapshot.is_consistent:
+            return
+        self.snapshots += 1
+        for invariant in self.invariants:
+            self._take(invariant.check(snapshot))
+
+    def hop(self, node: str, hop: Hop) -> None:
+        self.packets.add(node, hop)
+        for invariant in self._of_hops:
+            self._take(invariant.hop(node, hop))
+
+    def late_hop(self, node: str, hop: Hop, at: float) -> None:
+        self.packets.add(node, hop, at)
+
+    def missed_hops(self) -> None:
+        self.packets.add_gap()
+
+    def exchange(self, exchange: Exchange) -> None:
+        self.exchanges.add(exchange)
+        if (done := operation(exchange, self._now())) is not None:
+            for invariant in self.invariants:
+                self._take(invariant.operation(done))
+
+    def earlier_exchange(self, exchange: Exchange, at: float) -> None:
+        self.exchanges.add(exchange, at)
+
+    def verdict(self, required: Collection[str] = (), *, is_live: bool = False) -> Verdict:
+        """Return the violations, and what could not be checked.
+
+        A live cluster reports no hops or operations. A ``required`` one that needs them is undecided.
+        """
+        undecided = [
+            f'the invariant "{invariant.name}" gave up: {reason}'
+            for invariant in self.invariants
+            for reason in islice(invariant.undecided(), REASONS_MAX)
+        ]
+        if self.invariants and not self.snapshots:
+            undecided.append("no invariant was checked: the store never gave a consistent snapshot")
+        undecided += [
+            f'the invariant "{invariant.name}" can be checked only in a simulation'
+            for invariant in self.invariants
+            if is_live and invariant.name in required and needs_events(invariant)
+        ]
+        return Verdict(tuple(self.broken), tuple(undecided))
+
+    def _take(self, violations: Iterable[Finding]) -> None:
+        for violation in violations:
+            if len(self.broken) < BROKEN_MAX:
+                self.broken.append(violation)
+                self._report(violation)
+
+
+def needs_events(invariant: Invariant) -> bool:
+    """Return whether an invariant needs hops or store operations, and not only snapshots."""
+    return type(invariant).hop is not Invariant.hop or type(invariant).operation is not Invariant.operation

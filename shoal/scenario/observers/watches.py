@@ -1,0 +1,143 @@
+"""Runs the watched commands of a scenario, records their answers, and looks up who has a role."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+
+from msgspec.structs import replace
+
+from shoal.judge.printed import compiled
+from shoal.judge.verdict import Verdict
+from shoal.node.tasks import TaskScope
+from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.docker.commands import last_line
+from shoal.scenario.observers.leaders import two_leaders
+from shoal.scenario.results.result import Answer
+from shoal.scenario.schema.background import ScenarioWatch
+from shoal.scenario.schema.model import WaitStep
+from shoal.scenario.schema.roles import AnyStep, NotAimed, aimed, roles_of
+from shoal.scenario.worlds.testbed import Testbed
+
+ANSWER_S = 5.0
+"""The timeout of a watched command."""
+NOT_STARTED = (126, 127)
+"""The exit codes of a command that cannot be executed, or is not found."""
+ANSWERS_MAX = 10_000
+ANSWER_LENGTH_MAX = 100
+"""How many characters of an answer are kept."""
+RETRY_S = 0.25
+"""The pause between two lookups of a role that a step waits for."""
+
+
+class WatchRecorder:
+    """Runs the watched commands and records their results. ``say`` gets a line of text for each change."""
+
+    def __init__(self, testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> None:
+        self.answers: list[Answer] = []
+        """An answer is recorded when it differs from the one before it in this container."""
+        self.specs: dict[str, ScenarioWatch] = {}
+        self._testbed = testbed
+        self._docker = docker
+        self._say = say
+        self._unanswered: dict[str, str] = {}
+        """For each watch and container without a result so far: the reason."""
+
+    def start(self, name: str, spec: ScenarioWatch, tasks: TaskScope) -> None:
+        """Run a watched command periodically in each of its containers."""
+        self.specs[name] = spec
+        for container in spec.containers:
+            tasks.start(self._run(name, container), f"watch {name} in {container}")
+
+    def verdict(self) -> Verdict:
+        """Return undecided for each watched command that never completed in one of its containers."""
+        return Verdict(undecided=tuple(f"{what}: {why}" for what, why in self._unanswered.items()))
+
+    def unsettled(self) -> str:
+        """Return a message while several containers say that they lead; else ""."""
+        return two_leaders(self.answers)
+
+    async def _run(self, name: str, container: str) -> None:
+        place, key = None, _never(name, container)
+        self._unanswered[key] = "the run ended first"
+        while len(self.answers) < ANSWERS_MAX:
+            answer = await self._ask(name, container)
+            before = None if place is None else self.answers[place]
+            if place is not None and before and (before.said, before.ok) == (answer.said, answer.ok):
+                self.answers[place] = replace(before, until=answer.at)
+            else:
+                place = len(self.answers)
+                self.answers.append(answer)
+                self._say(f"{name} in {container}: {answer.said}")
+            await self._testbed.sleep_until(answer.at + self.specs[name].every)
+        self._say(f"{name} in {container}: not watched any more, after {ANSWERS_MAX:,} changes of answers")
+
+    async def _ask(self, name: str, container: str) -> Answer:
+        spec, at, key = self.specs[name], self._testbed.now(), _never(name, container)
+        outcome = await self._docker.execute(container, spec.command, ANSWER_S)
+        said, is_ok = last_line(outcome.text), outcome.code == 0
+        if not is_ok and not said.strip("^~"):  # it only points into the statement, as in psql's errors
+            said = outcome.text.strip().partition("\n")[0]
+        if outcome.code >= 0 and outcome.code not in NOT_STARTED:
+            self._unanswered.pop(key, None)
+        elif key in self._unanswered:
+            self._unanswered[key] = said[: 2 * ANSWER_LENGTH_MAX]
+        if spec.pattern and is_ok:
+            pattern = compiled(spec.pattern, by_line=True)
+            found = pattern.search(outcome.text)
+            said, is_ok = (found.group(pattern.groups) or "").strip() if found else said, bool(found)
+        return Answer(
+            watch=name, container=container, at=at, until=at, said=said[:ANSWER_LENGTH_MAX], ok=is_ok
+        )
+
+    # -- roles ------------------------------------------------------------------------------------
+
+    async def _look_up(self, role: str, containers: Sequence[str] = ()) -> tuple[list[str], str]:
+        """Run a watch now. Return the containers that have the role, and all answers as text."""
+        name, _, value = role.partition("=")
+        asked = dict.fromkeys(containers or self.specs[name].containers)
+        answers = await asyncio.gather(*(self._ask(name, container) for container in asked))
+        holders = [one.container for one in answers if one.ok and one.said == value]
+        return holders, ", ".join(
+            f'{one.container} says "{one.said}"' if one.ok else f"{one.container}: {one.said}"
+            for one in answers
+        )
+
+    async def holder(self, role: str, within_s: float = 0.0) -> str:
+        """Return the one container that has a role now, or within ``within_s``. Raises NotAimed."""
+        deadline = self._testbed.now() + within_s
+        while True:
+            holders, answers = await self._look_up(role)
+            if len(holders) == 1 and holders[0] in self._docker.containers:
+                return holders[0]
+            if self._testbed.now() >= deadline:
+                raise NotAimed(f"{_having(holders)} {role} ({answers})")
+            await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
+
+    async def aim(self, step: AnyStep, within_s: float = 0.0) -> tuple[AnyStep, dict[str, str]]:
+        """Return a step with names for its roles, and the container of each role. Raises NotAimed."""
+        holders = {}
+        for role in roles_of(step):
+            name = await self.holder(role, within_s)
+            holders[role] = name, self._docker.containers[name].node
+            self._say(f"{role} is {name}, on {holders[role][1]}")
+        return aimed(step, holders) if holders else step, {role: one[0] for role, one in holders.items()}
+
+    async def wait(self, step: WaitStep) -> str:
+        """Wait until containers have a role. Return an error message after `within`, else ""."""
+        deadline = self._testbed.now() + step.within
+        while True:
+            holders, answers = await self._look_up(step.until, step.containers)
+            if bool(holders) if step.count is None else len(holders) == step.count:
+                return ""
+            if self._testbed.now() >= deadline:
+                return f"{_having(holders)} it ({answers})"
+            await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
+
+
+def _never(name: str, container: str) -> str:
+    return f"watch {name} never got an answer in {container}"
+
+
+def _having(holders: Sequence[str]) -> str:
+    return f"{len(holders)} containers have" if holders[1:] else f"{next(iter(holders), 'no container')} has"

@@ -1,0 +1,1 @@
+"""Defines the result of a run, as reports and `--json` show it."""

@@ -1,0 +1,218 @@
+"""Defines the result of a scenario, for reports and JSON. Times are seconds since the timeline began."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Line as Line
+from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.workload_result import WorkloadResult
+
+SET_UP = "set-up"
+"""The subject of a finding about the set-up phase, before the timeline."""
+
+
+class StepResult(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of one step of the timeline. ``problem`` is empty if it did what it should."""
+
+    number: int
+    """Its position in the file, from 0."""
+    kind: str
+    what: str
+    began: float
+    ended: float
+    problem: str = ""
+    said: str = ""
+    """The output of its command."""
+    aimed: dict[str, str] = {}
+    """The container that each of its roles stood for."""
+    subject: str = ""
+    """The node or container that it kills, pauses, starts or restarts."""
+
+
+class Sample(msgspec.Struct, frozen=True, kw_only=True):
+    """One request of the background traffic."""
+
+    traffic: int
+    """The position in `traffic`, from 0."""
+    at: float
+    took_s: float
+    ok: bool
+    said: str = ""
+    status: int = 0
+    """The HTTP status, if the answer was an error."""
+
+
+class Outage(msgspec.Struct, frozen=True, kw_only=True):
+    """A time in which a container did not run, or was not healthy."""
+
+    began: float
+    ended: float | None = None
+    """None if it did not come back."""
+    why: str
+    """Its state at the beginning of this time."""
+    later: tuple[tuple[float, str], ...] = ()
+    """Later states during the outage, as (time, state)."""
+
+
+class ServiceResult(msgspec.Struct, frozen=True, kw_only=True):
+    """What happened to one container of a Compose project."""
+
+    name: str
+    node: str
+    state: str
+    """Its last state, such as "healthy", "exited (137)" or "without its host"."""
+    outages: tuple[Outage, ...] = ()
+
+
+class Answer(msgspec.Struct, frozen=True, kw_only=True):
+    """A watched command's new result in a container, or a service's new state. It holds until the next."""
+
+    watch: str
+    """The name of the command; "tasks of web" and "update of web" for a service."""
+    container: str = ""
+    at: float
+    until: float = 0.0
+    """When the watched command last gave it; 0 for a service."""
+    said: str
+    ok: bool
+    """Its exit code was 0, or the service has all its tasks."""
+
+    @property
+    def subject(self) -> str:
+        """Return what the answer is about."""
+        return f"{self.watch} in {self.container}" if self.container else self.watch
+
+
+class Rivals(msgspec.Struct, frozen=True, kw_only=True):
+    """A time in which two containers both answered a watch as only one should, such as two leaders."""
+
+    watch: str
+    value: str
+    containers: tuple[str, ...]
+    began: float
+    ended: float
+
+
+class Message(msgspec.Struct, frozen=True, kw_only=True):
+    """A message from one container to another: a UDP datagram or a TCP segment."""
+
+    at: float
+    source: str
+    target: str
+    """A container name, like ``source``; or an IP address if no container has it."""
+    what: str
+    """The beginning of its text."""
+    arrived: bool
+    times: int = 1
+    """How many times in a row it was sent, with no other message between the two containers."""
+
+
+class Recovered(msgspec.Struct, frozen=True, kw_only=True):
+    """How long the swarm needed to recover after the end of a fault, a pause or an outage."""
+
+    step: int
+    what: str
+    ended: float
+    after_s: float | None
+    """None if it did not recover in time."""
+    tables_s: float | None = None
+    """After this time, all views and forwarding tables agreed with the store."""
+    names_s: float | None = None
+    """After this time, the name servers agreed too."""
+    reason: str = ""
+    """The last problem."""
+
+
+class Result(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of one run."""
+
+    title: str
+    world: str
+    seed: int
+    versions: str = ""
+    """The versions of Python and of the programs' packages. Others may change a seed's run."""
+    lasted_s: float = 0.0
+    steps: tuple[StepResult, ...] = ()
+    samples: tuple[Sample, ...] = ()
+    workloads: tuple[WorkloadResult, ...] = ()
+    """Those of `traffic`, and then the histories that rules of `judge` have read."""
+    rivals: tuple[Rivals, ...] = ()
+    answers: tuple[Answer, ...] = ()
+    """The changes of watched commands and of services, each in chronological order."""
+    services: tuple[ServiceResult, ...] = ()
+    """The history of each container of a Compose project."""
+    faults: tuple[FaultEffect, ...] = ()
+    """What each fault has affected."""
+    errors: tuple[str, ...] = ()
+    """Messages about the first programs under test that exited with an error, and have not run since."""
+    recoveries: tuple[Recovered, ...] = ()
+    broken: tuple[Finding, ...] = ()
+    """The violations of invariants. The verdict has them, too."""
+    verdict: Verdict = Verdict()
+    story: tuple[Line, ...] = ()
+    messages: tuple[Message, ...] = ()
+    """The last messages between containers, if they were recorded."""
+    printed: tuple[Line, ...] = ()
+    """What containers printed during the time that ``messages`` covers."""
+    moments: int = 0
+    """How many times the invariants were checked."""
+    run_log: tuple[Line, ...] = ()
+    """The story and all container output of a failed simulation, kept until it is compared with a replay."""
+    replay_differs: str = ""
+    """The first difference, if the seed failed and gave another run when it was played again."""
+
+    @property
+    def passed(self) -> bool:
+        """Return whether everything was checked, and nothing failed."""
+        return bool(self.verdict)
+
+    @property
+    def undecided(self) -> tuple[str, ...]:
+        """Return what could not be checked, and why."""
+        return self.verdict.undecided
+
+    @property
+    def failures(self) -> tuple[Finding, ...]:
+        """Return why the run did not pass: the findings or, without any, the reasons why it is undecided.
+
+        So `assert not result.failures` never holds for an undecided run.
+        """
+        return self.verdict.findings or tuple(
+            Finding("undecided", f"not decided: {reason}", self.lasted_s) for reason in self.undecided
+        )
+
+    @property
+    def headline(self) -> str:
+        """Return the verdict on the user's data in one sentence; "" without a workload.
+
+        If the workloads are right but the run has not passed, the sentence begins with the reason.
+        """
+        if not self.workloads:
+            return ""
+        worst = min(self.workloads, key=lambda one: (not one.verdict.findings, bool(one.verdict)))
+        if worst.verdict.word == self.verdict.word:
+            return worst.sentence
+        return f"{self.failures[0].sentence.splitlines()[0]}; {worst.sentence}"
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the fields of `--json`."""
+        bare = msgspec.structs.replace(self, broken=(), verdict=Verdict(), run_log=(), workloads=())
+        plain = msgspec.to_builtins(bare)
+        del plain["verdict"], plain["run_log"]
+        evidence = ("packets", "exchanges", "printed")
+        return {
+            **self.verdict.as_json(),
+            **plain,
+            "headline": self.headline,
+            "workloads": [one.as_json() for one in self.workloads],
+            "broken": [{"checker": one.subject, "at": one.at, "text": one.sentence} for one in self.broken],
+            "failures": [
+                {"kind": one.kind, "name": one.subject, "at": one.at, "text": one.sentence}
+                | {key: msgspec.to_builtins(getattr(one, key)) for key in evidence}
+                for one in self.failures
+            ],
+        }

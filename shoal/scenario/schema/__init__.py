@@ -1,0 +1,1 @@
+"""Defines what a scenario can say. model.py is the place to begin."""

@@ -1,0 +1,111 @@
+"""Defines what runs beside the timeline: traffic, workloads and watched commands."""
+
+from __future__ import annotations
+
+from typing import Literal, TypeAlias
+
+import msgspec
+
+from shoal.scenario.schema.values import Seconds, Struct, seconds
+
+
+class ScenarioCommand(Struct, frozen=True, kw_only=True):
+    """The command of an operation, with regular expressions for its output."""
+
+    command: tuple[str, ...]
+    ok: str = ""
+    """The operation is confirmed if the command exits with 0, and its output matches this."""
+    failed: str = ""
+    """The operation certainly had no effect if the output matches this."""
+    values: str = ""
+    """Each match, or its group, is a value that a read returns."""
+
+
+Command: TypeAlias = tuple[str, ...] | ScenarioCommand | None
+FUNCTIONS = ("add", "write", "cas", "read", "enqueue", "dequeue", "acquire", "release")
+"""The keys of a workload that hold commands."""
+
+
+class ScenarioTraffic(Struct, frozen=True, kw_only=True):
+    """A request that is sent at a regular interval or, with `model`, a workload of commands."""
+
+    source: str | tuple[str, ...] = msgspec.field(name="from")
+    """The container that sends it. A workload can have several."""
+    to: str = ""
+    """A container, a service, or any name or address."""
+    every: Seconds | None = None
+    """By default 1s; for each client of a workload, 100ms."""
+    kind: Literal["ping", "resolve", "fetch"] = "ping"
+    timeout: Seconds | None = None
+    """By default 1s; for a workload, 2s."""
+    may_lose: int | None = None
+    """The run fails if more requests than this fail. By default there is no limit."""
+    model: Literal["", "register", "cas-register", "counter", "set", "queue", "lock"] = ""
+    """Clients run the commands for the operations of this model, and their history is judged."""
+    add: Command = None
+    write: Command = None
+    cas: Command = None
+    read: Command = None
+    enqueue: Command = None
+    dequeue: Command = None
+    acquire: Command = None
+    release: Command = None
+    clients: int | None = None
+    """The number of clients in each container; by default 2."""
+    reads: float | None = None
+    """The share of reads among the operations; by default 0.5, and for a set only the final read."""
+    settle: Seconds | None = None
+    """How long the final read may be repeated; by default 30s."""
+
+    @property
+    def sources(self) -> tuple[str, ...]:
+        """The containers in `from`."""
+        return (self.source,) if isinstance(self.source, str) else self.source
+
+    @property
+    def name(self) -> str:
+        """A few words that stand for it in messages."""
+        if self.model:
+            return f"{self.model} from {', '.join(self.sources)}"
+        return f"{self.kind} {self.source} -> {self.to}"
+
+    @property
+    def every_s(self) -> float:
+        """`every`, or its default."""
+        return (0.1 if self.model else 1.0) if self.every is None else self.every
+
+    @property
+    def timeout_s(self) -> float:
+        """`timeout`, or its default."""
+        return (2.0 if self.model else 1.0) if self.timeout is None else self.timeout
+
+    @property
+    def settle_s(self) -> float:
+        """`settle`, or its default."""
+        return 30.0 if self.settle is None else self.settle
+
+    @property
+    def clients_each(self) -> int:
+        """`clients`, or its default."""
+        return 2 if self.clients is None else self.clients
+
+    @property
+    def client_count(self) -> int:
+        """The number of clients in all its containers; 0 without a model."""
+        return self.clients_each * len(self.sources) if self.model else 0
+
+    def command_of(self, function: str) -> ScenarioCommand:
+        """Return the command for a function of its model."""
+        command = getattr(self, function)
+        return command if isinstance(command, ScenarioCommand) else ScenarioCommand(command=command)
+
+
+class ScenarioWatch(Struct, frozen=True, kw_only=True):
+    """A command that runs periodically in some containers. The report shows when its output changed."""
+
+    containers: tuple[str, ...]
+    command: tuple[str, ...]
+    """Its answer is the last line of its output."""
+    pattern: str = ""
+    """A regular expression. With it, the answer is its first match in the output, or that match's group."""
+    every: Seconds = seconds(1.0)

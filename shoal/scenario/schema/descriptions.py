@@ -1,0 +1,133 @@
+"""Describes the steps of a timeline, each in one short line."""
+
+from __future__ import annotations
+
+from shoal.node.chaos.durations import span
+from shoal.scenario.schema import model
+from shoal.scenario.schema import swarm_steps as swarm
+from shoal.scenario.schema.fault_text import describe_scope
+from shoal.scenario.schema.step import FaultStep, Step
+
+
+def describe(step: Step) -> str:
+    """Describe a step."""
+    if isinstance(step, FaultStep):
+        return f"{step.describe()}{describe_scope(step)} for {span(step.lasts)}"
+    if isinstance(step, model.ExpectStep):
+        return _expectation(step)
+    if isinstance(step, swarm.SwarmStep):
+        return (f"{step.on}: " if step.on else "") + _swarm(step)
+    match step:
+        case model.KillStep():
+            what = f"{step.node} loses its power" if step.node else f"docker kill {step.container}"
+            return f"{what} for {span(step.lasts)}" if step.lasts else what
+        case model.StartStep():
+            return f"{step.subject} is started"
+        case model.PauseStep():
+            return f"{step.subject} freezes for {span(step.lasts)}"
+        case model.RestartStep():
+            return f"{step.subject} is restarted{' without its files' if step.loses_files else ''}"
+        case model.DiskStep():
+            slow = f"{span(step.delay)} slower" if step.delay else ""
+            broken = "failing" if step.failing else "full" if step.full else ""
+            what = " and ".join(part for part in (slow, broken) if part)
+            return f"the disk of {step.node or step.container} is {what} for {span(step.lasts)}"
+        case model.WaitStep():
+            where = f" in {', '.join(step.containers)}" if step.containers else ""
+            count = "" if step.count is None else f" (exactly {step.count})"
+            return f"wait up to {span(step.within)} until {step.until}{where}{count}"
+        case model.HealStep():
+            return f"heal {', '.join(step.ids) or 'everything'}"
+        case model.CreateNetworkStep():
+            return f"{step.on}: docker network create -d {step.network.driver} {step.name}"
+        case model.RemoveNetworkStep():
+            return f"{step.on}: docker network rm {step.name}"
+        case model.RunStep():
+            return f"{step.container.on}: docker run --name {step.name} {step.container.image}"
+        case model.RemoveStep():
+            return f"docker rm -f {step.container}"
+        case model.StopStep():
+            return f"docker stop {step.container}"
+        case model.ConnectStep():
+            return f"docker network connect {step.network} {step.container}"
+        case model.DisconnectStep():
+            return f"docker network disconnect {step.network} {step.container}"
+        case model.ExecStep():
+            within = f" within {span(step.within)}" if step.within else ""
+            return f"docker exec {step.container} {' '.join(step.command)}{within}"
+    raise AssertionError(f"{type(step).__name__} has no description")
+
+
+def _swarm(step: swarm.SwarmStep) -> str:
+    match step:
+        case swarm.CreateServiceStep():
+            return f"docker service create --name {step.name} {step.service.image}"
+        case swarm.UpdateServiceStep():
+            return f"docker service update{_update(step)} {step.service}"
+        case swarm.ScaleStep():
+            return f"docker service scale {step.service}={step.replicas}"
+        case swarm.RollbackStep():
+            return f"docker service rollback {step.service}"
+        case swarm.RemoveServiceStep():
+            return f"docker service rm {step.service}"
+        case swarm.UpdateNodeStep():
+            return f"docker node update{_update_node(step)} {step.node}"
+        case swarm.RemoveNodeStep():
+            return f"docker node rm {'--force ' if step.force else ''}{step.node}"
+    raise AssertionError(f"{type(step).__name__} has no description")
+
+
+def _update(step: swarm.UpdateServiceStep) -> str:
+    image = f" --image {step.image}" if step.image else ""
+    command = f' --args "{" ".join(step.command)}"' if step.command else ""
+    variables = "".join(f" --env-add {name}={value}" for name, value in step.environment.items())
+    constraints = "".join(f" --constraint-add {one}" for one in step.constraints or ())
+    health = f' --health-cmd "{step.healthcheck.test}"' if step.healthcheck is not None else ""
+    force = " --force" if step.force else ""
+    return f"{image}{command}{variables}{constraints}{health}{force}"
+
+
+def _update_node(step: swarm.UpdateNodeStep) -> str:
+    availability = f" --availability {step.availability}" if step.availability else ""
+    role = f" --role {step.role}" if step.role else ""
+    labels = (
+        f" --label-rm {name}" if value is None else f" --label-add {name}={value}"
+        for name, value in step.labels.items()
+    )
+    return f"{availability}{role}{''.join(labels)}"
+
+
+def _service(step: model.ExpectStep) -> str:
+    parts = []
+    if step.converged:
+        parts.append("has converged")
+    if step.running is not None:
+        parts.append(f"has {step.running} running tasks")
+    if step.on is not None:
+        parts.append(f"runs on {', '.join(step.on) or 'no node'}")
+    if step.update is not None:
+        parts.append(f"has the update state {step.update}")
+    if step.task_error:
+        parts.append(f'has the error "{step.task_error}"')
+    return f"service {step.service} {' and '.join(parts)}"
+
+
+def _expectation(step: model.ExpectStep) -> str:
+    parts = [_service(step)] if step.service else []
+    if step.reachable is not None:
+        parts.append(f"{step.source} {'reaches' if step.reachable else 'does not reach'} {step.to}")
+    if step.resolves:
+        answers = "" if step.addresses is None else f" to {', '.join(step.addresses) or 'nothing'}"
+        parts.append(f"{step.source} resolves {step.resolves}{answers}")
+    if step.fetches:
+        parts.append(f"{step.source} reads {step.fetches}")
+    if step.throughput:
+        parts.append(f"TCP carries {step.throughput / 1e6:g} Mbit/s from {step.source} to {step.to}")
+    if step.converged and not step.service:
+        parts.append("all nodes agree")
+    if step.no_drops:
+        parts.append(f"nothing is dropped as {', '.join(step.no_drops)}")
+    if step.drops:
+        parts.append(f"something is dropped as {', '.join(step.drops)}")
+    within = f" within {span(step.within)}" if step.within else ""
+    return f"expect: {' and '.join(parts)}{within}"

@@ -1,0 +1,348 @@
+"""The table of faults: each subclass of FaultStep (step.py) is one row.
+
+A row gives the step of scenario files and scripts, its part of the JSON schema, its description, and its
+`shoal chaos` command. In the command, a required field is an argument, and any other an option.
+A row without ``command`` has a hand-written one in cli/commands/chaos.py or chaos_custom.py.
+A new effect also needs a class in node/chaos/kinds.py, a case in impairments.py beside it, and a message in
+chaos.proto.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, TypeAlias
+
+from shoal.node.chaos import kinds
+from shoal.node.chaos.durations import span
+from shoal.node.chaos.kinds import Flows, Mode, Plane
+from shoal.scenario.schema.step import ChaosCommand, FaultStep, Param
+from shoal.scenario.schema.values import Seconds, seconds
+
+EVERYWHERE = (Plane.DATA, Plane.CABLE, Plane.CONTROL, Plane.STORE)
+Fraction: TypeAlias = Annotated[float, Param(unit="fraction")]
+
+
+class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
+    """Groups of nodes cannot reach each other. Without groups, `on` cannot reach `peers`, or nobody."""
+
+    groups: tuple[tuple[str, ...], ...] = ()
+    one_way: bool = False
+    """Only packets from the first group to the others are lost."""
+    mode: Mode = Mode.DROP
+    flows: Flows = Flows.ALL
+    flap: Seconds = seconds(0.0)
+    """The partition alternates between on and off, each for this duration; 0: it stays on."""
+
+    def effect(self) -> kinds.Partition:
+        return kinds.Partition(self.mode, self.flows, self.flap)
+
+    def describe(self) -> str:
+        sides = [",".join(group) for group in self.groups]
+        between = f"{sides[0]} --x--> {' '.join(sides[1:])}" if self.one_way and sides else " | ".join(sides)
+        return self.effect().describe(f"cut {between}".strip()) + self.effect().manner()
+
+
+class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
+    """A fraction `rate` of all packets is lost.
+
+    With `burst` above 1, losses come in bursts of that mean length.
+    """
+
+    rate: Fraction
+    burst: Annotated[float, Param("Mean number of packets that are lost in a row.")] = 1.0
+
+    command = ChaosCommand(
+        "loss",
+        """Drop a fraction of all packets and calls.
+
+        shoal chaos loss 10%
+        shoal chaos loss 5% --burst 8 --on node-1 --peer node-3   8 in a row
+        shoal chaos loss 100% --plane control --on node-2
+        shoal chaos loss 20% --container db --port 5432
+        shoal chaos loss 20% --protocol udp                       of all containers
+        """,
+    )
+
+    def effect(self) -> kinds.Loss:
+        return kinds.Loss(self.rate, self.burst)
+
+
+class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
+    """All packets are delayed by `delay`, plus or minus up to `jitter`. Their order does not change."""
+
+    delay: Seconds
+    jitter: Annotated[Seconds, Param("Vary the delay by up to this time.")] = seconds(0.0)
+
+    command = ChaosCommand(
+        "delay",
+        """Delay packets and calls, also those to published ports. Their order stays the same.
+
+        shoal chaos delay 50ms --on node-1
+        shoal chaos delay 100ms --jitter 40ms --plane data --network app
+        shoal chaos delay 200ms --container web --to db
+        """,
+    )
+
+    def effect(self) -> kinds.Delay:
+        return kinds.Delay(self.delay, self.jitter)
+
+
+class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
+    """A fraction `rate` of all packets is reordered: each is held back for `hold`."""
+
+    rate: Fraction
+    hold: Annotated[Seconds, Param("How long they are held back.")] = seconds(0.01)
+
+    command = ChaosCommand(
+        "reorder",
+        """Reorder a fraction of the packets, by holding them back.
+
+        shoal chaos reorder 25%
+        shoal chaos reorder 5% --hold 50ms --on node-2
+        """,
+    )
+
+    def effect(self) -> kinds.Reorder:
+        return kinds.Reorder(self.rate, self.hold)
+
+
+class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
+    """A fraction `rate` of all packets arrives twice."""
+
+    rate: Fraction
+
+    command = ChaosCommand(
+        "duplicate",
+        """Send a fraction of the packets twice.
+
+        shoal chaos duplicate 5%
+        """,
+    )
+
+    def effect(self) -> kinds.Duplicate:
+        return kinds.Duplicate(self.rate)
+
+
+class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
+    """A fraction `rate` of all packets arrives with one bit flipped."""
+
+    rate: Fraction
+
+    command = ChaosCommand(
+        "corrupt",
+        """Flip one bit in a fraction of the packets. The receiver notices most of them, and drops them.
+
+        shoal chaos corrupt 1% --on node-1 --plane data
+        """,
+    )
+
+    def effect(self) -> kinds.Corrupt:
+        return kinds.Corrupt(self.rate)
+
+
+class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
+    """Each peer gets at most this many bits per second. If the queue is full, packets are lost."""
+
+    bits_per_second: Annotated[float, Param(name="rate", unit="bandwidth")]
+    queue_bytes: Annotated[int, Param("Bytes that can wait in the queue.", "queue", "bytes")] = 256 << 10
+
+    command = ChaosCommand(
+        "bandwidth",
+        """Limit the bandwidth to each peer. Packets that do not fit into the queue are lost.
+
+        shoal chaos bandwidth 10mbit
+        shoal chaos bandwidth 512kbit --queue 16k --on node-1 --peer node-2
+        """,
+    )
+
+    def effect(self) -> kinds.Bandwidth:
+        return kinds.Bandwidth(self.bits_per_second, self.queue_bytes)
+
+
+class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
+    """Packets longer than `mtu` bytes are lost, without an error message."""
+
+    mtu: int
+
+    command = ChaosCommand(
+        "mtu",
+        """Silently drop packets that are longer than MTU bytes: an MTU black hole.
+
+        Pings and small pages work, but large answers never arrive. Packets of an overlay network are 50 bytes
+        longer than the network's MTU.
+
+        shoal chaos mtu 1400
+        shoal chaos mtu 1450 --on node-2 --direction outgoing
+        """,
+    )
+
+    def effect(self) -> kinds.MtuLimit:
+        return kinds.MtuLimit(self.mtu)
+
+
+class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
+    """Everything that the nodes send and receive is delayed, on all planes."""
+
+    delay: Seconds
+
+    only_planes = EVERYWHERE
+    command = ChaosCommand(
+        "slow",
+        """Make nodes slow: delay all their packets and calls, also those to the store.
+
+        shoal chaos slow 200ms --on node-2 --for 1m
+        """,
+    )
+
+    def effect(self) -> kinds.Delay:
+        return kinds.Delay(self.delay)
+
+    def default_planes(self) -> tuple[Plane, ...]:
+        return (Plane.CONTAINERS,) if self.selects_packets else EVERYWHERE
+
+    def describe(self) -> str:
+        return f"{super().describe()} on all planes"
+
+
+class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
+    """The clocks of nodes, or of single `containers`, run `rate` times as fast, and are `offset` ahead."""
+
+    rate: float = 1.0
+    offset: Seconds = seconds(0.0)
+
+    def effect(self) -> kinds.ClockSkew:
+        return kinds.ClockSkew(self.rate, self.offset)
+
+
+class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_only=True):
+    """The nodes cannot reach the store."""
+
+    only_planes = (Plane.STORE,)
+    text = "the store cannot be reached"
+    command = ChaosCommand(
+        "store away",
+        """Cut nodes off from the store.
+
+        Their containers still talk to each other, but networks cannot change. The nodes lose their lease.
+
+        shoal chaos store away --on node-1 --for 10s
+        """,
+        after=("status", "to see which nodes are connected to the store"),
+    )
+
+    def effect(self) -> kinds.Partition:
+        return kinds.Partition()
+
+
+class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
+    """Requests to the store, and its responses, are delayed by `delay`."""
+
+    delay: Seconds
+
+    only_planes = (Plane.STORE,)
+    command = ChaosCommand(
+        "store slow",
+        """Delay every request to the store, and every answer, by this time.
+
+        shoal chaos store slow 500ms --on node-2
+        """,
+    )
+
+    def effect(self) -> kinds.Delay:
+        return kinds.Delay(self.delay)
+
+    def describe(self) -> str:
+        return f"the store answers {span(self.delay)} late"
+
+
+class StoreMemberLostStep(FaultStep, tag="store-member-lost", frozen=True, kw_only=True):
+    """One member of the store's cluster is lost. Only for live clusters."""
+
+    member: int = 1
+
+    def describe(self) -> str:
+        return f"member {self.member} of the store is lost"
+
+
+class WatchStalledStep(FaultStep, tag="watch-stalled", frozen=True, kw_only=True):
+    """The store answers, but sends no watch events."""
+
+    only_planes = (Plane.STORE,)
+    command = ChaosCommand(
+        "watch",
+        """Stall the watches of the store. Nodes can still read and write it, but do not learn of changes.
+
+        shoal chaos watch --on node-2 --for 20s
+        """,
+        after=("status", "to compare the revisions of the nodes"),
+    )
+
+    def effect(self) -> kinds.StalledWatch:
+        return kinds.StalledWatch()
+
+
+class NameServerSilentStep(FaultStep, tag="name-server-silent", frozen=True, kw_only=True):
+    """The name servers of the nodes do not answer their containers."""
+
+    only_planes = (Plane.NAMES,)
+    text = "name servers are silent"
+
+    def effect(self) -> kinds.Partition:
+        return kinds.Partition()
+
+
+class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
+    """The published ports of the nodes do not work."""
+
+    mode: Mode = Mode.DROP
+
+    only_planes = (Plane.PORTS,)
+    text = "published ports are dead"
+
+    def effect(self) -> kinds.Partition:
+        return kinds.Partition(self.mode)
+
+
+class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
+    """The connection tracking of the nodes keeps the connections of removed containers."""
+
+    only_planes = (Plane.TRACKING,)
+    text = "connection tracking keeps removed containers"
+    command = ChaosCommand(
+        "flows",
+        """Keep stale conntrack entries of removed containers.
+
+        A client that sends UDP all the time then still reaches the old container, and never the new one.
+
+        shoal chaos flows --on node-1
+        """,
+        after=(
+            "docker run --rm --network host nicolaka/netshoot conntrack -L",
+            "to see what a host remembers",
+        ),
+    )
+
+    def effect(self) -> kinds.Partition:
+        return kinds.Partition()
+
+
+class BackendsKeptStep(FaultStep, tag="backends-kept", frozen=True, kw_only=True):
+    """The balancers of the nodes still send requests to tasks that have stopped."""
+
+    only_planes = (Plane.BALANCERS,)
+    text = "balancers keep tasks that have stopped"
+    command = ChaosCommand(
+        "backends",
+        """Keep tasks that have stopped in the load balancers of services.
+
+        Some of the requests to a service then get no answer.
+
+        shoal chaos backends --on node-2
+        """,
+        after=("docker service ps SERVICE", "to see which tasks have stopped"),
+    )
+
+    def effect(self) -> kinds.Partition:
+        return kinds.Partition()
+
+
+FAULT_STEPS = tuple(FaultStep.__subclasses__())

@@ -1,0 +1,45 @@
+"""Describes the scope of a fault: as a step names it, and as one node applies it."""
+
+from __future__ import annotations
+
+from shoal.node.chaos.faults import Direction, Scope
+from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.table import ActiveFault
+from shoal.scenario.schema.fault_steps import BackendsKeptStep, FlowsKeptStep
+from shoal.scenario.schema.step import FaultStep
+
+_WITH_PEERS = {Direction.BOTH: " to and from ", Direction.OUTGOING: " to ", Direction.INCOMING: " from "}
+_WAYS = {Direction.BOTH: "", Direction.OUTGOING: ", outgoing only", Direction.INCOMING: ", incoming only"}
+_INTERNAL: dict[tuple[Plane, ...], str] = {
+    step.only_planes: step.text for step in (FlowsKeptStep, BackendsKeptStep)
+}
+"""These planes carry updates inside a node, so "no traffic" would not explain their faults."""
+
+
+def describe(seen: ActiveFault) -> str:
+    """Describe a fault of one node: "no traffic to and from node-2 (data)"."""
+    scope, kind = seen.fault.scope, seen.fault.kind
+    peers = _WITH_PEERS[scope.direction] + ",".join(scope.peers) if scope.peers else _WAYS[scope.direction]
+    what = _INTERNAL.get(scope.planes) or kind.describe() + peers + _packets(scope)
+    manner = kind.manner() if isinstance(kind, Partition) else ""
+    networks = f"; {', '.join(scope.networks)}" if scope.networks else ""
+    planes = ", ".join(scope.planes) + " and hosts" * scope.is_firewall
+    return f"{what}{manner} ({planes}{networks})"
+
+
+def describe_scope(step: FaultStep) -> str:
+    """Describe the traffic that a step selects: " on node-1 towards node-2 (data)"."""
+    on = f" on {','.join(step.on)}" if step.on else ""
+    peers = f" towards {','.join(step.peers)}" if step.peers else ""
+    planes = f" ({', '.join(step.planes)})" if step.planes else ""
+    networks = f" in {','.join(step.networks)}" if step.networks else ""
+    return f"{on}{peers}{_packets(step)}{networks}{planes}{_WAYS[step.direction]}"
+
+
+def _packets(scope: Scope | FaultStep) -> str:
+    """Describe the container packets that a fault selects: " at web with db, only tcp port 80"."""
+    at = f" at {','.join(scope.containers)}" if scope.containers else " at containers" if scope.to else ""
+    other = f" with {','.join(scope.to)}" if scope.to else ""
+    numbers = f"port {','.join(map(str, scope.ports))}" if scope.ports else ""
+    only = " ".join(part for part in (",".join(scope.protocols), numbers) if part)
+    return f"{at}{other}" + (f", only {only}" if only else "")

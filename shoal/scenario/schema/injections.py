@@ -1,0 +1,124 @@
+"""Converts fault steps into injections: which node gets which fault."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from shoal.node.chaos import kinds
+from shoal.node.chaos.faults import Direction, Injection, Scope, cut_from
+from shoal.node.chaos.kinds import Flows, Plane
+from shoal.node.errors import InvalidParameter
+from shoal.scenario.schema import model
+from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
+from shoal.scenario.schema.step import FaultStep
+
+WITHOUT_PEERS = {Plane.NAMES, Plane.TELEMETRY, Plane.TRACKING, Plane.BALANCERS}
+"""The traffic of these planes goes to no other node."""
+_WITH_NETWORKS = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
+_WITH_FLOWS = {*_WITH_NETWORKS, Plane.PORTS}
+"""Injection itself refuses flows on the containers plane."""
+_ONE_WAY = {
+    Plane.PORTS: Direction.INCOMING,
+    Plane.TELEMETRY: Direction.OUTGOING,
+    Plane.TRACKING: Direction.OUTGOING,
+    Plane.BALANCERS: Direction.OUTGOING,
+}
+GOSSIP_PORT = 7946
+CLOCK_ADVICE = (
+    "Simulate Python programs instead, or skew only a host's own clock: on: [node-2], planes: [clock]"
+)
+
+
+def injections(
+    step: FaultStep, nodes: Sequence[str], homes: Mapping[str, Collection[str]]
+) -> Iterator[tuple[str, Injection]]:
+    """Yield each node that gets the fault, with its injection. Raises InvalidParameter.
+
+    ``homes`` maps each container to its nodes.
+    """
+    for name in step.containers:
+        if not set(homes.get(name, ())) & set(step.on or nodes):
+            where = f" on {', '.join(step.on)}" if step.on else ""
+            raise InvalidParameter(f'there is no container "{name}"{where}')
+    kind, chosen = step.effect(), step.planes or step.default_planes()
+    if reason := _empty_scope(step, chosen):
+        raise InvalidParameter(reason)
+    ends = list(_ends(step, nodes))
+    _, peers, direction = ends[0]
+    if chosen == (Plane.CONTAINERS,) and (step.to or peers) and all(end[1] == peers for end in ends):
+        hosts = tuple(end[0] for end in ends)
+        packets = step.containers, step.to, step.protocols, step.ports
+        scope = Scope(peers, direction, chosen, step.networks, *packets, () if hosts == (*nodes,) else hosts)
+        for node in nodes:  # see Scope.is_between
+            yield node, Injection(kind, scope, step.lasts, step.id)
+        return
+    for node, peers, direction in ends:
+        containers = tuple(name for name in step.containers if node in homes.get(name, ()))
+        if step.containers and not containers:
+            continue
+        way = Direction.OUTGOING if _is_everywhere(step, chosen) else direction
+        scope = Scope(peers, way, chosen, step.networks, containers, step.to, step.protocols, step.ports)
+        yield node, Injection(kind, scope, step.lasts, step.id)
+
+
+def skews_only_hosts(step: model.AnyStep) -> bool:
+    """Return whether a step skews only the hosts' own clocks (leases, timers), which works in every world."""
+    return isinstance(step, ClockSkewStep) and bool(step.planes) and not step.containers
+
+
+def sides(step: FaultStep) -> list[tuple[str, ...]]:
+    """Return the groups of nodes that a fault names: `on`, `peers`, or those of a partition."""
+    groups = step.groups if isinstance(step, PartitionStep) else ()
+    return [side for side in (step.on, step.peers, *groups) if side]
+
+
+def _empty_scope(step: FaultStep, planes: Sequence[Plane]) -> str:
+    """Return an error message if a fault's scope can match no traffic on its planes, else ""."""
+    direction = Direction.OUTGOING if getattr(step, "one_way", False) else step.direction
+    for plane in planes:
+        if plane in WITHOUT_PEERS and (step.peers or getattr(step, "groups", ())):
+            return (
+                f"traffic of the {plane} plane goes to no other node: name only the nodes that have the fault"
+            )
+        if direction is not Direction.BOTH and _ONE_WAY.get(plane, direction) is not direction:
+            return f"the {plane} plane has no {direction} traffic: leave out the direction"
+    if step.networks and not _WITH_NETWORKS & {*planes}:
+        return f"traffic of the {planes[0]} plane is in no network: leave out the networks"
+    if getattr(step, "flows", Flows.ALL) is not Flows.ALL and not _WITH_FLOWS & {*planes}:
+        return f"the {planes[0]} plane does not track connections: leave out the flows"
+    return ""
+
+
+def _ends(step: FaultStep, nodes: Sequence[str]) -> Iterator[tuple[str, tuple[str, ...], Direction]]:
+    """Yield each node that gets the fault, with its peers and the direction."""
+    if isinstance(step, PartitionStep) and step.groups:
+        if GOSSIP_PORT in step.ports and not step.containers:
+            raise InvalidParameter(
+                f"hosts do not gossip on port {GOSSIP_PORT} here, they learn of each other's containers from "
+                "the store: use the fault `watch` to stop that"
+            )
+        if step.containers or step.to:
+            raise InvalidParameter("a partition is between groups of nodes, or of containers: not both")
+        having = step.groups[0] if step.one_way else [name for group in step.groups for name in group]
+        direction = Direction.OUTGOING if step.one_way else step.direction
+        for node in having:
+            yield node, cut_from(node, step.groups), direction
+        return
+    if len(step.on) == 1 and step.peers == step.on and not step.selects_packets:
+        raise InvalidParameter(f"{step.on[0]} sends itself nothing over the wire: name another peer")
+    for node in step.on or nodes:
+        yield node, step.peers, step.direction
+
+
+def _is_everywhere(step: FaultStep, planes: Sequence[Plane]) -> bool:
+    """Return whether all nodes get the fault towards all others. Then each only affects what it sends, so
+    that no packet is affected twice."""
+    return (
+        not step.on
+        and not step.peers
+        and not step.containers
+        and not step.to
+        and step.direction is Direction.BOTH
+        and not isinstance(step, PartitionStep)
+        and all(plane in (*kinds.BETWEEN_NODES, Plane.CONTAINERS) for plane in planes)
+    )

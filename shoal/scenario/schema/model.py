@@ -1,0 +1,256 @@
+"""Defines the schema of scenario files.
+
+    nodes, networks, containers, services     exist before the timeline starts
+    traffic, watch, chaos                     run in the background all the time
+    timeline                                  actions, faults and expectations, each at its time
+    judge                                     checks the containers' output at the end
+    invariants                                are checked all the time; if one is violated, the run fails
+
+More steps are in fault_steps.py and swarm_steps.py.
+The file is YAML (load.py). Unknown keys are errors, and every time has a unit ("10s", "250ms", "2m").
+"""
+
+from __future__ import annotations
+
+import errno
+from typing import TYPE_CHECKING, Literal, TypeAlias, Union
+
+import msgspec
+
+from shoal.scenario.schema.background import ScenarioTraffic, ScenarioWatch
+from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork
+from shoal.scenario.schema.fault_steps import FAULT_STEPS
+from shoal.scenario.schema.rules import ScenarioRule
+from shoal.scenario.schema.services import ScenarioService
+from shoal.scenario.schema.step import FaultStep, Step
+from shoal.scenario.schema.swarm_steps import SwarmStep
+from shoal.scenario.schema.values import Seconds, seconds
+
+NODES_MAX = 1000
+STEPS_MAX = 10_000
+DURATION_S_MAX = 86_400.0
+
+
+# -- the timeline ---------------------------------------------------------------------------------
+
+
+class LifecycleStep(Step, frozen=True, kw_only=True):
+    """The base of the steps that kill, pause, start or restart a node or a single container."""
+
+    node: str = ""
+    container: str = ""
+    optional: bool = False
+    """If the step is refused, it is reported as not done, and the run does not fail. `chaos` sets this."""
+
+    @property
+    def subject(self) -> str:
+        """Return the name of the node or container."""
+        return self.node or self.container
+
+
+class KillStep(LifecycleStep, tag="kill", frozen=True, kw_only=True):
+    """A node dies as in a power failure, or a container is killed as by `docker kill`."""
+
+    lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
+    """It starts again after this time; 0: it does not."""
+
+
+class StartStep(LifecycleStep, tag="start", frozen=True, kw_only=True):
+    """A node or a container that was killed starts again."""
+
+
+class PauseStep(LifecycleStep, tag="pause", frozen=True, kw_only=True):
+    """A node or a container is frozen, and continues after the given time."""
+
+    lasts: Seconds = msgspec.field(name="for")
+
+
+class RestartStep(LifecycleStep, tag="restart", frozen=True, kw_only=True):
+    """A node or a container stops gracefully and starts again."""
+
+    loses_files: bool = False
+    """The container is removed and a new one is created. What the programs of the old one wrote is gone."""
+
+
+class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
+    """The disk of a node, or of a single container, is slow, full or failing.
+
+    Real programs notice it in their `data` folders. In a simulation, Python programs do in all files.
+    """
+
+    node: str = ""
+    container: str = ""
+    lasts: Seconds = msgspec.field(name="for")
+    delay: Seconds = seconds(0.0)
+    """The delay that is added to each fsync."""
+    full: bool = False
+    """Each write and fsync fails with "No space left on device"."""
+    failing: bool = False
+    """Each write and fsync fails with "Input/output error"."""
+
+    @property
+    def error(self) -> int:
+        """The errno of each write and fsync, or 0."""
+        return errno.EIO if self.failing else errno.ENOSPC if self.full else 0
+
+
+class HealStep(Step, tag="heal", frozen=True, kw_only=True):
+    """Faults end now: those with these ids, or all."""
+
+    ids: tuple[str, ...] = ()
+
+
+class CreateNetworkStep(Step, tag="create-network", frozen=True, kw_only=True):
+    """`docker network create` on a node."""
+
+    on: str
+    name: str
+    network: ScenarioNetwork = ScenarioNetwork()
+    fails: str = ""
+    """The request must fail with an error that contains this text. Without this, it must succeed."""
+
+
+class RemoveNetworkStep(Step, tag="remove-network", frozen=True, kw_only=True):
+    """`docker network rm` on a node."""
+
+    on: str
+    name: str
+    fails: str = ""
+
+
+class RunStep(Step, tag="run", frozen=True, kw_only=True):
+    """`docker run -d`."""
+
+    name: str
+    container: ScenarioContainer
+    fails: str = ""
+
+
+class RemoveStep(Step, tag="remove", frozen=True, kw_only=True):
+    """`docker rm -f`."""
+
+    container: str
+    fails: str = ""
+
+
+class StopStep(Step, tag="stop", frozen=True, kw_only=True):
+    """`docker stop`."""
+
+    container: str
+
+
+class ConnectStep(Step, tag="connect", frozen=True, kw_only=True):
+    """`docker network connect`."""
+
+    container: str
+    network: str
+    fails: str = ""
+
+
+class DisconnectStep(Step, tag="disconnect", frozen=True, kw_only=True):
+    """`docker network disconnect`."""
+
+    container: str
+    network: str
+    fails: str = ""
+
+
+class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
+    """`docker exec`: a command in a container, with the expected exit code and output."""
+
+    container: str
+    command: tuple[str, ...]
+    code: int = 0
+    prints: str = ""
+    """The output must contain this text."""
+    prints_exactly: str | None = None
+    """The output must equal this text, except for trailing newlines."""
+    within: Seconds = seconds(0.0)
+    """The command is retried until it gives the expected result, for at most this duration."""
+
+
+class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
+    """The timeline stands still until a watch has an answer, such as `until: role=master`."""
+
+    until: str
+    containers: tuple[str, ...] = ()
+    """Only these containers of the watch are asked."""
+    count: int | None = None
+    """Exactly this many must give the answer; by default at least one."""
+    within: Seconds = seconds(60.0)
+    """The step fails after this time."""
+
+
+class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
+    """Something must be true at this time or, with `within`, become true within this duration."""
+
+    source: str = msgspec.field(name="from", default="")
+    to: str = ""
+    reachable: bool | None = None
+    resolves: str = ""
+    """`from` asks its name server for this name ..."""
+    addresses: tuple[str, ...] | None = None
+    """... and gets these addresses; an empty list means that the name does not exist. The name of a container
+    stands for its addresses."""
+    fetches: str = ""
+    """`from` can download the page at this address or URL."""
+    throughput: float = 0.0
+    """The minimum TCP throughput between `from` and `to`, in bits per second."""
+    service: str = ""
+    """The service that `converged` and the next four keys are about."""
+    running: int | None = None
+    """The number of its tasks that must be running."""
+    on: tuple[str, ...] | None = None
+    """Its tasks run on these nodes, and on no others."""
+    update: Literal["updating", "paused", "completed", "rollback_paused", "rollback_completed"] | None = None
+    """The state of its last update, as `docker service inspect` shows it."""
+    task_error: str = ""
+    """One of its tasks has an error that contains this text, as `docker service ps` shows it."""
+    converged: bool = False
+    """All living nodes agree with the store. With `service`: all of its tasks run, and none is outdated."""
+    no_drops: tuple[str, ...] = ()
+    """No frame was dropped for one of these reasons since the start."""
+    drops: tuple[str, ...] = ()
+    """At least one frame was dropped for each of these reasons since the start."""
+    within: Seconds = seconds(0.0)
+
+
+if TYPE_CHECKING:
+    AnyStep: TypeAlias = Step
+else:  # msgspec chooses one of these by its tag
+    _groups = (FaultStep, LifecycleStep, SwarmStep)
+    _others = (kind for kind in Step.__subclasses__() if kind not in _groups)
+    AnyStep = Union[(*FAULT_STEPS, *LifecycleStep.__subclasses__(), *_others, *SwarmStep.__subclasses__())]
+
+
+class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """One scenario file."""
+
+    title: str
+    about: str = ""
+    nodes: int = 3
+    compose: str = ""
+    """A Compose file. Its services are containers of this scenario, and so is one called `client`."""
+    place: dict[str, str | tuple[str, ...]] = {}
+    """The node of each of these services or replicas; by default node-1. Replicas share a list in turns."""
+    data: dict[str, Folders] = {}
+    """The folders with the data of each of these services, as `data` of a container."""
+    networks: dict[str, ScenarioNetwork] = {}
+    containers: dict[str, ScenarioContainer] = {}
+    services: dict[str, ScenarioService] = {}
+    traffic: tuple[ScenarioTraffic, ...] = ()
+    watch: dict[str, ScenarioWatch] = {}
+    chaos: tuple[ScenarioChaos, ...] = ()
+    timeline: tuple[AnyStep, ...] = ()
+    judge: tuple[ScenarioRule, ...] = ()
+    invariants: tuple[str, ...] = ()
+    """The names of the invariants (shoal/scenario/invariants) to check; without this, all."""
+    lasts: Seconds = seconds(0.0)
+    """When the timeline ends; 0: after the last step and the last fault. The time to recover comes after
+    this."""
+    recovery: Seconds = seconds(15.0)
+    """The swarm must recover within this time after the last fault: all nodes agree with the store, and
+    containers in the same overlay network reach each other."""
+    settings: dict[str, str] = {}
+    """Settings for every node (node/config.py), such as lease_s, as text."""

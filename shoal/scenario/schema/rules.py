@@ -1,0 +1,64 @@
+"""Defines the rules of `judge`, which are about what containers print."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from shoal.judge import (
+    Verdict,
+    at_least,
+    at_most,
+    never,
+)
+from shoal.scenario.schema.values import Struct
+
+
+class ScenarioRule(Struct, frozen=True, kw_only=True):
+    """A rule on container output: how often a pattern occurs, or that client operations are linearizable."""
+
+    printed: str = ""
+    """A regular expression. If it has a group, each distinct match of the group is counted separately."""
+    at_most: int | None = None
+    """At most this many containers may print it."""
+    at_least: int | None = None
+    """At least this many containers must print it."""
+    counted: Literal["containers", "lines"] = "containers"
+    """With "lines", lines are counted, not containers."""
+    model: Literal["", "register", "cas-register", "counter", "set", "queue", "lock"] = ""
+    """The operations that clients print must be linearizable for one object of this kind."""
+    containers: tuple[str, ...] = ()
+    """Only the output of these containers is judged; by default that of all."""
+
+
+def describe_rule(rule: ScenarioRule) -> str:
+    """Describe a rule in a few words."""
+    if rule.model:
+        return f"linearizability as a {rule.model}"
+    limits = (("at most", rule.at_most), ("at least", rule.at_least))
+    counts = " and ".join(f"{words} {number}" for words, number in limits if number is not None)
+    return f'{counts} {rule.counted} with "{rule.printed}"'
+
+
+def wrong_rule(rule: ScenarioRule) -> str:
+    """Validate a rule. Return an error message, or ""."""
+    if bool(rule.printed) == bool(rule.model):
+        return "a rule needs either printed or model"
+    if rule.printed and rule.at_most is None and rule.at_least is None:
+        return "say how many containers may print it: at_most or at_least"
+    try:
+        judge_counts(rule, [], is_complete=True)
+    except ValueError as error:
+        return str(error)
+    return ""
+
+
+def judge_counts(rule: ScenarioRule, lines: list[tuple[float, str, str]], *, is_complete: bool) -> Verdict:
+    """Judge a pattern rule. With incomplete output, only `at_most` can be checked, not `at_least`."""
+    verdict = Verdict()
+    if rule.at_most == 0:
+        verdict += never(lines, rule.printed)
+    elif rule.at_most is not None:
+        verdict += at_most(lines, rule.printed, rule.at_most, counted=rule.counted)
+    if rule.at_least is not None and is_complete:
+        verdict += at_least(lines, rule.printed, rule.at_least, counted=rule.counted)
+    return verdict

@@ -1,0 +1,81 @@
+"""Defines the base classes of timeline steps and of fault steps."""
+
+from __future__ import annotations
+
+from typing import ClassVar, Literal, NamedTuple
+
+import msgspec
+
+from shoal.node.chaos import kinds
+from shoal.node.chaos.faults import Direction, IpProtocol
+from shoal.node.chaos.kinds import Plane
+from shoal.scenario.schema.values import Seconds, Struct
+
+
+class Step(Struct, tag_field="do", frozen=True, kw_only=True):
+    """The base of all timeline steps. ``at`` is the time since the start."""
+
+    at: Seconds
+
+
+class ChaosCommand(NamedTuple):
+    """A subcommand of `shoal chaos`. The last paragraph of ``help`` has its examples."""
+
+    name: str
+    help: str
+    after: tuple[str, str] | None = None
+    """A command to suggest afterwards, and its purpose."""
+
+
+class Param(NamedTuple):
+    """How a field appears on the command line, if its name and type do not say it all."""
+
+    help: str = ""
+    name: str = ""
+    unit: Literal["fraction", "bandwidth", "bytes"] | None = None
+
+
+class FaultStep(Step, frozen=True, kw_only=True):
+    """A fault: on which nodes, towards which peers, for which traffic, and how long."""
+
+    command: ClassVar[ChaosCommand | None] = None
+    """Its `shoal chaos` command; None if it has none or a custom one (shoal/cli/commands/chaos_custom.py)."""
+    only_planes: ClassVar[tuple[Plane, ...]] = ()
+    """The planes that this kind of fault implies. If set, its command has no flags that select traffic."""
+    text: ClassVar[str] = ""
+    """Overrides the description of its effect."""
+
+    lasts: Seconds = msgspec.field(name="for")
+    on: tuple[str, ...] = ()
+    """The nodes that have the fault; without this, all."""
+    peers: tuple[str, ...] = ()
+    direction: Direction = Direction.BOTH
+    planes: tuple[Plane, ...] = ()
+    networks: tuple[str, ...] = ()
+    containers: tuple[str, ...] = ()
+    """Limits the fault to these containers, on whichever nodes they are. It then also applies between
+    containers on the same node."""
+    to: tuple[str, ...] = ()
+    """Only their packets to and from these containers are affected."""
+    protocols: tuple[IpProtocol, ...] = ()
+    ports: tuple[int, ...] = ()
+    """Only packets with one of these TCP or UDP ports, at either end."""
+    id: str = ""
+    """A name, for `heal`. If it begins with "hidden", `shoal chaos list` does not show the fault."""
+
+    @property
+    def selects_packets(self) -> bool:
+        """Whether the fault is limited to some containers, protocols or ports."""
+        return bool(self.containers or self.to or self.protocols or self.ports)
+
+    def effect(self) -> kinds.Kind:
+        """Return the impairment that the nodes apply (node/chaos/kinds.py). Raises InvalidParameter."""
+        raise NotImplementedError(f"no node applies {type(self).__name__}")
+
+    def default_planes(self) -> tuple[Plane, ...]:
+        """Return the planes that it applies to if `planes` is empty."""
+        return self.only_planes or kinds.default_planes(self.effect(), selects_packets=self.selects_packets)
+
+    def describe(self) -> str:
+        """Describe the fault, without its scope and duration."""
+        return self.text or self.effect().describe()

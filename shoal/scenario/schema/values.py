@@ -1,0 +1,18 @@
+"""Defines what all parts of a scenario are made of: durations, and records that refuse unknown keys."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class Seconds(float):
+    """A time or a duration; in a file a number with a unit: "250ms", "10s", "2m", "1h"."""
+
+
+def seconds(default: float) -> Seconds:
+    """Return a msgspec field with this duration as its default."""
+    return msgspec.field(default_factory=lambda: Seconds(default))
+
+
+class Struct(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The base of all parts of a scenario."""

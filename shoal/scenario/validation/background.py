@@ -1,0 +1,31 @@
+"""Validates what runs beside the timeline, traffic and watches, and the roles that depend on watches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.roles import is_role, wrong_aims, wrong_role, wrong_watch
+from shoal.scenario.validation.limits import Problem
+from shoal.scenario.validation.traffic import CLIENTS_MAX, wrong_traffic
+
+
+def background_problems(scenario: Scenario) -> Iterator[Problem]:
+    """Yield (path, message) for each error."""
+    for number, traffic in enumerate(scenario.traffic):
+        for path, reason in wrong_traffic(traffic):
+            yield ("traffic", number, *path), reason
+        if is_role(traffic.to):
+            yield ("traffic", number, "to"), "only steps and chaos can name a role: write a name"
+        if traffic.model and not (scenario.lasts or scenario.timeline or scenario.chaos):
+            yield ("traffic", number), "the scenario ends at once: give the workload time, as in lasts: 10s"
+    if sum(traffic.client_count for traffic in scenario.traffic) > CLIENTS_MAX:
+        yield ("traffic",), f"all workloads together have at most {CLIENTS_MAX} clients"
+    for name, watch in scenario.watch.items():
+        yield from ((("watch", name, key), reason) for key, reason in wrong_watch(watch))
+    for number, step in enumerate(scenario.timeline):
+        yield from ((("timeline", number), reason) for reason in wrong_aims(step, scenario.watch))
+    for number, chaos in enumerate(scenario.chaos):
+        for role in filter(is_role, (*chaos.nodes, *chaos.containers)):
+            if reason := wrong_role(role, scenario.watch):
+                yield ("chaos", number), reason

@@ -1,0 +1,105 @@
+"""Checks the `data` folders of a scenario, and adds them to the services of a Compose project.
+
+On a live cluster only these folders lose unsynced data, and notice a `disk` step (node/edge/keeper/disk/).
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from shoal.node.model.mount import DATA_LABEL
+from shoal.scenario.schema import model
+from shoal.scenario.schema.containers import Folders, ScenarioContainer, listed_folders
+
+Key = tuple[str | int, ...]
+ADVICE = "name its data folder in `data`"
+
+
+def _containers(scenario: model.Scenario) -> Iterator[tuple[Key, str, ScenarioContainer]]:
+    for name, container in scenario.containers.items():
+        yield ("containers", name), name, container
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, model.RunStep):
+            yield ("timeline", number, "container"), step.name, step.container
+
+
+def has_data(scenario: model.Scenario) -> bool:
+    """Return whether a scenario names a data folder."""
+    return bool(scenario.data) or any(container.data for _, _, container in _containers(scenario))
+
+
+def wrong_data(scenario: model.Scenario) -> Iterator[tuple[Key, str]]:
+    """Yield (path in the file, message) for each data folder that is written wrong."""
+    if scenario.data and not scenario.compose:
+        yield (
+            ("data",),
+            "it names the folders of a project's services: add compose, or put it into a container",
+        )
+    given: dict[Key, Folders] = {("data", name): folders for name, folders in scenario.data.items()}
+    given |= {(*key, "data"): container.data for key, _, container in _containers(scenario)}
+    for key, folders in given.items():
+        for folder in listed_folders(folders):
+            if not folder.startswith("/") or not folder.strip("/") or {":", "$", "\0"} & {*folder}:
+                yield (
+                    key,
+                    f'"{folder}" is no data folder: write an absolute path without : and $, as in /data',
+                )
+
+
+def disk_faults(scenario: model.Scenario) -> Iterator[tuple[Key, tuple[str, ...], tuple[str, ...]]]:
+    """Yield the path in the file, the nodes and the containers of each fault of a disk."""
+    for number, chaos in enumerate(scenario.chaos):
+        if {"slow-disk", "full-disk"} & {*chaos.kinds}:
+            yield ("chaos", number, "do"), chaos.nodes, chaos.containers
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, model.DiskStep):
+            nodes, containers = ((name,) if name else () for name in (step.node, step.container))
+            yield ("timeline", number, "do"), nodes, containers
+
+
+def without_data(scenario: model.Scenario, nodes: tuple[str, ...], containers: tuple[str, ...]) -> list[str]:
+    """Return those of these nodes and containers that surely have no data folder."""
+    if scenario.compose and scenario.data:  # checked again once the project is known
+        return []
+    having = {each for _, name, one in _containers(scenario) if one.data for each in (name, one.on)}
+    return [name for name in (*nodes, *containers) if name not in having and not (having and "=" in name)]
+
+
+def wrong_services(services: Mapping[str, Any], data: Mapping[str, Folders]) -> Iterator[tuple[Key, str]]:
+    """Yield (path in the file, message) for each data folder that the services of a project cannot have."""
+    for name, folders in data.items():
+        if name not in services:
+            yield ("data", name), f'there is no service "{name}": the project has {", ".join(services)}'
+        for mount in services.get(name, {}).get("volumes", ()):
+            if _target(mount) in listed_folders(folders) and mount["type"] != "volume":
+                what = f"{name} has a {mount['type']} mount at {mount['target']}"
+                yield ("data", name), f"{what}, which cannot be watched: mount a named volume there"
+
+
+def folders_of(services: Mapping[str, Any], data: Mapping[str, Folders], name: str) -> tuple[str, ...]:
+    """Return the data folders of a service: its own, and where it mounts a volume that is another's."""
+    watched = {
+        mount["source"]
+        for other, folders in data.items()
+        for mount in services.get(other, {}).get("volumes", ())
+        if mount["type"] == "volume" and "source" in mount and _target(mount) in listed_folders(folders)
+    }
+    shared = (_target(mount) for mount in services[name].get("volumes", ()) if mount.get("source") in watched)
+    return listed_folders((*listed_folders(data.get(name, ())), *shared))
+
+
+def with_data(service: Mapping[str, Any], folders: tuple[str, ...]) -> dict[str, Any]:
+    """Return a Compose service whose folders are watched. One without a volume gets an anonymous one."""
+    if not folders:
+        return dict(service)
+    mounts = list(service.get("volumes", ()))
+    mounted = {*map(_target, mounts)}
+    mounts += [{"type": "volume", "target": folder} for folder in folders if folder not in mounted]
+    labels = {**service.get("labels", {}), DATA_LABEL: ":".join(folders)}
+    return {**service, "volumes": mounts, "labels": labels}
+
+
+def _target(mount: Mapping[str, Any]) -> str:
+    return posixpath.normpath(str(mount.get("target", "")))

@@ -1,0 +1,61 @@
+"""Gives every duration and number in a scenario or a lab a range.
+
+A field has the range of its type, unless RANGES has a narrower one. So a new field is never without one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TypeAlias
+
+import msgspec
+
+from shoal.node.services.validate_service import TASKS_MAX
+from shoal.scenario.schema import model
+from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.values import Seconds
+
+Key: TypeAlias = tuple[str | int, ...]
+Problem: TypeAlias = tuple[Key, str]
+
+TIME_S_MAX = 100 * 365 * 86_400
+"""A simulated run can be long, and a fault that a step heals longer still. Go's limit is 292 years."""
+NUMBER_MAX = 10**15
+FAULTS_MAX = 100_000
+"""For one entry of `chaos`, at its slowest pace."""
+RANGES: dict[str, tuple[float, float]] = {
+    "replicas": (0, TASKS_MAX),
+    "ports": (0, 65_535),
+    "code": (-1, 255),
+    "offset": (-TIME_S_MAX, TIME_S_MAX),
+    "at": (0, model.DURATION_S_MAX),
+}
+"""By the key in the file."""
+VALUES = ("vary", "is", "is_not", "body", "answer")
+"""The keys of a lab whose numbers are data, and not amounts."""
+
+
+def problems(struct: msgspec.Struct, key: Key = ()) -> Iterator[Problem]:
+    """Yield (path, message) for each number that is out of its range."""
+    must_fail = bool(getattr(struct, "fails", ""))  # such a step may test the engine's own limits
+    for attribute, name in zip(struct.__struct_fields__, struct.__struct_encode_fields__, strict=True):
+        if name not in VALUES and (name == "at" or not must_fail):
+            value = getattr(struct, attribute)
+            yield from _in_value(value, (*key, name), RANGES.get(name))
+    if isinstance(struct, ScenarioChaos) and struct.until - struct.begins > FAULTS_MAX * struct.every[1]:
+        yield (*key, "every"), f"this makes more than {FAULTS_MAX} faults: write longer times"
+
+
+def _in_value(value: object, key: Key, allowed: tuple[float, float] | None) -> Iterator[Problem]:
+    match value:
+        case msgspec.Struct():
+            yield from problems(value, key)
+        case dict() | tuple():
+            for name, item in value.items() if isinstance(value, dict) else enumerate(value):
+                yield from _in_value(item, (*key, name), allowed)
+        case int() | float():
+            unit = " s" if isinstance(value, Seconds) else ""
+            least, most = allowed or (0, TIME_S_MAX if unit else NUMBER_MAX)
+            if not least <= value <= most:
+                name = next(part for part in reversed(key) if isinstance(part, str))
+                yield key, f'"{name}" is out of range: write {least:.0f} to {most:.0f}{unit}'

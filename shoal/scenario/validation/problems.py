@@ -1,0 +1,385 @@
+"""Checks a scenario: names must exist, times must be in order, and steps must be possible."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+from typing import TypeAlias
+
+from shoal.node.errors import NodeError
+from shoal.node.runtime import catalogue
+from shoal.scenario.schema import model
+from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.containers import Program
+from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
+from shoal.scenario.schema.injections import CLOCK_ADVICE, injections, skews_only_hosts
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import end_of
+from shoal.scenario.schema.roles import is_role, roles_of
+from shoal.scenario.schema.rules import wrong_rule
+from shoal.scenario.schema.services import ScenarioService
+from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep
+from shoal.scenario.validation import limits
+from shoal.scenario.validation.background import background_problems
+from shoal.scenario.validation.data_folders import disk_faults, without_data, wrong_data
+from shoal.suggestions import suggested
+
+_SERVICE_PORT = re.compile(r"(\d{1,5}:)?\d{1,5}(/(tcp|udp|sctp))?")
+
+Key: TypeAlias = limits.Key
+Problem: TypeAlias = limits.Problem
+Target: TypeAlias = tuple[Key, tuple[str, ...], tuple[str, ...]]
+"""The path to a fault, its nodes and its containers."""
+
+
+def problems(scenario: Scenario) -> Iterator[Problem]:
+    """Yield (path, message) for each validation error. The user sees the first one."""
+    if not 1 <= scenario.nodes <= model.NODES_MAX:
+        yield ("nodes",), f"a scenario has 1 to {model.NODES_MAX} nodes, not {scenario.nodes}"
+        return
+    if not scenario.compose:  # else only Compose knows the names: see project.py
+        if scenario.place:
+            yield ("place",), "it places the services of a project: add compose"
+        yield from _Names(scenario).problems()
+    yield from _times(scenario)
+    yield from background_problems(scenario)
+    yield from _lifecycle(scenario)
+    yield from _heals(scenario)
+    yield from _in_no_world(scenario)
+    yield from limits.problems(scenario)
+
+
+class _Names:
+    """Checks that every name exists."""
+
+    def __init__(self, scenario: Scenario) -> None:
+        self._scenario = scenario
+        self._nodes = node_names(scenario)
+        self._networks = {*scenario.networks, "bridge", "host", "none"}
+        self._containers = set(scenario.containers)
+        self._services = set(scenario.services)
+        self._homes = {name: {container.on} for name, container in scenario.containers.items()}
+        for step in scenario.timeline:
+            if isinstance(step, model.CreateNetworkStep):
+                self._networks.add(step.name)
+            if isinstance(step, CreateServiceStep):
+                self._services.add(step.name)
+            if isinstance(step, model.RunStep):
+                self._containers.add(step.name)
+                self._homes.setdefault(step.name, set()).add(step.container.on)
+
+    def problems(self) -> Iterator[Problem]:
+        scenario = self._scenario
+        for name, network in scenario.networks.items():
+            yield from self._each(("networks", name, "on"), network.on, self._nodes, "node")
+        for name, container in scenario.containers.items():
+            yield from self._one(("containers", name, "on"), container.on, self._nodes, "node")
+            yield from self._program(("containers", name), container)
+        for name, service in scenario.services.items():
+            yield from self._service(("services", name), service)
+        for number, traffic in enumerate(scenario.traffic):
+            yield from self._each(("traffic", number, "from"), traffic.sources, self._containers, "container")
+        for name, watch in scenario.watch.items():
+            yield from self._each(
+                ("watch", name, "containers"), watch.containers, self._containers, "container"
+            )
+        for number, rule in enumerate(scenario.judge):
+            yield from self._each(
+                ("judge", number, "containers"), rule.containers, self._containers, "container"
+            )
+            if reason := wrong_rule(rule):
+                yield ("judge", number), reason
+        for number, chaos in enumerate(scenario.chaos):
+            yield from self._chaos(("chaos", number), chaos)
+        for number, step in enumerate(scenario.timeline):
+            yield from self._step(("timeline", number), step)
+
+    def _program(self, key: Key, program: Program) -> Iterator[Problem]:
+        if program.network:
+            yield from self._one((*key, "network"), program.network, self._networks, "network")
+        yield from self._each((*key, "networks"), program.networks, self._networks, "network")
+        if program.network and program.networks:
+            yield (*key, "networks"), "say either network or networks"
+
+    def _service(self, key: Key, service: ScenarioService) -> Iterator[Problem]:
+        yield from self._program(key, service)
+        if service.mode == "global" and service.replicas is not None:
+            yield (*key, "replicas"), "a global service runs once on each node: leave out replicas"
+        for number, port in enumerate(service.publish):
+            if not _SERVICE_PORT.fullmatch(port):
+                yield (*key, "publish", number), f'"{port}" is no port of a service: write it as in 8080:80'
+
+    def _step(self, key: Key, step: model.AnyStep) -> Iterator[Problem]:
+        for path, node in nodes_of(step):
+            yield from self._one((*key, *path), node, self._nodes, "node")
+        if isinstance(step, model.LifecycleStep | model.DiskStep):
+            yield from self._subject(key, step)
+        elif isinstance(container := getattr(step, "container", None), str):
+            yield from self._one((*key, "container"), container, self._containers, "container")
+        if isinstance(step, model.RunStep):
+            yield from self._program((*key, "container"), step.container)
+        if isinstance(step, CreateServiceStep):
+            yield from self._service((*key, "service"), step.service)
+        elif isinstance(service := getattr(step, "service", ""), str) and service:
+            yield from self._one((*key, "service"), service, self._services, "service")
+        if isinstance(step, (model.ConnectStep, model.DisconnectStep)):
+            yield from self._one((*key, "network"), step.network, self._networks, "network")
+        if isinstance(step, model.ExpectStep):
+            yield from self._expectation(key, step)
+        if isinstance(step, FaultStep):
+            yield from self._fault(key, step)
+        if isinstance(step, model.DiskStep) and not (step.delay > 0 or step.error):
+            yield key, "it does nothing: add delay or full, or failing"
+        if isinstance(step, model.DiskStep) and step.full and step.failing:
+            yield key, "a call has one error: say either full or failing"
+
+    def _subject(self, key: Key, step: model.LifecycleStep | model.DiskStep) -> Iterator[Problem]:
+        if bool(step.node) == bool(step.container):
+            yield key, "this step needs either a node or a container"
+        elif step.container:
+            yield from self._one((*key, "container"), step.container, self._containers, "container")
+        elif isinstance(step, model.RestartStep) and step.loses_files:
+            yield (*key, "loses_files"), "only a container can lose its files: write container, not node"
+
+    def _chaos(self, key: Key, chaos: ScenarioChaos) -> Iterator[Problem]:
+        yield from self._each((*key, "nodes"), chaos.nodes, self._nodes, "node")
+        yield from self._each((*key, "containers"), chaos.containers, self._containers, "container")
+        if bool(chaos.nodes) == bool(chaos.containers):
+            yield key, "random faults need either nodes or containers"
+        if not chaos.kinds:
+            yield (*key, "do"), "it does nothing: write kinds of faults, such as [partition, kill]"
+        targets = {*chaos.nodes, *chaos.containers}
+        if {"partition", "one-way"} & {*chaos.kinds} and len(targets) == 1 and not is_role(*targets):
+            yield (*key, "do"), "a cut needs two sides: name a second node or container"
+        if chaos.nodes and "lose-files" in chaos.kinds:
+            yield (*key, "do"), "only a container can lose its files: write containers for lose-files"
+        for name, (least, most), lowest in (("every", chaos.every, 0.01), ("for", chaos.lasts, 0.0)):
+            if not lowest <= least <= most:
+                yield (*key, name), f"write the shortest and the longest time, from {lowest:g}s: [1s, 5s]"
+        if not 0 <= chaos.begins < chaos.until <= model.DURATION_S_MAX:
+            yield (*key, "until"), f"it ends after its beginning, and within {model.DURATION_S_MAX:g} s"
+
+    def _expectation(self, key: Key, step: model.ExpectStep) -> Iterator[Problem]:
+        asks = step.reachable is not None or step.resolves or step.fetches or step.throughput
+        if asks and not step.source:
+            yield key, "this expectation needs a container that it is checked from: add from"
+        if step.source:
+            yield from self._one((*key, "from"), step.source, self._containers, "container")
+        if (step.reachable is not None or step.throughput) and not step.to:
+            yield key, "this expectation needs a target: add to"
+        about_service = (step.running is not None, step.on is not None, step.update is not None)
+        if (any(about_service) or step.task_error) and not step.service:
+            yield key, "this expectation needs the name of a service: add service"
+        asks = asks or any(about_service) or step.task_error
+        if not (asks or step.converged or step.no_drops or step.drops):
+            yield (
+                key,
+                "it expects nothing: add reachable, resolves, fetches, throughput, converged or no_drops",
+            )
+
+    def _fault(self, key: Key, step: FaultStep) -> Iterator[Problem]:
+        if isinstance(step, PartitionStep):
+            if step.groups and (step.on or step.peers):
+                yield key, "a partition has either groups, or on and peers"
+            if step.one_way and len(step.groups) < 2:
+                yield (*key, "one_way"), "a one-way partition needs two groups"
+        if isinstance(step, ClockSkewStep) and step.rate == 1 and not step.offset:
+            yield key, "it does nothing: add rate or offset"
+        if isinstance(step, StoreMemberLostStep):
+            return  # this affects the store, not a node
+        yield from self._each((*key, "containers"), step.containers, self._containers, "container")
+        yield from self._each((*key, "to"), step.to, self._containers, "container")
+        anywhere = dict.fromkeys(step.containers, (*self._nodes, *step.on))
+        try:
+            list(injections(step, self._nodes, anywhere if roles_of(step) else self._homes))
+        except NodeError as error:
+            yield key, str(error)
+
+    @staticmethod
+    def _one(key: Key, name: str, known: Collection[str], what: str) -> Iterator[Problem]:
+        may_be_role = key[0] in ("timeline", "chaos") and what in ("container", "node")
+        if name not in known and not (may_be_role and is_role(name) and key[2:] != ("container", "on")):
+            yield key, f'there is no {what} "{name}" in this scenario'
+
+    def _each(self, key: Key, names: tuple[str, ...], known: Collection[str], what: str) -> Iterator[Problem]:
+        for number, name in enumerate(names):
+            yield from self._one((*key, number), name, known, what)
+
+
+def nodes_of(step: model.AnyStep) -> Iterator[tuple[Key, str]]:
+    """Yield the name of every node that a step mentions, with the path to it."""
+    match step:
+        case FaultStep():
+            yield from ((("on", number), name) for number, name in enumerate(step.on))
+            yield from ((("peers", number), name) for number, name in enumerate(step.peers))
+            for number, group in enumerate(step.groups if isinstance(step, PartitionStep) else ()):
+                yield from ((("groups", number, place), name) for place, name in enumerate(group))
+        case model.LifecycleStep(node=node) | model.DiskStep(node=node) if node:
+            yield ("node",), node
+        case model.CreateNetworkStep() | model.RemoveNetworkStep():
+            yield ("on",), step.on
+        case model.RunStep():
+            yield ("container", "on"), step.container.on
+        case model.ExpectStep():
+            yield from ((("on", number), name) for number, name in enumerate(step.on or ()))
+        case SwarmStep():
+            yield from ((("on",), name) for name in (step.on,) if name)
+            if isinstance(step, UpdateNodeStep | RemoveNodeStep):
+                yield ("node",), step.node
+
+
+def _times(scenario: Scenario) -> Iterator[Problem]:
+    if len(scenario.timeline) > model.STEPS_MAX:
+        yield ("timeline",), f"a timeline has at most {model.STEPS_MAX} steps"
+    before = 0.0
+    for number, step in enumerate(scenario.timeline):
+        key = ("timeline", number, "at")
+        if step.at < 0:
+            yield key, "nothing happens before the start: a time is 0s or later"
+        if step.at < before:
+            yield key, f"the timeline goes forward: the step before this one is at {before:g} s"
+        if step.at > model.DURATION_S_MAX:
+            yield key, f"a scenario lasts at most {model.DURATION_S_MAX:g} s"
+        before = step.at
+        if isinstance(step, FaultStep) and 0 < scenario.lasts < end_of(scenario.timeline, number):
+            yield (
+                ("timeline", number, "for"),
+                f"this fault would outlive the scenario, which lasts {scenario.lasts:g} s",
+            )
+    if scenario.lasts and before > scenario.lasts:
+        yield ("lasts",), f"the scenario ends before its last step, which is at {before:g} s"
+
+
+def _lifecycle(scenario: Scenario) -> Iterator[Problem]:
+    """Check that only running nodes are killed, and only dead nodes are started."""
+    dead: set[str] = set()
+    frozen_until: dict[str, float] = {}
+    is_known = True  # who is dead
+    for number, step in enumerate(scenario.timeline):
+        key = ("timeline", number)
+        if not isinstance(step, model.LifecycleStep):
+            continue
+        if is_role(step.subject):
+            is_known &= not isinstance(step, model.KillStep) or bool(step.lasts)
+            continue
+        node = step.subject
+        if isinstance(step, model.StartStep):
+            if node not in dead and step.node and is_known:  # a container can end by itself
+                yield key, f"{node} is not down at that time: nothing is to be started"
+            dead.discard(node)
+            continue
+        if node in dead:
+            yield key, f"{node} is down at that time"
+        if frozen_until.get(node, 0.0) > step.at:
+            yield key, f"{node} is frozen or down until {frozen_until[node]:g} s"
+        if isinstance(step, model.KillStep) and not step.lasts:
+            dead.add(node)
+        elif isinstance(step, (model.PauseStep, model.KillStep)):
+            frozen_until[node] = step.at + step.lasts
+
+
+def _heals(scenario: Scenario) -> Iterator[Problem]:
+    """Check that `heal` names only faults that come before it."""
+    known: set[str] = set()
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, FaultStep):
+            known.add(step.id or f"step-{number}")
+        for identity in step.ids if isinstance(step, model.HealStep) else ():
+            if identity not in known:
+                yield ("timeline", number, "ids"), f'no fault before this step has the id "{identity}"'
+
+
+def all_programs(scenario: Scenario) -> Iterator[tuple[Key, Program]]:
+    """Yield every container and service with the path to it, also those that start later."""
+    for name, container in scenario.containers.items():
+        yield ("containers", name), container
+    for name, service in scenario.services.items():
+        yield ("services", name), service
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, model.RunStep):
+            yield ("timeline", number, "container"), step.container
+        if isinstance(step, CreateServiceStep):
+            yield ("timeline", number, "service"), step.service
+
+
+def node_names(scenario: Scenario) -> tuple[str, ...]:
+    """Return the names of all nodes: node-1, node-2, ..."""
+    return tuple(f"node-{number}" for number in range(1, scenario.nodes + 1))
+
+
+def is_python(program: Program) -> bool:
+    """Return whether a container or service has the built-in image python."""
+    image = catalogue.find(program.image)
+    return image is not None and image.name == "python"
+
+
+def live_only(scenario: Scenario, instead: str = "") -> Iterator[Problem]:
+    """Yield (path, message) for each part that a simulation cannot play. ``instead`` is a hint to append."""
+    instead = instead or f'use "{suggested("play")}", which starts a real cluster'
+    if scenario.compose:
+        yield ("compose",), f"a Compose project has real programs: {instead}"
+    for key, program in all_programs(scenario):
+        image = catalogue.find(program.image)
+        if image is not None and not image.is_simulated and not is_python(program):
+            yield (
+                (*key, "image"),
+                f'image "{image.name}" has real programs, a simulation has only Python: {instead}',
+            )
+        if program.files and not is_python(program):
+            yield (*key, "files"), f"in a simulation only the image python reads files: {instead}"
+        if program.cap_add:
+            yield (*key, "cap_add"), f"capabilities have no effect in a simulation: {instead}"
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, StoreMemberLostStep):
+            yield (
+                ("timeline", number, "do"),
+                f"the simulated store has no members that can be lost: {instead}",
+            )
+
+
+def _in_no_world(scenario: Scenario) -> Iterator[Problem]:
+    """Yield each fault that can act neither in a simulation nor on a live cluster."""
+    needs_live = next(live_only(scenario, "remove one of the two"), None)
+    yield from wrong_data(scenario)
+    for key, nodes, containers in disk_faults(scenario):
+        if not (where := ", ".join(without_data(scenario, nodes, containers))):
+            continue
+        if needs_live is not None:
+            yield key, f"real programs notice a disk's faults only in `data` folders, and {where} has none"
+        elif not any(map(is_python, _programs_at(scenario, nodes, containers))):
+            yield (
+                key,
+                f"only `data` folders and the image python notice a disk's faults, and {where} has none",
+            )
+    for key, nodes, containers in _clock_faults(scenario):
+        programs = _programs_at(scenario, nodes, containers)
+        if scenario.compose or any(_is_always_real(program) for program in programs):
+            yield key, f"real programs keep the clock of this machine. {CLOCK_ADVICE}"
+
+
+def _clock_faults(scenario: Scenario) -> Iterator[Target]:
+    for number, chaos in enumerate(scenario.chaos):
+        if "clock-skew" in chaos.kinds:
+            yield ("chaos", number, "do"), chaos.nodes, chaos.containers
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, ClockSkewStep) and not skews_only_hosts(step):
+            nodes = () if step.containers else step.on or node_names(scenario)
+            yield ("timeline", number, "do"), nodes, step.containers
+
+
+def _programs_at(
+    scenario: Scenario, nodes: tuple[str, ...], containers: tuple[str, ...]
+) -> Iterator[Program]:
+    """Yield these containers, and all programs that can run on these nodes."""
+    runs = ((step.name, step.container) for step in scenario.timeline if isinstance(step, model.RunStep))
+    yield from (
+        one for name, one in (*scenario.containers.items(), *runs) if name in containers or one.on in nodes
+    )
+    if nodes:
+        yield from (one for _, one in all_programs(scenario) if isinstance(one, ScenarioService))
+
+
+def _is_always_real(program: Program) -> bool:
+    image = catalogue.find(program.image)
+    return image is None or not (image.is_simulated or is_python(program))

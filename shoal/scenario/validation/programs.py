@@ -1,0 +1,54 @@
+"""Finds what would keep a scenario's containers from starting: their names, folders and programs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from shoal.node.model.ids import NAME_PATTERN
+from shoal.node.text import NotText, check_source
+from shoal.scenario.schema.model import RunStep, Scenario
+from shoal.scenario.validation.problems import Key, Problem, all_programs
+
+HEAD_BYTES = 1024
+
+
+def wrong_names(scenario: Scenario) -> Iterator[Problem]:
+    """Yield each container whose name Docker refuses, unless its step expects that."""
+    names: dict[Key, str] = {("containers", name): name for name in scenario.containers}
+    for number, step in enumerate(scenario.timeline):
+        if isinstance(step, RunStep) and step.name and not step.fails:
+            names["timeline", number, "name"] = step.name
+    for key, name in names.items():
+        if not re.fullmatch(f"/?{NAME_PATTERN}+", name):
+            yield key, f'Docker refuses the name "{name}": use 2 or more letters, digits, "_", "." or "-"'
+
+
+def wrong_folders(scenario: Scenario, beside: Path) -> Iterator[Problem]:
+    """Yield each folder for /app that does not exist or does not lie in the folder ``beside``.
+
+    This keeps an untrusted scenario from exposing your other files to its programs.
+    """
+    for key, program in all_programs(scenario):
+        folder = (beside / program.files).resolve()
+        if not folder.is_relative_to(beside.resolve()):
+            yield (*key, "files"), f'"{program.files}" does not lie beside the scenario file: move it there'
+        elif not folder.is_dir():
+            yield (*key, "files"), f'there is no folder "{program.files}" beside the scenario file'
+
+
+def unreadable_programs(scenario: Scenario, beside: Path) -> Iterator[Problem]:
+    """Yield each script in a command that is saved in an encoding which its interpreter cannot read."""
+    for key, program in all_programs(scenario):
+        for word in program.command if program.files else ():
+            if word.endswith((".py", ".js", ".sh")):
+                try:
+                    path = beside / program.files / word.removeprefix("/app/")
+                    if path.is_file():
+                        with path.open("rb") as file:
+                            check_source(file.read(HEAD_BYTES))
+                except NotText as error:
+                    yield (*key, "command"), f"{word}: {error}"
+                except OSError:
+                    continue  # the word is no file name, or the interpreter will tell the error

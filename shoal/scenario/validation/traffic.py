@@ -1,0 +1,80 @@
+"""Validates the entries of `traffic`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from shoal.judge.printed import compiled
+from shoal.scenario.models.table import (
+    WORKLOAD_MODELS,
+)
+from shoal.scenario.schema.background import FUNCTIONS, ScenarioTraffic
+
+CLIENTS_MAX = 48
+"""For all workloads of a run together."""
+PLACEHOLDERS = ("{value}", "{old}", "{client}")
+
+
+def wrong_traffic(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield (path in the entry, message) for each error of an entry of `traffic`."""
+    if not 0.001 <= spec.every_s <= 3600:
+        yield ("every",), "traffic comes every 1ms to 1h"
+    if spec.model:
+        yield from _wrong_workload(spec)
+        return
+    for key in (*FUNCTIONS, "clients", "reads", "settle"):
+        if getattr(spec, key) is not None:
+            yield (key,), f'"{key}" belongs to a workload: add model, such as "model: set"'
+    if not spec.to:
+        yield (), '"to" is missing here'
+    if not isinstance(spec.source, str):
+        yield ("from",), "only a workload runs in several containers: name one"
+
+
+def _wrong_workload(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+    model = WORKLOAD_MODELS[spec.model]
+    for key, is_set in (
+        ("to", spec.to),
+        ("kind", spec.kind != "ping"),
+        ("may_lose", spec.may_lose is not None),
+    ):
+        if is_set:
+            yield (key,), f'"{key}" means nothing in a workload: its commands say what to ask, and whom'
+    if not spec.sources or len(set(spec.sources)) < len(spec.sources):
+        yield ("from",), "name each container that runs the commands once"
+    if not 1 <= spec.client_count <= CLIENTS_MAX:
+        yield ("clients",), f"a workload has 1 to {CLIENTS_MAX} clients in all, not {spec.client_count}"
+    if not 0.001 <= spec.timeout_s <= 60:
+        yield ("timeout",), "the timeout of a command is 1ms to 60s"
+    if spec.reads is not None and not (model.read and 0 <= spec.reads < 1):
+        yield ("reads",), "write a share below 1, such as 0.2" if model.read else "a lock has no reads"
+    needs = f"a {spec.model} has the commands {', '.join(model.functions)}"
+    for function in FUNCTIONS:
+        if getattr(spec, function) is not None and function not in model.functions:
+            yield (function,), f'"{function}" means nothing here: {needs}'
+    for function in model.functions:
+        if getattr(spec, function) is None:
+            yield (), f'"{function}" is missing here: {needs}'
+        else:
+            yield from (((function,), reason) for reason in _wrong_command(spec, function))
+
+
+def _wrong_command(spec: ScenarioTraffic, function: str) -> Iterator[str]:
+    command, is_read = spec.command_of(function), function == WORKLOAD_MODELS[spec.model].read
+    if not command.command:
+        yield "a command has at least the name of a program"
+    has = {name for name in PLACEHOLDERS if any(name in word for word in command.command)}
+    values = {"{value}", "{old}"} if function == "cas" else {"{value}"}
+    if is_read or spec.model == "lock":
+        values = set()
+    for name in sorted(has - values - {"{client}"}):
+        yield f"{function} has no {name}"
+    for name in sorted(values - has) if spec.model != "counter" else ():
+        yield f'{function} needs "{name}" in one of its arguments'
+    if command.values and not is_read:
+        yield f"{function} returns no values: leave out values"
+    for pattern in filter(None, (command.ok, command.failed, command.values)):
+        try:
+            compiled(pattern, by_line=True, groups_max=1 if pattern is command.values else None)
+        except ValueError as error:
+            yield str(error)

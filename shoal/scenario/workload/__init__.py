@@ -1,0 +1,1 @@
+"""Runs the clients and the traffic of a run, and judges what they have recorded."""

@@ -1,0 +1,281 @@
+"""Runs the clients of a workload: each runs the user's commands, one after the other, and records them.
+
+    first read: is it empty? --> clients, during the timeline --> all faults end --> final reads
+
+All times are from the testbed's clock, taken before a command is sent and after its exit code has arrived. So
+an operation took effect within its recorded time, whatever the clocks and the load of the hosts are.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import json
+import math
+import random
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from typing import Any
+
+from shoal.judge import History, Operation, Outcome
+from shoal.node.tasks import TaskScope
+from shoal.scenario.docker.client import DockerClient, ok
+from shoal.scenario.docker.commands import COMMAND_S, NO_ANSWER
+from shoal.scenario.models.table import WORKLOAD_MODELS, shape_of
+from shoal.scenario.results.workload_result import Phase, WorkloadResult
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.workload.replies import Reply, reply_of
+from shoal.scenario.workload.verdict import Attempt, FinalReads, Recording, judge_workload, missing_in
+from shoal.scenario.worlds.testbed import Outcome as Ended
+from shoal.scenario.worlds.testbed import Testbed
+
+OPERATIONS_MAX = 200_000
+ELEMENTS_MAX = 10_000_000
+"""For all reads of a set together. At either limit the clients stop, and the workload is undecided."""
+OPEN_MAX = 96
+"""For the commands of all clients of a run. Docker cannot end a command, so one outlives its timeout."""
+SAID_MAX = 200
+FINAL_READ_S = 10.0
+"""The least timeout of a final read, which can be large."""
+ROUND_S = 0.5
+"""The pause between two rounds of final reads."""
+STEADY_S = 10.0
+"""Writes are lost once all final reads have lacked the same ones for this long."""
+BLOCK, BLOCKS = 1_000_000, 2_000
+"""A run that needs values of its own draws one of these blocks. They fit into a signed 32-bit column."""
+NEW_KEY = "use a new key or table"
+PAUSED = "clients paused while too many commands hung, which can lengthen the times without success"
+
+
+class Workload:
+    """One entry of `traffic` with a model. ``seed`` decides when a client reads, and when it writes."""
+
+    def __init__(
+        self, spec: ScenarioTraffic, testbed: Testbed, docker: DockerClient, tasks: TaskScope, seed: str
+    ) -> None:
+        self.spec = spec
+        self._testbed, self._docker, self._tasks = testbed, docker, tasks
+        self._model = WORKLOAD_MODELS[spec.model]
+        self._rng = random.Random(seed)
+        self._history = History(testbed.now)
+        self._recording = Recording(spec, spec.name, testbed.now(), testbed.now())
+        self._values = itertools.count(1)
+        self._own_values: range | None = None
+        """The values that this run writes, if it could not see that the system begins empty."""
+        self._latest: int | None = None
+        """The value of the last confirmed write."""
+        self._elements = 0
+        self._open: dict[str, set[asyncio.Task[None]]] = {}
+        """The commands that still run, by client."""
+        self._is_stopping = asyncio.Event()
+        self._has_stopped = asyncio.Event()
+
+    def tell_apart(self, others: Collection[Workload]) -> None:
+        """Add a number to the name if other workloads have the same model and containers."""
+        if twins := sum(one.spec.name == self.spec.name for one in others):
+            self._recording.name = f"{self.spec.name} ({twins + 1})"
+
+    async def run(self, all_clients: Callable[[], int]) -> None:
+        """Run the clients until ``finish``. ``all_clients`` counts them in all workloads of the run."""
+        try:
+            if self._model.begins_empty:
+                await self._first_read()
+            containers = [name for _ in range(self.spec.clients_each) for name in self.spec.sources]
+            await asyncio.gather(*(self._client(*pair, all_clients) for pair in enumerate(containers)))
+        finally:
+            self._recording.ended = self._testbed.now()
+            self._has_stopped.set()
+
+    async def finish(self, unsettled: Callable[[], str]) -> None:
+        """Stop the clients, and read until the result is certain, for at most `settle`.
+
+        ``unsettled`` returns why the system is not in its final state yet, or "".
+        """
+        self._is_stopping.set()
+        await self._has_stopped.wait()
+        if not self._model.read or self._latest is None or self._recording.has_leftovers:
+            return
+        since = self._testbed.now()
+        deadline, before = since + self.spec.settle_s, None
+        fewest, gained_at = None, -math.inf
+        while True:
+            final = await self._final_reads(unsettled)
+            if self._recording.has_leftovers:
+                return
+            missing = list(missing_in(self.spec, list(self._history), final).values())
+            now, agree = self._testbed.now(), final.is_whole and all(one == missing[0] for one in missing)
+            if not agree or missing != before:
+                since, before = now, missing
+            if missing:
+                number = min(one.number for one in missing)
+                gained_at = now if fewest is not None and 0 < number < fewest else gained_at
+                fewest = number
+            is_done = agree and (now - since >= STEADY_S if fewest else not final.differing)
+            if now >= deadline or is_done:
+                if fewest and now - gained_at < STEADY_S and not final.unsettled:
+                    final = replace(final, unsettled="the final reads still catch up")
+                self._recording.final = final
+                return
+            await self._testbed.sleep_until(now + ROUND_S)
+
+    def result(self) -> WorkloadResult:
+        """Judge what has been recorded."""
+        failures = [one for one in self._docker.power_failures if one[0] >= self._recording.began]
+        return judge_workload(
+            replace(self._recording, operations=list(self._history), power_failures=failures)
+        )
+
+    # -- the clients ------------------------------------------------------------------------------
+
+    async def _client(self, number: int, container: str, all_clients: Callable[[], int]) -> None:
+        spec, may_hold = self.spec, False
+        client = f"{container}/{number // len(spec.sources) + 1}" if spec.clients_each > 1 else container
+        running = self._open.setdefault(client, set())
+        at = self._testbed.now() + spec.every_s * number / spec.client_count
+        while await self._goes_on(at):
+            at = max(at + spec.every_s, self._testbed.now())
+            if len(running) >= max(1, OPEN_MAX // all_clients()):
+                self._recording.notes[PAUSED] = None
+                at = max(at, self._testbed.now() + ROUND_S / 10)
+            elif spec.model == "lock":
+                reply = await self._do(client, container, "release" if may_hold else "acquire")
+                if not reply.is_unsent:
+                    may_hold = reply.outcome is Outcome.UNKNOWN or (
+                        reply.outcome is Outcome.OK and not may_hold
+                    )
+            else:
+                await self._do(client, container, *self._next())
+
+    async def _first_read(self) -> None:
+        """Make sure that data of an earlier run can neither hide a loss nor pass for a wrong result.
+
+        If the read fails, a set or queue gets values of its own. A counter has none, so it reads again.
+        """
+        for container in itertools.cycle(self.spec.sources):
+            reply = await self._do(container, container, self._model.read, phase="first")
+            if reply.outcome is Outcome.OK:
+                if reply.result:
+                    self._stop_for_leftovers(
+                        f"the {self.spec.model} is not empty before the first write: {NEW_KEY}"
+                    )
+                return
+            if self.spec.model != "counter":
+                # Not from the seed: the earlier run may have had the same.
+                rng = random.SystemRandom() if self._testbed.world == "live" else self._rng
+                start = BLOCK * rng.randint(1, BLOCKS)
+                self._own_values, self._values = range(start, start + BLOCK), itertools.count(start + 1)
+                return
+            if not await self._goes_on(self._testbed.now() + ROUND_S / 2):
+                said = self._recording.attempts[-1].said
+                self._stop_for_leftovers(
+                    f'no read showed that the counter begins at 0, "{said}": create it in a step at 0s'
+                )
+                return
+
+    def _check_values(self, result: int | tuple[int, ...] | None) -> None:
+        """Stop the clients if a read has values of an earlier run."""
+        if self._own_values is not None and result is not None:
+            values = result if isinstance(result, tuple) else (result,)
+            if old := [value for value in values if value not in self._own_values]:
+                self._stop_for_leftovers(
+                    f"the {self.spec.model} has {old[0]}, which this run did not write: {NEW_KEY}"
+                )
+
+    def _stop_for_leftovers(self, reason: str) -> None:
+        self._recording.has_leftovers, self._recording.stopped = True, reason
+
+    async def _goes_on(self, at: float) -> bool:
+        """Wait until a client's next turn. Return False as soon as it must stop."""
+        while not self._is_stopping.is_set() and (now := self._testbed.now()) < at:
+            await self._testbed.sleep_until(min(at, now + ROUND_S))
+            if at <= now + ROUND_S:
+                break
+        if len(self._history) >= OPERATIONS_MAX or self._elements >= ELEMENTS_MAX:
+            self._recording.stopped = self._recording.stopped or (
+                f"the clients stopped at {self._testbed.now():.1f} s, at the limit of {OPERATIONS_MAX:,} "
+                f"operations or {ELEMENTS_MAX:,} values read: make every longer, or reads smaller"
+            )
+        return not (self._is_stopping.is_set() or self._recording.stopped)
+
+    def _next(self) -> tuple[str, Any]:
+        """Choose the function and argument of an operation. Only a counter gets a value twice."""
+        model, is_written = self._model, self._latest is not None
+        share = model.reads if self.spec.reads is None else self.spec.reads
+        if (is_written or model.begins_empty) and self._rng.random() < share:
+            return model.read, None
+        function = self._rng.choice(model.writes) if is_written else model.writes[0]
+        value = 1 if self.spec.model == "counter" else next(self._values)
+        return function, (self._latest, value) if function == "cas" else value
+
+    async def _do(
+        self, client: str, container: str, function: str, argument: Any = None, phase: Phase = "run"
+    ) -> Reply:
+        """Run one command, and record it as an operation."""
+        command = self.spec.command_of(function)
+        old, value = argument if function == "cas" else (None, argument)
+        words = tuple(
+            word.replace("{value}", str(value)).replace("{old}", str(old)).replace("{client}", client)
+            for word in command.command
+        )
+        self._recording.attempts.append(attempt := Attempt(container, phase))
+        call = self._history.begin(client, function, argument=argument)
+        timeout_s = max(self.spec.timeout_s, FINAL_READ_S if phase == "final" else 0.0)
+        ended = await self._execute(client, container, words, timeout_s)
+        reply = reply_of(shape_of(self.spec.model, function), command, ended.code, ended.text)
+        if ended.is_unsent:
+            reply = Reply(Outcome.FAILED, is_unsent=True)
+        attempt.ended, attempt.is_unreadable = self._testbed.now(), reply.is_unreadable
+        if reply.outcome is not Outcome.OK:
+            attempt.said = " ".join(ended.text[: 2 * SAID_MAX].split())[:SAID_MAX] or (
+                f"nothing, with exit code {ended.code}"
+            )
+            (call.fail if reply.outcome is Outcome.FAILED else call.give_up)()
+            return reply
+        attempt.said = ""
+        self._check_values(reply.result)
+        call.succeed(
+            (reply.result or 0) if (self.spec.model, function) == ("counter", "read") else reply.result
+        )
+        self._elements += len(reply.result) if isinstance(reply.result, tuple) else 0
+        self._latest = self._latest if value is None else value
+        return reply
+
+    async def _execute(self, client: str, container: str, words: tuple[str, ...], timeout_s: float) -> Ended:
+        """Run a command. After the timeout it goes on, and counts as open until it ends."""
+        ends: list[Ended] = []
+
+        async def execute() -> None:
+            ends.append(await self._docker.execute(container, words, COMMAND_S))
+
+        if self._tasks.is_closed:  # the run ends early, and has cancelled this client's last command first
+            raise asyncio.CancelledError
+        running = self._open.setdefault(client, set())
+        running.add(task := self._tasks.start(execute(), f"a command of {client}"))
+        task.add_done_callback(running.discard)
+        await asyncio.wait([task], timeout=timeout_s)
+        return ends[0] if ends else Ended(-1, f"{NO_ANSWER} {timeout_s:g} s")
+
+    # -- the final reads --------------------------------------------------------------------------
+
+    async def _final_reads(self, unsettled: Callable[[], str]) -> FinalReads:
+        reason, start = unsettled(), len(self._history)
+        await asyncio.gather(*map(self._final_read, self.spec.sources))
+        pairs = zip(list(self._history)[start:], self._recording.attempts[start:], strict=True)
+        last: dict[str, tuple[Operation, Attempt]] = {pair[1].container: pair for pair in pairs}
+        answers = {name: one for name, (one, _) in last.items() if one.outcome is Outcome.OK}
+        down = tuple([name for name in last if name not in answers and await self._is_down(name)])
+        silent = {name: pair[1].said for name, pair in last.items() if name not in (*answers, *down)}
+        return FinalReads(answers, silent, down, reason or unsettled())
+
+    async def _final_read(self, container: str) -> None:
+        """Read once. Dequeue until the queue is empty, or has returned more than can be in it."""
+        for _ in range(len(self._history) if self.spec.model == "queue" else 1):
+            if (await self._do(container, container, self._model.read, phase="final")).result is None:
+                return
+
+    async def _is_down(self, name: str) -> bool:
+        """Return whether a container is known to be removed, to have exited, or to have lost its host."""
+        if name not in self._docker.containers or self._docker.has_lost_host(name):
+            return True
+        answer = await self._docker.ask(name, "GET", "/json")
+        return not json.loads(answer.text)["State"]["Running"] if ok(answer) else answer.code == 404

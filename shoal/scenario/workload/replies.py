@@ -1,0 +1,86 @@
+"""Decides what the exit code and output of a workload's command say about its operation.
+
+Exit code 0 confirms nothing by itself: redis-cli exits with 0 after an error reply, and psql after it has
+given up waiting for a standby. So the output must be a known acknowledgement, or match the user's pattern.
+Only the user's pattern `failed`, or a plain refusal of a conditional write, shows that a command has failed.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any, NamedTuple
+
+from shoal.judge import Outcome
+from shoal.judge.printed import compiled
+from shoal.scenario.models.table import Shape
+from shoal.scenario.schema.background import ScenarioCommand
+
+INTERRUPTED = 124
+"""Exit codes from here up: `timeout` ended the command, it could not start, or a signal killed it."""
+_COUNT = r"[1-9]\d*"
+_ACKNOWLEDGEMENT = re.compile(
+    rf"OK|ok|SUCCESS|true|t|(\(integer\) |INSERT 0 |UPDATE |DELETE |MERGE )?{_COUNT}|BEGIN|COMMIT|SET"
+)
+_REFUSAL = re.compile(r"FAILURE|false|f|\(nil\)|(\(integer\) |INSERT 0 |UPDATE |DELETE )?0")
+_ERROR = re.compile(r"^[A-Z]{3,}:? +[A-Za-z]|(?i:\b(error|fatal|refused|timeout|timed out)\b)", re.MULTILINE)
+"""Matches an error message. Those of Redis and PostgreSQL begin with a word in capitals."""
+_NUMBER = re.compile(r"-?[0-9]{1,18}")
+_SEPARATORS = re.compile(r'[\s,\[\]"]+')
+_NOTHING = ("(nil)", "null", "(empty array)")
+
+
+class Reply(NamedTuple):
+    """The outcome of an operation, and the result of a read."""
+
+    outcome: Outcome
+    result: Any = None
+    is_unreadable: bool = False
+    """The command exited with 0, and its output is neither a response nor an error message."""
+    is_unsent: bool = False
+    """It has failed because the command could not start."""
+
+
+def reply_of(shape: Shape, command: ScenarioCommand, code: int, text: str) -> Reply:
+    """Interpret the end of a command. ``code`` is negative if it has no exit code."""
+    if not 0 <= code < INTERRUPTED:
+        return Reply(Outcome.UNKNOWN)
+    is_ok = bool(command.ok and _matches(command.ok, text))
+    if command.failed and _matches(command.failed, text):
+        return Reply(Outcome.UNKNOWN if is_ok and not code else Outcome.FAILED)
+    if code or (command.ok and not is_ok):
+        return Reply(Outcome.UNKNOWN)
+    if shape in ("value", "values"):
+        reply = _read(shape, command, text)
+    else:
+        reply = Reply(Outcome.OK) if is_ok else _written(shape, text)
+    return reply or Reply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(text))
+
+
+def _matches(pattern: str, text: str) -> bool:
+    return compiled(pattern, by_line=True, groups_max=None).search(text) is not None
+
+
+def _written(shape: Shape, text: str) -> Reply | None:
+    lines = [line.strip() for line in text.splitlines() if line.strip()]
+    # An empty line is not the same as no output: it is how redis-cli prints nil.
+    if all(map(_ACKNOWLEDGEMENT.fullmatch, lines)) and (lines or (shape == "write" and not text)):
+        return Reply(Outcome.OK)
+    if shape == "conditional" and text and len(lines) <= 1 and all(map(_REFUSAL.fullmatch, lines)):
+        return Reply(Outcome.FAILED)
+    return None
+
+
+def _read(shape: Shape, command: ScenarioCommand, text: str) -> Reply | None:
+    if not text.strip() or text.strip() in _NOTHING:
+        words = []
+    elif command.values:
+        pattern = compiled(command.values, by_line=True)
+        words = [found.group(pattern.groups) or "" for found in pattern.finditer(text)]
+        if not command.ok and (not words or _ERROR.search(text)):
+            return None  # an error reply would look like an empty or a short result
+    else:
+        words = [word for word in _SEPARATORS.split(text) if word]
+    if not all(map(_NUMBER.fullmatch, words)) or (shape == "value" and len(words) > 1):
+        return None
+    numbers = tuple(map(int, words))
+    return Reply(Outcome.OK, numbers if shape == "values" else next(iter(numbers), None))

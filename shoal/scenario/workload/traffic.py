@@ -1,0 +1,133 @@
+"""Sends the background traffic of a scenario, runs its workloads, and records the results."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Callable
+
+from shoal.judge.verdict import Verdict
+from shoal.node.tasks import TaskScope
+from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.docker.commands import last_line
+from shoal.scenario.results.result import Sample
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.workload.clients import Workload
+from shoal.scenario.worlds.testbed import Outcome, Testbed
+
+OPEN_MAX = 64
+"""The limit on outstanding requests for each traffic entry. Beyond it, requests are skipped."""
+SAMPLES_MAX = 200_000
+"""How many requests are recorded. Later ones are sent and counted only for `may_lose`."""
+SAID_MAX = 200
+"""How many characters of an error message are kept."""
+
+
+def http_status(said: str) -> int:
+    """Return the HTTP status in wget's error message; 0 if it has none."""
+    found = re.search(r"server returned error: HTTP/\S+ (\d{3})", said)
+    return int(found[1]) if found else 0
+
+
+class Traffic:
+    """Sends each request at its interval, without waiting for the response to the previous one.
+
+    ``lost(traffic, text)`` is called once when more requests have failed than `may_lose` allows.
+    """
+
+    def __init__(
+        self, testbed: Testbed, docker: DockerClient, tasks: TaskScope, lost: Callable[[str, str], None]
+    ) -> None:
+        self.samples: list[Sample] = []
+        self.workloads: list[Workload] = []
+        self._report = lost
+        self._lost: dict[int, int] = {}
+        self._testbed = testbed
+        self._docker = docker
+        self._tasks = tasks
+        self._open: dict[int, dict[asyncio.Task[None], None]] = {}
+        self._with_status: set[int] = set()
+        self._limited: dict[int, ScenarioTraffic] = {}
+        """The traffic with `may_lose`."""
+        self._left_out: dict[int, int] = {}
+        self._is_finished = False
+
+    def start(self, number: int, spec: ScenarioTraffic, seed: int = 0) -> None:
+        """Send requests, or run the clients of a workload, until ``finish``."""
+        if not spec.model:
+            self._tasks.start(self._run(number, spec), f"traffic {number}")
+            return
+        workload = Workload(spec, self._testbed, self._docker, self._tasks, f"{seed}/traffic/{number}")
+        workload.tell_apart(self.workloads)
+        self.workloads.append(workload)
+        self._tasks.start(workload.run(self._clients), f"traffic {number}")
+
+    def _clients(self) -> int:
+        return sum(one.spec.client_count for one in self.workloads)
+
+    async def _run(self, number: int, spec: ScenarioTraffic) -> None:
+        begun, count = self._testbed.now(), 0
+        waiting = self._open[number] = {}
+        if spec.may_lose is not None:
+            self._limited[number] = spec
+        while not self._is_finished:
+            if len(waiting) >= OPEN_MAX:
+                self._left_out[number] = self._left_out.get(number, 0) + 1
+            elif len(self.samples) < SAMPLES_MAX or number in self._limited:
+                task = self._tasks.start(self._ask(number, spec), f"traffic {number}")
+                waiting[task] = None
+                task.add_done_callback(waiting.pop)
+            count += 1
+            await self._testbed.sleep_until(begun + count * spec.every_s)
+
+    async def finish(self, unsettled: Callable[[], str] = lambda: "") -> Verdict:
+        """Stop sending, and await the requests that `may_lose` counts. Skipped ones may make it undecided.
+
+        Workloads do their final reads (see Workload.finish), and have verdicts of their own.
+        """
+        self._is_finished = True
+        if self.workloads:
+            await asyncio.gather(*(one.finish(unsettled) for one in self.workloads))
+        undecided = []
+        for number, spec in self._limited.items():
+            while self._open[number]:
+                await asyncio.wait([next(iter(self._open[number]))])
+            lost, left_out = self._lost.get(number, 0), self._left_out.get(number, 0)
+            if lost <= (spec.may_lose or 0) < lost + left_out:
+                undecided.append(
+                    f"{spec.name}: {left_out:,} requests were not sent, because {OPEN_MAX} still waited "
+                    "for their answers: choose a longer time for every"
+                )
+        return Verdict(undecided=tuple(undecided))
+
+    async def _ask(self, number: int, spec: ScenarioTraffic) -> None:
+        at = self._testbed.now()
+        outcome = await self._outcome(spec)
+        good = outcome.code == 0
+        said = "" if good else last_line(outcome.text)[:SAID_MAX]
+        took_s, status = round(self._testbed.now() - at, 9), http_status(said)
+        if len(self.samples) < SAMPLES_MAX:
+            self.samples.append(
+                Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said, status=status)
+            )
+        if status:
+            self._with_status.add(number)
+        if not good:
+            self._lost[number] = lost = self._lost.get(number, 0) + 1
+            if spec.may_lose is not None and lost == spec.may_lose + 1:
+                how = "failed" if number in self._with_status else "got no answer"
+                self._report(
+                    spec.name,
+                    f"{lost} requests {how}, and only {spec.may_lose} may: {said}"
+                    if spec.may_lose
+                    else f"a request {how}: {said}",
+                )
+
+    async def _outcome(self, spec: ScenarioTraffic) -> Outcome:
+        match spec.kind:
+            case "ping":
+                return await self._docker.ping(spec.sources[0], spec.to, spec.timeout_s)
+            case "resolve":
+                return await self._docker.resolve(spec.sources[0], spec.to, spec.timeout_s)
+            case "fetch":
+                return await self._docker.fetch(spec.sources[0], spec.to, spec.timeout_s)

@@ -1,0 +1,151 @@
+"""Logs the requests of nodes to stores and to each other, with their responses, for failure reports.
+
+swarm store: commit put networks/3k2x if networks_guard at 9, networks/3k2x absent -> revision 12
+swarm store: watch event of revision 12: put networks/3k2x
+node-3: probe -> nobody answered: a fault cuts it off
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable
+
+import msgspec
+
+from shoal.kvstore.store import Batch, CommitResult, Compare, Delete, KeyValue, Listing, Put, Transaction
+from shoal.node.model.ids import SHORT_LENGTH, short
+from shoal.node.state import keys
+from shoal.scenario.invariants.invariant import Operation
+from shoal.scenario.results.result import Line
+
+KEPT = 30
+KEYS_SHOWN = 12
+"""How many keys of one transaction or batch are shown."""
+SLOW_S = 0.05
+"""An exchange that takes at least this long is shown with its duration."""
+SWARM, OWN = "swarm store", "own store"
+
+
+class Exchange(msgspec.Struct, frozen=True):
+    """One request and its response, as the node sees them: the effects of its faults are included."""
+
+    node: str
+    to: str
+    """SWARM, OWN, or the name of another node."""
+    verb: str
+    about: object = ""
+    """A key, a prefix, a Transaction, a Batch, or text to show after the verb."""
+    answer: object = None
+    problem: str = ""
+    """The error message, if there was no response."""
+    unsure: bool = False
+    """Whether the request may have taken effect although there was no response."""
+    took_s: float = 0.0
+
+    @property
+    def is_routine(self) -> bool:
+        """Whether this is a successful periodic or read-only exchange, which would not explain a failure."""
+        is_known = self.verb == "watch event" and self.to == OWN  # the transaction itself comes just before
+        return not self.problem and (is_known or self.verb in ("get", "list", "renew", "probe", "announce"))
+
+    def repeats(self, other: Exchange) -> bool:
+        """Return whether the same request failed for the same reason."""
+        mine = self.node, self.to, self.verb, self.problem
+        return bool(self.problem) and mine == (other.node, other.to, other.verb, other.problem)
+
+
+class ExchangeLog:
+    """Keeps the last exchanges that are neither routine nor repeated.
+
+    ``now()`` returns the seconds since the start.
+    """
+
+    def __init__(self, now: Callable[[], float]) -> None:
+        self._now = now
+        self._last: deque[tuple[float, Exchange]] = deque(maxlen=KEPT)
+
+    def add(self, exchange: Exchange, at: float | None = None) -> None:
+        """Add an exchange, now or at an earlier moment."""
+        if not exchange.is_routine and not any(exchange.repeats(other) for _, other in self._last):
+            self._last.append((self._now() if at is None else at, exchange))
+
+    def lines(self) -> tuple[Line, ...]:
+        """Return the exchanges as text."""
+        return tuple(Line(at=at, who=one.node, what=describe_exchange(one)) for at, one in self._last)
+
+
+def operation(exchange: Exchange, now: float) -> Operation | None:
+    """Return the Operation for a transaction on the swarm's store that ends ``now``; else None."""
+    if not isinstance(exchange.about, Transaction) or exchange.to != SWARM:
+        return None
+    succeeded = isinstance(exchange.answer, CommitResult) and exchange.answer.succeeded
+    done = None if exchange.unsure else succeeded
+    return Operation(exchange.node, "swarm", now - exchange.took_s, now, exchange.about, done)
+
+
+def describe_exchange(exchange: Exchange) -> str:
+    """Describe an exchange in one line."""
+    asked = f"{exchange.to}: {exchange.verb} {_about(exchange.about)}".rstrip()
+    if isinstance(exchange.about, Batch):
+        return asked
+    late = f" after {exchange.took_s:.2f} s" if exchange.took_s >= SLOW_S else ""
+    if exchange.problem:
+        silence = "" if exchange.to in (SWARM, OWN) else "nobody answered: "
+        return f"{asked} ->{late} {silence}{exchange.problem}"
+    return f"{asked} ->{late} {_answer(exchange)}"
+
+
+def _about(about: object) -> str:
+    match about:
+        case Batch():
+            return f"of revision {about.revision}: " + _written(
+                Delete(event.key) if event.item is None else Put(event.key, b"") for event in about.events
+            )
+        case Transaction():
+            relied = _few([_compared(one) for one in about.compares])
+            return _written(about.operations) + (f" if {relied}" if relied else "")
+    return name(str(about))
+
+
+def _answer(exchange: Exchange) -> str:
+    match exchange.verb, exchange.answer:
+        case "commit", CommitResult(succeeded=True, revision=revision):
+            return f"revision {revision}"
+        case "commit", CommitResult(current=current):
+            stands = [Compare(key, item.modified if item else 0) for key, item in current.items()]
+            relied = exchange.about.compares if isinstance(exchange.about, Transaction) else ()
+            return "refused: " + _few([_compared(one) for one in stands if one not in relied])
+        case "list", Listing(revision=revision, items=items):
+            return f"{len(items)} keys, revision {revision}"
+        case "get", KeyValue(modified=modified):
+            return f"at {modified}"
+        case "get", None:
+            return "absent"
+        case "grant", lease:
+            return f"lease {lease}"
+        case "announce", revision:
+            return f"it knows revision {revision}"
+    return "answered" if exchange.verb == "probe" else "done"
+
+
+def _compared(one: Compare) -> str:
+    return f"{name(one.key)} " + (f"at {one.modified}" if one.modified else "absent")
+
+
+def _written(operations: Iterable[Put | Delete]) -> str:
+    """Describe what is put and what is deleted."""
+    named: dict[str, list[str]] = {"put": [], "delete": []}
+    for one in operations:
+        named["put" if isinstance(one, Put) else "delete"].append(name(one.key))
+    return "; ".join(f"{verb} {_few(names)}" for verb, names in named.items() if names) or "nothing"
+
+
+def _few(texts: list[str]) -> str:
+    more = len(texts) - KEYS_SHOWN
+    return ", ".join(texts[:KEYS_SHOWN]) + (f" and {more} more" if more > 0 else "")
+
+
+def name(key: str) -> str:
+    """Shorten a key: without the common prefix, and with short ids."""
+    parts = key.removeprefix(keys.ROOT).split("/")
+    return "/".join(short(part) if len(part) > 2 * SHORT_LENGTH else part for part in parts)

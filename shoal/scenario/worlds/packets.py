@@ -1,0 +1,98 @@
+"""Keeps the last hops of frames on all nodes, for failure reports.
+
+node-1  app  encapsulate to 10.99.0.3 VNI 4097  IPv4 10.0.1.2 > 10.0.1.3 ICMP echo request ... LOST on the way
+"""
+
+from __future__ import annotations
+
+import math
+import struct
+from collections import deque
+from collections.abc import Callable
+
+from shoal.node.datapath.hop import Hop
+from shoal.node.wire import ethernet, ip, ipv4, ipv6, show
+from shoal.scenario.results.result import Line
+
+KEPT = 200
+SHOWN = 30
+FRAME_BYTES = 2048
+"""How much of a frame a live run keeps: all of an ordinary one, and the beginning of a super-frame."""
+FLIGHT_S = 0.05
+"""How long a frame may be in flight before it counts as lost."""
+DROPPED, LOST = "DROPPED", "LOST"
+NOT_SHOWN = "packets on the fast path, to which no fault applies, are not shown"
+GAP = "there were too many packets: some are missing here"
+
+
+class PacketLog:
+    """A ring buffer of the last hops of frames. ``now()`` returns the seconds since the start."""
+
+    def __init__(self, now: Callable[[], float]) -> None:
+        self._now = now
+        self._last: deque[tuple[float, str, Hop]] = deque(maxlen=KEPT)
+        self._is_live = False
+        self._gap_at = -math.inf
+
+    def add(self, node: str, hop: Hop, at: float | None = None) -> None:
+        """Record a hop now, or one of a live cluster at time ``at``."""
+        self._is_live |= at is not None
+        self._last.append((self._now() if at is None else at, node, hop))
+
+    def add_gap(self) -> None:
+        """Record that hops before now are missing."""
+        self._gap_at = self._now()
+
+    def lines(self) -> tuple[Line, ...]:
+        """Return the last hops as text.
+
+        Frames that were sent to another node but did not arrive are marked, unless their arrival may be in a
+        gap. Further lines say what is not shown.
+        """
+        steps, now = sorted(self._last, key=lambda one: one[0]), self._now()
+        shown = []
+        for number, (at, node, hop) in enumerate(steps[-SHOWN:], start=max(0, len(steps) - SHOWN)):
+            is_due = hop.stage == "encapsulate" and self._gap_at < at < now - FLIGHT_S
+            lost = is_due and not _arrived(steps, number)
+            shown.append(Line(at=at, who=node, what=describe_hop(hop, is_lost=lost)))
+        notes = [GAP] if shown and shown[0].at <= self._gap_at else []
+        notes += [NOT_SHOWN] if self._is_live else []
+        return (*shown, *(Line(at=now, who="scenario", what=note) for note in notes))
+
+
+def _arrived(steps: list[tuple[float, str, Hop]], number: int) -> bool:
+    """Return whether another node received the frame that was sent in hop ``number``."""
+    sent_at, _, sent = steps[number]
+    return any(
+        hop.stage == "receive" and hop.frame == sent.frame and at > sent_at - FLIGHT_S for at, _, hop in steps
+    )
+
+
+def layers(frame: bytes) -> list[str]:
+    """Describe the headers of a frame, also of one that was truncated to FRAME_BYTES."""
+    shown, packet = show.layers(frame), frame[ethernet.HEADER_BYTES :]
+    head = ip.peek_frame(frame)
+    if len(frame) != FRAME_BYTES or head is None or head.total_bytes <= len(packet):
+        return shown
+    what = f"protocol {head.protocol if len(head.source) == 4 else ipv6.swap_icmp(head.protocol)}"
+    if head.protocol == ipv4.PROTOCOL_TCP and head.is_first and len(packet) >= head.payload_at + 8:
+        source, destination, sequence = struct.unpack_from("!HHI", packet, head.payload_at)
+        what = f"TCP {source} > {destination} seq {sequence}"
+    addresses = show.addresses(head.source, head.destination, head.ttl)
+    return [shown[0], addresses, f"{what}, {head.total_bytes} bytes with headers"]
+
+
+def describe_hop(hop: Hop, *, is_lost: bool = False) -> str:
+    """Describe one hop: the place, what happened to the frame there, and its headers."""
+    _, *headers = layers(hop.frame)
+    place = f"{hop.segment} {hop.port}".strip()
+    what = hop.stage
+    if hop.peer:
+        what += f" {'to' if hop.stage == 'encapsulate' else 'from'} {hop.peer}"
+    if hop.drop is not None:
+        what = f"{DROPPED} as {hop.drop.value}"
+    elif is_lost:
+        what += f", {LOST} on the way"
+    elif hop.peer:
+        what += f", VNI {hop.vni}"
+    return f"{place:<22} {what:<40} {' '.join(headers)}"

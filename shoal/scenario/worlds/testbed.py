@@ -1,0 +1,170 @@
+"""Defines Testbed, the interface between a scenario and a world: a simulation or a live cluster.
+
+The runner (runner.py) uses only this protocol. If a world cannot do something, it raises Unsupported, and the
+message names the world that can.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Protocol
+
+from shoal.judge.verdict import Verdict
+from shoal.node.chaos.faults import Injection
+from shoal.node.chaos.table import FaultCount
+from shoal.node.datapath.hop import Hop
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.schema.model import DiskStep
+from shoal.scenario.worlds.exchanges import Exchange
+from shoal.scenario.worlds.transcript import Printed
+
+
+class Unsupported(Exception):
+    """The operation is not supported in this world. The message says why, and which world supports it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """The result of a command in a container, or of a request."""
+
+    code: int
+    """The exit code, or the HTTP status of a request. -1 if there was none; then ``text`` has the reason."""
+    text: str
+    is_unsent: bool = field(default=False, compare=False)
+    """The command has certainly not started."""
+
+
+@dataclass(frozen=True, slots=True)
+class DataLoss:
+    """What a power failure did to the data folders of a container."""
+
+    idle: str
+    """If nothing was written to them: a message about that. Else ""."""
+    describe: Callable[[], str]
+    """Returns the counts. They include what was lost once the container has started again."""
+
+
+class RunObserver(Protocol):
+    """Callbacks for the events on a testbed: snapshots, packet hops and exchanges."""
+
+    def snapshot(self, snapshot: SwarmSnapshot) -> None:
+        """Receive a snapshot of the swarm, taken after a change or periodically."""
+
+    def hop(self, node: str, hop: Hop) -> None:
+        """Receive one hop of a frame on a node."""
+
+    def late_hop(self, node: str, hop: Hop, at: float) -> None:
+        """Receive a hop that happened earlier, at time ``at``.
+
+        This is only for reports; it comes too late for invariants.
+        """
+
+    def missed_hops(self) -> None:
+        """Learn that a node has just left out late hops, because there were too many."""
+
+    def exchange(self, exchange: Exchange) -> None:
+        """Receive a node's completed or failed request to a store or another node."""
+
+    def earlier_exchange(self, exchange: Exchange, at: float) -> None:
+        """Receive an exchange from before the scenario began. This is only for reports."""
+
+
+class Hosts(Protocol):
+    """Starts, stops and freezes nodes, and injects faults into them."""
+
+    def nodes(self) -> tuple[str, ...]:
+        """Return the names of all nodes, also of those that are down."""
+
+    async def kill(self, node: str) -> None:
+        """Kill a node at once, as a power failure does."""
+
+    async def start(self, node: str) -> None:
+        """Start a node, and return when it answers."""
+
+    async def restart(self, node: str) -> None:
+        """Stop a node gracefully, and start it again."""
+
+    async def pause(self, node: str) -> None:
+        """Freeze a node: nothing runs, and its socket buffers fill."""
+
+    async def resume(self, node: str) -> None:
+        """Let a frozen node continue."""
+
+    # -- faults -----------------------------------------------------------------------------------
+
+    async def inject(self, node: str, injection: Injection) -> str:
+        """Inject a fault into a node. Return a warning about what it cannot affect, or "".
+
+        If the node is down, nothing happens.
+        """
+
+    async def heal(self, ids: tuple[str, ...] = ()) -> None:
+        """End the faults with these ids on all nodes; without ids, all faults."""
+
+    async def fault_counts(self, node: str) -> Sequence[FaultCount]:
+        """Return the counters of a node's faults since its start; empty if the node does not respond."""
+
+    async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
+        """Make the disk of a node slow, full or failing, as long as the step says. Raises Unsupported.
+
+        Returns a function that counts the calls that the fault has delayed or refused.
+        """
+
+    async def inspect_disks(self, node: str) -> None:
+        """Do the slow work that precedes a kill, pause or restart of a node, so that those act at once."""
+
+    def data_losses(self, node: str) -> Mapping[str, DataLoss]:
+        """Return what the kill of a node has just done to real programs' data folders, by container."""
+
+    async def lose_store_member(self, member: int, duration_s: float) -> None:
+        """Take down one member of the store's cluster for a time. Raises Unsupported."""
+
+
+class Testbed(Hosts, Protocol):
+    """A world in which a scenario is played.
+
+    Times are seconds since ``begin``; before it they mean nothing.
+    """
+
+    world: str
+    """"simulated" or "live"."""
+
+    def begin(self) -> None:
+        """Set the clock to 0. The networks and containers of the scenario exist by now."""
+
+    def now(self) -> float:
+        """Return the seconds since the start."""
+
+    async def sleep_until(self, at: float) -> None:
+        """Wait until this moment."""
+
+    # -- what users do ----------------------------------------------------------------------------
+
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
+        """Send a request to the Engine API of a node. The outcome has the response's status and body."""
+
+    async def execute(
+        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = ...
+    ) -> Outcome:
+        """Run a command as `docker exec` does, and return its exit code and output."""
+
+    async def output(self, *, others: bool = False) -> Printed:
+        """Return all that the containers and tasks of this run have printed so far, and what is missing.
+
+        ``others``: also containers that somebody else has created on a shared cluster meanwhile.
+        """
+
+    # -- what observers see -----------------------------------------------------------------------
+
+    async def snapshot(self) -> SwarmSnapshot:
+        """Return the state of the whole swarm at this moment."""
+
+    def take_crashes(self) -> Verdict:
+        """Return the crashes in tasks and callbacks of nodes since the last call."""
+
+    def watch(self, observer: RunObserver, *, closely: bool, each_change: bool = True) -> None:
+        """Register an observer for the events of this testbed.
+
+        ``closely``: hops and exchanges, if this world can; ``each_change``: a snapshot after each change.
+        """

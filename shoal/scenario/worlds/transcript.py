@@ -1,0 +1,250 @@
+"""Assembles the output of containers into lines, and records gaps in it. Both worlds use it."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from shoal.node.model.output import STDOUT
+from shoal.node.model.output_events import CONTAINER_BYTES_MAX, Ended, Named, OutputEvent, Started, Wrote
+from shoal.scenario.results.result import Line
+
+CONTAINER_LINES_MAX = 1_000_000
+LINES_MAX = 2 * CONTAINER_LINES_MAX
+BYTES_MAX = 2 * CONTAINER_BYTES_MAX
+"""For all containers together. When a limit is reached, the first lines are kept, and the log has a gap."""
+CONTAINERS_MAX = 100_000
+STOPPED = (0, 128 + signal.SIGKILL, 128 + signal.SIGTERM)
+"""The exit codes that are not errors: success, SIGKILL and SIGTERM."""
+ERROR_LENGTH_MAX = 200
+
+
+class Gap(NamedTuple):
+    """A gap in a container's output. If ``container`` is empty, any container may be affected."""
+
+    container: str
+    reason: str
+
+    def __str__(self) -> str:
+        logs = f"the log of {self.container} is" if self.container else "the logs of containers are"
+        return f"{logs} incomplete: {self.reason}"
+
+
+class Program(NamedTuple):
+    """The main program of a container that was started."""
+
+    container: str
+    service: str
+    failed_start: str
+    """How it exited, if it failed at startup; else ""."""
+    aborted: str = ""
+    """Why a simulation could not run it to its end."""
+    is_running: bool = False
+    error: str = ""
+    """How it exited, if that was with an error and it has not run since."""
+
+
+@dataclass(frozen=True, slots=True)
+class Printed:
+    """All that containers have printed until a moment. Times are seconds since the start."""
+
+    lines: tuple[Line, ...] = ()
+    """In the order of time."""
+    late_s: tuple[float, ...] = ()
+    """For each line, how much earlier than its timestamp it may have been printed."""
+    unfinished: tuple[Line, ...] = ()
+    """Last lines that have no newline yet. They are in ``lines``, too."""
+    gaps: tuple[Gap, ...] = ()
+    programs: tuple[Program, ...] = ()
+
+    def gaps_of(self, containers: Iterable[str] = ()) -> list[Gap]:
+        """Return the gaps in the logs of these containers; without containers, all."""
+        names = set(containers)
+        return [gap for gap in self.gaps if not names or not gap.container or gap.container in names]
+
+
+@dataclass(slots=True)
+class _Part:
+    """A partial line, buffered until its newline arrives."""
+
+    at: float
+    since: float
+    """The earliest time at which its first byte was written."""
+    data: bytearray
+
+
+@dataclass(slots=True, eq=False)
+class _Log:
+    """The output buffers, counters and exit history of one container."""
+
+    named: Named
+    node: str
+    lines: int = 0
+    size: int = 0
+    parts: dict[int, _Part] = field(default_factory=dict)
+    """By stream."""
+    gap: str = ""
+    is_full: bool = False
+    has_run: bool = False
+    running_since: float | None = None
+    has_worked: bool = False
+    """It has ended without an error, or with stdout as its last output."""
+    wrote_stdout_last: bool = False
+    error: str = ""
+    failure: str = ""
+    aborted: str = ""
+    longest_s: float = 0.0
+    """The duration of its longest run that exited with an error."""
+    last_line: str = ""
+
+
+class Transcript:
+    """Keeps the lines of all containers of all nodes.
+
+    A program counts as failed at startup if it always exits with an error within ``start_s``, and its last
+    output is not on stdout.
+    """
+
+    def __init__(self, start_s: float) -> None:
+        self._start_s = start_s
+        self._logs: dict[str, _Log] = {}
+        self._lines: list[tuple[float, float, _Log, str]] = []
+        """The time, the lateness, the container and the text."""
+        self._size = 0
+        self._has_too_many = False
+
+    def add(self, node: str, event: OutputEvent) -> None:
+        """Process the next output or lifecycle event of a container on ``node``."""
+        log = self._logs.get(event.container)
+        if log is None:
+            if isinstance(event, Named) and len(self._logs) < CONTAINERS_MAX:
+                self._logs[event.container] = _Log(event, node)
+            self._has_too_many |= len(self._logs) >= CONTAINERS_MAX
+            return
+        match event:
+            case Wrote():
+                self._write(log, event)
+            case Named():
+                log.named = event
+            case Started():
+                log.has_run, log.running_since = True, event.at
+            case Ended():
+                self._end(log, event.at, event.exit_code)
+
+    def running(self, node: str) -> list[str]:
+        """Return the ids of the containers that run on a node."""
+        logs = self._logs.items()
+        return [identity for identity, log in logs if log.node == node and log.running_since is not None]
+
+    def lose(self, containers: Iterable[str], reason: str) -> None:
+        """Record that output of the containers with these ids is missing."""
+        for identity in containers:
+            if (log := self._logs.get(identity)) is not None:
+                log.gap, log.has_run = log.gap or reason, True
+
+    def abort(self, container: str, reason: str) -> None:
+        """Record that the program of the container with this id was not run to its end."""
+        if (log := self._logs.get(container)) is not None:
+            log.aborted = log.aborted or reason.partition("\n")[0]
+
+    def node_ended(self, node: str, at: float) -> None:
+        """Record all running programs of a node as killed, because the node went down."""
+        for identity in self.running(node):
+            self._end(self._logs[identity], at, 128 + signal.SIGKILL)
+
+    def name_of(self, container: str) -> Named:
+        """Return the name and service of the container with this id."""
+        return self._logs[container].named
+
+    def read(self, start: float, now: float, counts: Callable[[Named], bool] = lambda _: True) -> Printed:
+        """Return the output of the containers that ``counts`` selects, with times relative to ``start``."""
+        logs = dict.fromkeys(log for log in self._logs.values() if counts(log.named))
+        parts = [
+            (part.at, part.at - part.since, log, _text(part.data))
+            for log in logs
+            for part in log.parts.values()
+        ]
+        rows = sorted([*(row for row in self._lines if row[2] in logs), *parts], key=lambda row: row[0])
+        gaps = [Gap(log.named.name, log.gap) for log in logs if log.gap]
+        if self._has_too_many:
+            gaps.append(Gap("", f"only {CONTAINERS_MAX:,} containers are followed"))
+
+        def lines(rows: list[tuple[float, float, _Log, str]]) -> tuple[Line, ...]:
+            return tuple(Line(at=round(at - start, 6), who=log.named.name, what=s) for at, _, log, s in rows)
+
+        return Printed(
+            lines=lines(rows),
+            late_s=tuple(row[1] for row in rows),
+            unfinished=lines(parts),
+            gaps=tuple(gaps),
+            programs=tuple(self._program(log, now) for log in logs if log.has_run),
+        )
+
+    def _program(self, log: _Log, now: float) -> Program:
+        is_running = log.running_since is not None
+        failed_start, error = self._failed_start(log, now), "" if is_running else log.error
+        return Program(log.named.name, log.named.service, failed_start, log.aborted, is_running, error)
+
+    def _failed_start(self, log: _Log, now: float) -> str:
+        # A restart policy starts it again and again, so it can be running at any moment.
+        lives = log.running_since is not None and now - log.running_since > 2 * log.longest_s
+        return "" if log.has_worked or lives or log.longest_s > self._start_s else log.failure
+
+    def _write(self, log: _Log, event: Wrote) -> None:
+        if event.data:
+            log.wrote_stdout_last = event.stream == STDOUT
+        if log.is_full or not event.data:
+            return
+        log.size += len(event.data)
+        self._size += len(event.data)
+        *ends, rest = event.data.split(b"\n")
+        late_s = event.late_s
+        if ends and (part := log.parts.pop(event.stream, None)) is not None:
+            self._keep(log, event.at, event.at - part.since if late_s else 0.0, part.data + ends.pop(0))
+        for line in ends:
+            self._keep(log, event.at, late_s, line)
+        if log.size > CONTAINER_BYTES_MAX:
+            self._cut(log, f"it printed more than {CONTAINER_BYTES_MAX >> 20} MiB")
+        elif self._size > BYTES_MAX:
+            self._cut(log, f"all containers together printed more than {BYTES_MAX >> 20} MiB")
+        elif rest and not log.is_full:
+            part = log.parts.setdefault(event.stream, _Part(event.at, event.at - late_s, bytearray()))
+            part.at = event.at
+            part.data += rest
+
+    def _keep(self, log: _Log, at: float, late_s: float, line: bytes | bytearray) -> None:
+        if log.is_full:
+            return
+        if log.lines >= CONTAINER_LINES_MAX:
+            self._cut(log, f"it printed more than {CONTAINER_LINES_MAX:,} lines")
+        elif len(self._lines) >= LINES_MAX:
+            self._cut(log, f"all containers together printed more than {LINES_MAX:,} lines")
+        else:
+            text = _text(line)
+            log.lines += 1
+            log.last_line = text or log.last_line
+            self._lines.append((at, late_s, log, text))
+
+    def _cut(self, log: _Log, reason: str) -> None:
+        log.gap, log.is_full = log.gap or reason, True
+
+    def _end(self, log: _Log, at: float, exit_code: int) -> None:
+        for stream in list(log.parts):
+            part = log.parts.pop(stream)
+            self._keep(log, part.at, part.at - part.since, part.data)
+        ran_s = 0.0 if log.running_since is None else at - log.running_since
+        log.running_since, log.error = None, ""
+        log.has_worked |= log.wrote_stdout_last and exit_code not in STOPPED[1:]
+        if exit_code not in STOPPED:
+            last = f": {log.last_line[:ERROR_LENGTH_MAX]}" if log.last_line else ""
+            log.failure = f"it ended at once with exit code {exit_code}{last}"
+            log.error = f"exit code {exit_code}{last}"
+            log.longest_s = max(log.longest_s, ran_s)
+        elif exit_code == 0 or ran_s > 2 * log.longest_s:
+            log.has_worked = True
+
+
+def _text(line: bytes | bytearray) -> str:
+    return line.decode(errors="replace").rstrip("\r")
