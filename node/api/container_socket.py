@@ -1,6 +1,6 @@
 """The Engine API as a container sees it through its host's socket. A route that is not listed is refused.
 
-The rule is in docs/host-socket.md, and node/containers/access.py compares containers with it.
+The rule is in docs/containers.md, and node/containers/access.py compares containers with it.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
     the caller's record --> granted() --> the limit, stored with each container and service that it makes
     a new container's options, image and mounts --> what it needs --> within the limit, or Forbidden
 
-docs/host-socket.md has the rule. node/api/container_socket.py applies it to the routes.
+docs/containers.md has the rule. node/api/container_socket.py applies it to the routes.
 """
 
 from __future__ import annotations

@@ -175,12 +175,12 @@ def _running(folder: str, seed: int) -> Iterator[shoal.Swarm]:
 
 
 def _start() -> dict[str, Any]:
-    """Processor time of `docker run` of a program that does nothing, beyond that of a simulated one."""
+    """Processor time of `docker run` of a program that does nothing, beyond that of a stub program."""
     with shoal.simulated(nodes=1) as swarm:
         swarm.run("first", "python", "-c", "pass", image="python")
         figures = [_starts(swarm, "python", ("python", "-c", "pass")), _starts(swarm, "alpine", ("true",))]
     value = 1000 * (figures[0] - figures[1])
-    what = "start of a program in a jail of its own, beyond that of a simulated one: processor time"
+    what = "start of a program in a jail of its own, beyond that of a stub program: processor time"
     row = ratio_row(f"{what}, compared with a plain python -c pass", "ms", (value, _plain_start_ms()))
     return row | {"target": "at most 15", "ok": value <= 15}
 

@@ -1,4 +1,4 @@
-"""`docker run` of real and simulated programs: one by one, and many containers at once on one node."""
+"""`docker run` of real and stub programs: one by one, and many containers at once on one node."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def measure() -> dict[str, Any]:
         stop("bench")
     rows = [
         ratio_row(
-            "docker run --rm of a real program (median), compared with a simulated one",
+            "docker run --rm of a real program (median), compared with a stub program",
             "ms",
             (real, simulated),
             most=TARGET_REAL,
@@ -97,7 +97,7 @@ def measure() -> dict[str, Any]:
             "ok": many_s <= HOST_TARGET_S,
         },
         ratio_row(
-            "docker run -d of a simulated program (median), compared with docker version",
+            "docker run -d of a stub program (median), compared with docker version",
             "ms",
             (alone, version),
             most=TARGET_DETACHED,

@@ -97,7 +97,7 @@ def simulated() -> list[dict[str, Any]]:
     """In a process of its own: what was measured before must not cost time here."""
     command = [sys.executable, "-m", "tests.tools.bench.bench_services"]
     told = json.loads(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
-    what = f"{TASKS:,} tasks on {NODES} simulated hosts, a rolling update under way: speed"
+    what = f"{TASKS:,} tasks on {NODES} hosts in a simulation, a rolling update under way: speed"
     return [
         {
             "what": what,

@@ -130,9 +130,7 @@ def measure() -> dict[str, Any]:
         finally:
             server.kill()
     value, baseline = statistics.median(rates), asyncio.run(bare())
-    row = ratio_row(
-        "TCP between simulated containers on two nodes", "Mbit/s", (value, baseline), least=TARGET
-    )
+    row = ratio_row("TCP between stub programs on two nodes", "Mbit/s", (value, baseline), least=TARGET)
     return {"title": "TCP (compared with the kernel's TCP between two asyncio programs)", "rows": [row]}
 
 

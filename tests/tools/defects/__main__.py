@@ -6,10 +6,8 @@ python -m tests.tools.defects [--only NAME] [--seeds COUNT|RANGES] [--healthy N]
 from __future__ import annotations
 
 import argparse
-import inspect
 import json
 import sys
-from collections.abc import Iterable
 from dataclasses import asdict
 from pathlib import Path
 
@@ -17,38 +15,21 @@ from shoal.cli.seed_ranges import is_count, parse_seeds
 from shoal.scenario.invariants.catalogue import KINDS
 from shoal.simulator.play import play
 from tests.tools.defects.defects import DEFECTS
-from tests.tools.defects.explore import NAMES, ORDINARY, Find, alone, explore, ordinary, scenario, showing
+from tests.tools.defects.explore import NAMES, Find, alone, explore, ordinary, scenario, showing
 
-DOCUMENT = Path(__file__).parents[3] / "docs" / "invariants.md"
-HEAD = """# Invariants
+DOCUMENT = Path(__file__).parents[3] / "CONTRIBUTING.md"
+BEGIN, END = "<!-- make explore ARGS=--docs writes from here ... -->", "<!-- ... to here -->"
+PASSAGE = """
 
-An invariant is a rule that must always hold in Shoal's swarm. Every run of a scenario checks all of them, in
-a simulation after every change. A violation fails the run. If an invariant gives up, or no snapshot was
-consistent, the run is undecided. So is a live run that names `linear`, `led`, `apart` or `cuts` under
-`invariants`: these need a simulation.
+| invariant | rule | planted bugs that it finds |
+|---|---|--:|
+{rows}
 
-`shoal scenario list-invariants` lists them, and their code is in `shoal/scenario/invariants/`.
-`make explore ARGS=--docs` writes this page.
+Each of the {planted} planted bugs was played with up to {seeds} seeds, and {found} were found. \
+The last column counts those
+that an invariant finds without the others. \
+Without a planted bug, {healthy} seeds of each scenario gave {false_alarms} false alarms.
 
-| invariant | rule | notes |
-|---|---|---|
-"""
-BUGS = """
-## Planted bugs
-
-`make explore` tests the invariants. It plants each bug of `tests/tools/defects/` in turn, and plays scenarios
-with one seed after another until the bug is found. Without a planted bug, {healthy} seeds of each
-scenario gave no false alarm.
-
-* "Found first by" can also be *crash*: an assertion in a node failed; or *step*: a user's action failed.
-  "Found by" lists each invariant that finds the bug without the others.
-* The number after a scenario is the first seed that shows the bug, or `-` for none. The busy scenarios do
-  many things at once, so almost every seed does.
-* The ordinary scenarios resemble those that users write. The last column counts their seeds that show the
-  bug: only some for a race, and none for something that the scenario never does.
-
-| bug | what is wrong | found first by | found by | busy scenario | ordinary scenario | seeds |
-|---|---|---|---|--:|--:|--:|
 """
 
 
@@ -74,8 +55,9 @@ def main(arguments: list[str]) -> int:
         )
         print("\n".join(false_alarms))
     if options.docs:
-        rows = [_row(find, shown[find.defect], len(options.seeds)) for find in finds]
-        DOCUMENT.write_text(_document(rows, options.healthy))
+        before, _, rest = DOCUMENT.read_text().partition(BEGIN)
+        passage = _passage(finds, len(options.seeds), options.healthy, len(false_alarms))
+        DOCUMENT.write_text(before + BEGIN + passage + rest[rest.index(END) :])
     return 0 if all(find.by for find in finds) and not false_alarms else 1
 
 
@@ -85,7 +67,7 @@ def _options(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--seeds", default="20", help="a count (starting at 1), or ranges: 1-100, 3,7,20-25")
     parser.add_argument("--healthy", type=int, default=10, help="played of each scenario without a defect")
     parser.add_argument("--json", action="store_true", help="for programs")
-    parser.add_argument("--docs", action="store_true", help=f"write docs/{DOCUMENT.name}")
+    parser.add_argument("--docs", action="store_true", help=f"update the table in {DOCUMENT.name}")
     options = parser.parse_args(arguments)
     if options.docs and not is_count(options.seeds):
         parser.error("--docs reports how many seeds each bug took: give --seeds a count")
@@ -109,26 +91,19 @@ def _first(seeds: list[int]) -> str:
     return str(seeds[0]) if seeds else "-"
 
 
-def _document(rows: list[tuple[str, ...]], healthy: int) -> str:
-    rules = [(f"`{kind.name}`", kind.description, inspect.getdoc(kind) or "") for kind in KINDS]
-    return HEAD + _table(rules) + BUGS.format(healthy=healthy) + _table(rows)
-
-
-def _table(rows: Iterable[tuple[str, ...]]) -> str:
-    return "".join(f"| {' | '.join(row)} |".replace("\n", " ") + "\n" for row in rows)
-
-
-def _row(find: Find, shown: list[int], seeds: int) -> tuple[str, ...]:
-    defect = DEFECTS[find.defect]
-    finders = [kind.name for kind in KINDS if find.by and alone(defect, find.seeds, kind.name)]
-    return (
-        f"`{defect.name}`",
-        defect.sentence,
-        find.by or "not found",
-        ", ".join(finders),
-        f"{find.scenario}: {find.seeds if find.by else '-'}",
-        f"{ORDINARY[find.scenario]}: {_first(shown)}",
-        f"{len(shown)}/{seeds}",
+def _passage(finds: list[Find], seeds: int, healthy: int, false_alarms: int) -> str:
+    found = [find for find in finds if find.by]
+    rows = []
+    for kind in KINDS:
+        count = sum(bool(alone(DEFECTS[find.defect], find.seeds, kind.name)) for find in found)
+        rows.append(f"| `{kind.name}` | {kind.description} | {count} |".replace("\n", " "))
+    return PASSAGE.format(
+        rows="\n".join(rows),
+        planted=len(finds),
+        seeds=seeds,
+        found=len(found),
+        healthy=healthy,
+        false_alarms=false_alarms,
     )
 
 
