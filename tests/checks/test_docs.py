@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import re
+import runpy
 import shlex
 from pathlib import Path
 
@@ -74,3 +76,9 @@ def test_an_index_lists_every_file_of_its_folder(index: str, listed: str) -> Non
 def test_a_page_names_files_that_exist(page: Path) -> None:
     named = [path for path in CODE.findall(page.read_text()) if not re.search("NAME|NODE", path)]
     assert [path for path in named if not (ROOT / path).exists()] == []
+
+
+def test_the_reference_of_scenario_files_is_current() -> None:
+    reference = runpy.run_path(str(ROOT / "docs/reference.py"))
+    current = reference["page"](json.loads(reference["SCHEMA"].read_text()))
+    assert reference["PAGE"].read_text() == current, "make it new: python docs/reference.py"

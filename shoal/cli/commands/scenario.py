@@ -50,9 +50,9 @@ def check(files: tuple[Path, ...]) -> int:
 @command.command()
 def schema() -> None:
     """Print the JSON schema of scenario files, for editors."""
-    from shoal.scenario.files.load import schema as described
+    from shoal.scenario.schema.json_schema import schema as described
 
-    click.echo(json.dumps(described(), indent=2, sort_keys=True))
+    click.echo(json.dumps(described(), indent=2))
 
 
 @command.command("list-steps")

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from shoal.node.chaos import durations
 from shoal.node.errors import NodeError
-from shoal.node.model.times import DURATION_PATTERN, parse_duration
+from shoal.node.model.times import parse_duration
 from shoal.node.text import NotText, decode_text
 from shoal.scenario.compose.project import Project
 from shoal.scenario.files.load_errors import explain
@@ -277,27 +277,6 @@ def _position(positions: dict[Key, Position], key: Key) -> Position:
                 return place
         key = key[:-1]
     return 1, 1
-
-
-def schema() -> dict[str, Any]:
-    """Return the JSON schema of scenario files, for editors."""
-
-    def describe(kind: type[Any]) -> dict[str, Any]:
-        assert kind is Seconds
-        return {
-            "type": "string",
-            "pattern": f"^{DURATION_PATTERN}$",
-            "description": 'A time with its unit: "250ms", "10s", "2m", "1h".',
-        }
-
-    whole = msgspec.json.schema(Scenario, schema_hook=describe)
-    whole["$defs"]["Scenario"]["properties"][MARK] = {
-        "type": "integer",
-        "minimum": FIRST,
-        "maximum": USER_FILE.version,
-        "default": FIRST,
-    }
-    return whole
 
 
 def with_folders(scenario: Scenario, beside: Path) -> Scenario:

@@ -13,12 +13,14 @@ class ScenarioCommand(Struct, frozen=True, kw_only=True):
     """The command of an operation, with regular expressions for its output."""
 
     command: tuple[str, ...]
+    """The program and its arguments. `{value}`, `{old}` and `{client}` in them are replaced."""
     ok: str = ""
     """The operation is confirmed if the command exits with 0, and its output matches this."""
     failed: str = ""
     """The operation certainly had no effect if the output matches this."""
     values: str = ""
-    """Each match, or its group, is a value that a read returns."""
+    """Each match, or its group, is a value that a read returns. Output without a match is an empty result
+    only if it is blank, or matches `ok`."""
 
 
 Command: TypeAlias = tuple[str, ...] | ScenarioCommand | None
@@ -34,22 +36,32 @@ class ScenarioTraffic(Struct, frozen=True, kw_only=True):
     to: str = ""
     """A container, a service, or any name or address."""
     every: Seconds | None = None
-    """By default 1s; for each client of a workload, 100ms."""
+    """The least time between two requests; by default 1s, and for each client of a workload 100ms."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
+    """The request: a ping, a DNS query, or an HTTP request."""
     timeout: Seconds | None = None
-    """By default 1s; for a workload, 2s."""
+    """After this time, a request has failed, or an operation is unknown. By default 1s; for a workload,
+    2s."""
     may_lose: int | None = None
     """The run fails if more requests than this fail. By default there is no limit."""
     model: Literal["", "register", "cas-register", "counter", "set", "queue", "lock"] = ""
     """Clients run the commands for the operations of this model, and their history is judged."""
     add: Command = None
+    """Adds `{value}` to a set, or 1 to a counter."""
     write: Command = None
+    """Writes `{value}` to a register."""
     cas: Command = None
+    """Replaces `{old}` by `{value}` in a register."""
     read: Command = None
+    """Prints the values of a set, or the value of a register or counter."""
     enqueue: Command = None
+    """Appends `{value}` to a queue."""
     dequeue: Command = None
+    """Takes the oldest value from a queue, and prints it."""
     acquire: Command = None
+    """Takes a lock."""
     release: Command = None
+    """Releases a lock."""
     clients: int | None = None
     """The number of clients in each container; by default 2."""
     reads: float | None = None
@@ -104,8 +116,10 @@ class ScenarioWatch(Struct, frozen=True, kw_only=True):
     """A command that runs periodically in some containers. The report shows when its output changed."""
 
     containers: tuple[str, ...]
+    """The containers that run the command."""
     command: tuple[str, ...]
-    """Its answer is the last line of its output."""
+    """The program and its arguments. Its answer is the last line of its output."""
     pattern: str = ""
     """A regular expression. With it, the answer is its first match in the output, or that match's group."""
     every: Seconds = seconds(1.0)
+    """The time from one run of the command to the next."""

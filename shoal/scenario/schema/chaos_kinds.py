@@ -30,5 +30,6 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     lasts: tuple[Seconds, Seconds] = msgspec.field(name="for")
     """The shortest and the longest duration of a fault."""
     begins: Seconds = msgspec.field(name="from", default_factory=lambda: Seconds(0.0))
+    """No fault begins before this time."""
     until: Seconds
     """All these faults have ended by this time."""

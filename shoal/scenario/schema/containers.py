@@ -21,32 +21,48 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     """`docker network create`. Local networks are created on every node, or only on those in `on`."""
 
     driver: str = "overlay"
+    """The network driver, such as overlay, bridge, macvlan or ipvlan."""
     subnet: str = ""
+    """The IPv4 subnet, as for `--subnet`."""
     range: str = ""
+    """The part of it that containers get, as for `--ip-range`."""
     gateway: str = ""
+    """The IPv4 gateway, as for `--gateway`."""
     enable_ipv4: bool = True
+    """With false, the network has only IPv6."""
     enable_ipv6: bool = False
     """For bridge, macvlan and ipvlan. `subnet6` implies it; without one, each host chooses a subnet."""
     subnet6: str = ""
+    """The IPv6 subnet."""
     range6: str = ""
+    """The part of it that containers get."""
     gateway6: str = ""
+    """The IPv6 gateway."""
     internal: bool = False
+    """Whether the network has no way out, as with `--internal`."""
     ingress: bool = False
     """Whether it replaces the network `ingress`, which carries the published ports of services."""
     options: dict[str, str] = {}
+    """The options of the driver, as for `--opt`."""
     on: tuple[str, ...] = ()
+    """The nodes that get a local network; without this, all."""
 
 
 class Program(Struct, frozen=True, kw_only=True):
     """The fields that containers and services share: image, command, networks and published ports."""
 
     network: str = ""
+    """The network that it joins."""
     networks: tuple[str, ...] = ()
+    """Several networks, in place of `network`."""
     image: str = "alpine"
+    """The image. `python` runs your Python programs, and `host` any program of your machine (live only)."""
     command: tuple[str, ...] = ()
+    """The program and its arguments; by default those of the image."""
     files: str = ""
     """A folder beside the scenario file. It is mounted read-only at /app, the working directory."""
     environment: dict[str, str] = {}
+    """Environment variables, as for `-e`."""
     user: str = ""
     """The user to run as, as for `-u`: "www-data" or "1000:1000"."""
     cap_add: tuple[str, ...] = ()
@@ -59,10 +75,15 @@ class ScenarioContainer(Program, frozen=True, kw_only=True):
     """`docker run -d`, on one node."""
 
     on: str
+    """The node that runs it."""
     address: str = ""
+    """Its IPv4 address in its first network, as for `--ip`."""
     address6: str = ""
+    """Its IPv6 address there, as for `--ip6`."""
     aliases: tuple[str, ...] = ()
+    """More names for it, as for `--network-alias`."""
     restart: str = "no"
+    """The restart policy, as for `--restart`."""
     data: Folders = ()
     """The folders with its data. Real programs lose unsynced writes, and notice `disk`, only in these."""
 

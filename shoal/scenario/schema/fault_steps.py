@@ -25,10 +25,13 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     """Groups of nodes cannot reach each other. Without groups, `on` cannot reach `peers`, or nobody."""
 
     groups: tuple[tuple[str, ...], ...] = ()
+    """Lists of nodes. No traffic passes from one list to another."""
     one_way: bool = False
     """Only packets from the first group to the others are lost."""
     mode: Mode = Mode.DROP
+    """`drop` loses packets silently, and `reject` answers with an error."""
     flows: Flows = Flows.ALL
+    """Which connections are cut: all, those that carried traffic before the fault, or new ones."""
     flap: Seconds = seconds(0.0)
     """The partition alternates between on and off, each for this duration; 0: it stays on."""
 
@@ -48,6 +51,7 @@ class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
     """
 
     rate: Fraction
+    """The share of packets, from 0 to 1."""
     burst: Annotated[float, Param("Mean number of packets that are lost in a row.")] = 1.0
 
     command = ChaosCommand(
@@ -70,6 +74,7 @@ class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
     """All packets are delayed by `delay`, plus or minus up to `jitter`. Their order does not change."""
 
     delay: Seconds
+    """The time that is added to each packet."""
     jitter: Annotated[Seconds, Param("Vary the delay by up to this time.")] = seconds(0.0)
 
     command = ChaosCommand(
@@ -90,6 +95,7 @@ class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
     """A fraction `rate` of all packets is reordered: each is held back for `hold`."""
 
     rate: Fraction
+    """The share of packets, from 0 to 1."""
     hold: Annotated[Seconds, Param("How long they are held back.")] = seconds(0.01)
 
     command = ChaosCommand(
@@ -109,6 +115,7 @@ class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
     """A fraction `rate` of all packets arrives twice."""
 
     rate: Fraction
+    """The share of packets, from 0 to 1."""
 
     command = ChaosCommand(
         "duplicate",
@@ -126,6 +133,7 @@ class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
     """A fraction `rate` of all packets arrives with one bit flipped."""
 
     rate: Fraction
+    """The share of packets, from 0 to 1."""
 
     command = ChaosCommand(
         "corrupt",
@@ -143,6 +151,7 @@ class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
     """Each peer gets at most this many bits per second. If the queue is full, packets are lost."""
 
     bits_per_second: Annotated[float, Param(name="rate", unit="bandwidth")]
+    """The most that passes to each peer."""
     queue_bytes: Annotated[int, Param("Bytes that can wait in the queue.", "queue", "bytes")] = 256 << 10
 
     command = ChaosCommand(
@@ -162,6 +171,7 @@ class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
     """Packets longer than `mtu` bytes are lost, without an error message."""
 
     mtu: int
+    """The size of the largest packet that passes, in bytes."""
 
     command = ChaosCommand(
         "mtu",
@@ -183,6 +193,7 @@ class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
     """Everything that the nodes send and receive is delayed, on all planes."""
 
     delay: Seconds
+    """The time that is added to each packet and call."""
 
     only_planes = EVERYWHERE
     command = ChaosCommand(
@@ -207,7 +218,10 @@ class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
     """The clocks of nodes, or of single `containers`, run `rate` times as fast, and are `offset` ahead."""
 
     rate: float = 1.0
+    """The speed of the clock. It affects only waits that begin under it, and the clock keeps the lead that it
+    has gained."""
     offset: Seconds = seconds(0.0)
+    """How far the time of day is ahead; behind, if it is negative."""
 
     def effect(self) -> kinds.ClockSkew:
         return kinds.ClockSkew(self.rate, self.offset)
@@ -237,6 +251,7 @@ class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
     """Requests to the store, and its responses, are delayed by `delay`."""
 
     delay: Seconds
+    """The time that is added to each request, and to each response."""
 
     only_planes = (Plane.STORE,)
     command = ChaosCommand(
@@ -258,6 +273,7 @@ class StoreMemberLostStep(FaultStep, tag="store-member-lost", frozen=True, kw_on
     """One member of the store's cluster is lost. Only for live clusters."""
 
     member: int = 1
+    """The number of the member of etcd."""
 
     def describe(self) -> str:
         return f"member {self.member} of the store is lost"
@@ -294,6 +310,7 @@ class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
     """The published ports of the nodes do not work."""
 
     mode: Mode = Mode.DROP
+    """With `drop`, connections hang. With `reject`, they are refused."""
 
     only_planes = (Plane.PORTS,)
     text = "published ports are dead"

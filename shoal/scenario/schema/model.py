@@ -39,7 +39,9 @@ class LifecycleStep(Step, frozen=True, kw_only=True):
     """The base of the steps that kill, pause, start or restart a node or a single container."""
 
     node: str = ""
+    """The node. Give either this or `container`."""
     container: str = ""
+    """The container."""
     optional: bool = False
     """If the step is refused, it is reported as not done, and the run does not fail. `chaos` sets this."""
 
@@ -64,6 +66,7 @@ class PauseStep(LifecycleStep, tag="pause", frozen=True, kw_only=True):
     """A node or a container is frozen, and continues after the given time."""
 
     lasts: Seconds = msgspec.field(name="for")
+    """It continues after this time."""
 
 
 class RestartStep(LifecycleStep, tag="restart", frozen=True, kw_only=True):
@@ -80,8 +83,11 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
     """
 
     node: str = ""
+    """The node. Give either this or `container`."""
     container: str = ""
+    """The container."""
     lasts: Seconds = msgspec.field(name="for")
+    """The fault ends after this time."""
     delay: Seconds = seconds(0.0)
     """The delay that is added to each fsync."""
     full: bool = False
@@ -96,17 +102,21 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
 
 
 class HealStep(Step, tag="heal", frozen=True, kw_only=True):
-    """Faults end now: those with these ids, or all."""
+    """Faults end now, also pauses and kills that have a `for`: those with these ids, or all."""
 
     ids: tuple[str, ...] = ()
+    """The `id` of each fault to end; without this, all."""
 
 
 class CreateNetworkStep(Step, tag="create-network", frozen=True, kw_only=True):
     """`docker network create` on a node."""
 
     on: str
+    """The node that gets the request."""
     name: str
+    """The name of the new network."""
     network: ScenarioNetwork = ScenarioNetwork()
+    """Its driver, addresses and options."""
     fails: str = ""
     """The request must fail with an error that contains this text. Without this, it must succeed."""
 
@@ -115,55 +125,73 @@ class RemoveNetworkStep(Step, tag="remove-network", frozen=True, kw_only=True):
     """`docker network rm` on a node."""
 
     on: str
+    """The node that gets the request."""
     name: str
+    """The network."""
     fails: str = ""
+    """The request must fail with an error that contains this text. Without this, it must succeed."""
 
 
 class RunStep(Step, tag="run", frozen=True, kw_only=True):
     """`docker run -d`."""
 
     name: str
+    """The name of the new container."""
     container: ScenarioContainer
+    """Its node, image and options."""
     fails: str = ""
+    """The request must fail with an error that contains this text. Without this, it must succeed."""
 
 
 class RemoveStep(Step, tag="remove", frozen=True, kw_only=True):
     """`docker rm -f`."""
 
     container: str
+    """The container."""
     fails: str = ""
+    """The request must fail with an error that contains this text. Without this, it must succeed."""
 
 
 class StopStep(Step, tag="stop", frozen=True, kw_only=True):
     """`docker stop`."""
 
     container: str
+    """The container."""
 
 
 class ConnectStep(Step, tag="connect", frozen=True, kw_only=True):
     """`docker network connect`."""
 
     container: str
+    """The container."""
     network: str
+    """The network that it joins."""
     fails: str = ""
+    """The request must fail with an error that contains this text. Without this, it must succeed."""
 
 
 class DisconnectStep(Step, tag="disconnect", frozen=True, kw_only=True):
     """`docker network disconnect`."""
 
     container: str
+    """The container."""
     network: str
+    """The network that it leaves."""
     fails: str = ""
+    """The request must fail with an error that contains this text. Without this, it must succeed."""
 
 
 class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     """`docker exec`: a command in a container, with the expected exit code and output."""
 
     container: str
+    """The container."""
     command: tuple[str, ...]
+    """The program and its arguments."""
     code: int = 0
+    """The exit code that it must have."""
     prints: str = ""
-    """The output must contain this text."""
+    """The output must contain this text, so `10` matches `0`."""
     prints_exactly: str | None = None
     """The output must equal this text, except for trailing newlines."""
     within: Seconds = seconds(0.0)
@@ -174,6 +202,7 @@ class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
     """The timeline stands still until a watch has an answer, such as `until: role=master`."""
 
     until: str
+    """The watch and its answer, as `WATCH=ANSWER`."""
     containers: tuple[str, ...] = ()
     """Only these containers of the watch are asked."""
     count: int | None = None
@@ -186,13 +215,16 @@ class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
     """Something must be true at this time or, with `within`, become true within this duration."""
 
     source: str = msgspec.field(name="from", default="")
+    """The container that pings, resolves or fetches."""
     to: str = ""
+    """The container, service or address for `reachable` and `throughput`."""
     reachable: bool | None = None
+    """Whether `to` must answer a ping of `from`, or must not."""
     resolves: str = ""
-    """`from` asks its name server for this name ..."""
+    """`from` asks its name server for this name."""
     addresses: tuple[str, ...] | None = None
-    """... and gets these addresses; an empty list means that the name does not exist. The name of a container
-    stands for its addresses."""
+    """The addresses that `resolves` must give; an empty list means that the name does not exist. The name of
+    a container stands for its addresses."""
     fetches: str = ""
     """`from` can download the page at this address or URL."""
     throughput: float = 0.0
@@ -214,6 +246,7 @@ class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
     drops: tuple[str, ...] = ()
     """At least one frame was dropped for each of these reasons since the start."""
     within: Seconds = seconds(0.0)
+    """The check is repeated until it holds, for at most this time."""
 
 
 if TYPE_CHECKING:
@@ -228,24 +261,35 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """One scenario file."""
 
     title: str
+    """The name of the scenario in summaries and reports."""
     about: str = ""
+    """A longer description, for the report."""
     nodes: int = 3
+    """The number of hosts: node-1, node-2 and so on."""
     compose: str = ""
     """A Compose file. Its services are containers of this scenario, and so is one called `client`."""
     place: dict[str, str | tuple[str, ...]] = {}
-    """The node of each of these services or replicas; by default node-1. Replicas share a list in turns."""
+    """The node of each service or replica of `compose`; by default node-1. Replicas share a list in turns."""
     data: dict[str, Folders] = {}
-    """The folders with the data of each of these services, as `data` of a container."""
+    """The data folders of each service of `compose`, as `data` of a container."""
     networks: dict[str, ScenarioNetwork] = {}
+    """The networks that exist before the timeline starts."""
     containers: dict[str, ScenarioContainer] = {}
+    """The containers that run before the timeline starts."""
     services: dict[str, ScenarioService] = {}
+    """The services that run before the timeline starts."""
     traffic: tuple[ScenarioTraffic, ...] = ()
+    """Requests and workloads that run during the whole timeline."""
     watch: dict[str, ScenarioWatch] = {}
+    """Commands that run repeatedly. Their answers are the roles at which steps can aim."""
     chaos: tuple[ScenarioChaos, ...] = ()
+    """Random faults, which the seed adds to the timeline."""
     timeline: tuple[AnyStep, ...] = ()
+    """The actions, faults and expectations, each at its time."""
     judge: tuple[ScenarioRule, ...] = ()
+    """Rules for the output of containers, which are checked at the end."""
     invariants: tuple[str, ...] = ()
-    """The names of the invariants (shoal/scenario/invariants) to check; without this, all."""
+    """The invariants to check, of those in `shoal scenario list-invariants`; without this, all."""
     lasts: Seconds = seconds(0.0)
     """When the timeline ends; 0: after the last step and the last fault. The time to recover comes after
     this."""
@@ -253,4 +297,4 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """The swarm must recover within this time after the last fault: all nodes agree with the store, and
     containers in the same overlay network reach each other."""
     settings: dict[str, str] = {}
-    """Settings for every node (node/config.py), such as lease_s, as text."""
+    """Settings for every node, such as `lease_s`, as text. `python -m shoal.node --help` lists them."""

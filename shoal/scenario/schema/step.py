@@ -16,6 +16,7 @@ class Step(Struct, tag_field="do", frozen=True, kw_only=True):
     """The base of all timeline steps. ``at`` is the time since the start."""
 
     at: Seconds
+    """When the step happens, counted from the start of the timeline."""
 
 
 class ChaosCommand(NamedTuple):
@@ -46,18 +47,24 @@ class FaultStep(Step, frozen=True, kw_only=True):
     """Overrides the description of its effect."""
 
     lasts: Seconds = msgspec.field(name="for")
+    """The fault ends after this time, unless `heal` ends it earlier."""
     on: tuple[str, ...] = ()
     """The nodes that have the fault; without this, all."""
     peers: tuple[str, ...] = ()
+    """Only traffic with these nodes is affected."""
     direction: Direction = Direction.BOTH
+    """Whether it affects what a node receives, what it sends, or both."""
     planes: tuple[Plane, ...] = ()
+    """The kinds of traffic that it affects. The default depends on the fault."""
     networks: tuple[str, ...] = ()
+    """Only traffic of these networks is affected."""
     containers: tuple[str, ...] = ()
     """Limits the fault to these containers, on whichever nodes they are. It then also applies between
     containers on the same node."""
     to: tuple[str, ...] = ()
     """Only their packets to and from these containers are affected."""
     protocols: tuple[IpProtocol, ...] = ()
+    """Only packets of these protocols are affected."""
     ports: tuple[int, ...] = ()
     """Only packets with one of these TCP or UDP ports, at either end."""
     id: str = ""

@@ -12,9 +12,10 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.commands.scenario import list_steps
-from shoal.scenario.files.load import ScenarioError, load, parse, read, schema, written
+from shoal.scenario.files.load import ScenarioError, load, parse, read, written
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.json_schema import schema
 from shoal.scenario.schema.model import ExpectStep
 
 GOOD = """\

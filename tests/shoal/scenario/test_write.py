@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.scenario.files.load import load, parse, schema, written
+from shoal.scenario.files.load import load, parse, written
+from shoal.scenario.schema.json_schema import schema
 
 ROOT = Path(__file__).parents[3]
 

@@ -1,0 +1,69 @@
+"""Builds the JSON schema of scenario files. The docstring of a field is the description of its key."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+from collections.abc import Iterator
+from functools import cache
+from itertools import pairwise
+from typing import Any
+
+import msgspec
+
+from shoal.node.chaos.durations import span
+from shoal.node.model.times import DURATION_PATTERN
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.step import Param
+from shoal.scenario.schema.values import Seconds, Struct
+from shoal.stored_formats import FIRST, MARK, USER_FILE
+
+
+def schema() -> dict[str, Any]:
+    """Return the JSON schema of scenario files, for editors and for docs/reference.py."""
+    whole = msgspec.json.schema(Scenario, schema_hook=_duration)
+    for kind in (Scenario, *_subclasses(Struct)):
+        if definition := whole["$defs"].get(kind.__name__):
+            _describe_keys(kind, definition["properties"])
+    whole["$defs"]["Scenario"]["properties"][MARK] = {
+        "type": "integer",
+        "minimum": FIRST,
+        "maximum": USER_FILE.version,
+        "default": FIRST,
+        "description": "The version of this format. Shoal refuses a file of a newer one.",
+    }
+    return whole
+
+
+def _duration(kind: type[Any]) -> dict[str, Any]:
+    assert kind is Seconds
+    return {"type": "string", "pattern": f"^{DURATION_PATTERN}$", "examples": ["250ms", "10s"]}
+
+
+def _subclasses(base: type[msgspec.Struct]) -> Iterator[type[msgspec.Struct]]:
+    for kind in base.__subclasses__():
+        yield from (kind, *_subclasses(kind))
+
+
+def _describe_keys(kind: type[msgspec.Struct], keys: dict[str, Any]) -> None:
+    bases = [base for base in reversed(kind.__mro__) if base.__module__.startswith("shoal.")]
+    texts = {name: text for base in bases for name, text in _field_docstrings(base).items()}
+    for field in msgspec.structs.fields(kind):
+        helps = (one.help for one in getattr(field.type, "__metadata__", ()) if isinstance(one, Param))
+        if text := texts.get(field.name) or next(helps, ""):
+            keys[field.encode_name]["description"] = text
+        if field.default_factory is not msgspec.NODEFAULT and isinstance(field.default_factory(), Seconds):
+            keys[field.encode_name]["default"] = span(field.default_factory())
+
+
+@cache
+def _field_docstrings(kind: type) -> dict[str, str]:
+    """Return them by the field's name. Python does not keep them, so they come from the source."""
+    found = {}
+    (definition,) = ast.parse(inspect.getsource(kind)).body
+    assert isinstance(definition, ast.ClassDef)
+    for pair in pairwise(definition.body):
+        match pair:
+            case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(value=ast.Constant(value=str(text))):
+                found[name] = " ".join(text.split())
+    return found
