@@ -1,4 +1,4 @@
-# Builds an image with one simulated host. In the root directory of the repository, run:
+# Builds an image with one emulated host. In the root directory of the repository, run:
 #
 #   docker build --file deploy/Dockerfile --tag shoal .
 #

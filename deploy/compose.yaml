@@ -1,4 +1,4 @@
-# Runs a swarm of simulated Docker hosts, each in its own container (docs/run-in-docker.md):
+# Runs a swarm of emulated Docker hosts, each in its own container (docs/run-in-docker.md):
 #
 #   docker compose up --detach --wait --scale node=5
 #
@@ -49,7 +49,7 @@ services:
         BASE: ${BASE:-python:3.13-slim}
     scale: ${NODES:-3}
     networks: [access, underlay]
-    ports: ["127.0.0.1::2375"] # everybody who reaches this port controls this simulated host, but nothing else
+    ports: ["127.0.0.1::2375"] # everybody who reaches this port controls this emulated host, but nothing else
     restart: unless-stopped
     read_only: true
     cap_drop: [ALL]

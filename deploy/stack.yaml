@@ -1,4 +1,4 @@
-# A cluster of simulated Docker hosts, spread over the machines of a real Docker Swarm. docs/machines.md explains it.
+# A cluster of emulated Docker hosts, spread over the machines of a real Docker Swarm. docs/machines.md explains it.
 #
 #   docker node update --label-add etcd=1 MACHINE      three machines, with 1, 2 and 3
 #   docker stack deploy --compose-file deploy/stack.yaml shoal
@@ -7,7 +7,7 @@
 #        node-1  node-4  etcd-1       node-2  node-5  etcd-2       node-3  node-6  etcd-3  mqtt
 #          '-------'-------'------------'-------'-------'------------'-------'-------'------'     (network underlay)
 #
-# Containers of a stack may not create user namespaces. So the containers of these hosts run simulated programs only.
+# Containers of a stack may not create user namespaces. So the containers of these hosts run stub programs only.
 x-etcd: &etcd
   image: ${ETCD_IMAGE:-gcr.io/etcd-development/etcd:v3.6.16}
   networks:
@@ -33,7 +33,7 @@ services:
     image: ${NODE_IMAGE:-shoal}
     networks: [underlay]
     # Each host gets a free port of its machine: `docker service ps shoal_node` shows it. Everybody who reaches this
-    # port controls this simulated host, but nothing else.
+    # port controls this emulated host, but nothing else.
     ports: [{target: 2375, mode: host}]
     read_only: true
     cap_drop: [ALL]

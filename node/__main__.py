@@ -45,7 +45,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="python -m shoal.node", description="One simulated Docker host.")
+    parser = argparse.ArgumentParser(prog="python -m shoal.node", description="One emulated Docker host.")
     parser.add_argument("--config", type=Path, help="a JSON file with settings")
     for setting in NodeConfig.__struct_fields__:
         if setting == "store":

@@ -53,7 +53,7 @@ class AddressPool(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Neighbor(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Another host on the same LAN: its real underlay address, and its simulated LAN address."""
+    """Another host on the same LAN: its real underlay address, and its emulated LAN address."""
 
     underlay_address: str
     lan_address: str
@@ -74,7 +74,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """An additional host:port for the Engine API, like dockerd's --host tcp://. Clients control this node.
 
     With ``certificates``, clients need a certificate (docker --tlsverify). Without, anyone who can reach it
-    can use it, so containers run simulated programs only.
+    can use it, so containers run stub programs only.
     """
     underlay_address: str = "127.0.0.2"
     """The address at which other nodes reach this node."""
@@ -93,7 +93,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     data_port: int = DATA_PORT
     """VXLAN of overlay networks (UDP)."""
     cable_port: int = CABLE_PORT
-    """The LAN between the simulated hosts (UDP)."""
+    """The LAN between the emulated hosts (UDP)."""
     control_port: int = CONTROL_PORT
     """Calls between nodes (TCP)."""
     join_port: int = JOIN_PORT

@@ -1,4 +1,4 @@
-"""Shoal: a swarm of simulated Docker hosts, for scripts and tests in Python.
+"""Shoal: a swarm of emulated Docker hosts, for scripts and tests in Python.
 
     import shoal
 

@@ -148,7 +148,7 @@ class Networks:
         """Describes the interface of the container: its name on the host, its prefix inside, and the gateway.
 
         On a real host, the plugin has created the interface SrcName, and Docker moves it into the container.
-        In Shoal, SrcName stands for a simulated interface.
+        In Shoal, SrcName stands for an emulated interface.
         """
         endpoint = self.endpoints.get(body["EndpointID"])
         if endpoint is None:

@@ -1,6 +1,6 @@
 # Your own program on three hosts, and a partition that breaks it. Play it with
 #
-#     shoal sim examples/own-program/partition.yaml          in simulated time
+#     shoal sim examples/own-program/partition.yaml          on virtual time
 #     shoal play examples/own-program/partition.yaml         on a real cluster
 #
 # The program is kv.py, a small key-value store. Each member copies new values to the others. While node-3 is

@@ -21,7 +21,7 @@ from ..services.access_limits import ServiceLimit
 from ..services.services import Services
 from .backend import Backend
 
-PORTS_STAY_INSIDE = "ports that a container publishes are open to simulated hosts and containers alone"
+PORTS_STAY_INSIDE = "ports that a container publishes are open to emulated hosts and containers alone"
 
 Part = TypeVar("Part")
 

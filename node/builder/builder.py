@@ -89,9 +89,7 @@ class Builder:
         config = with_changes(config_of(with_image(wanted, config_of(container.spec))), options.changes)
         async with self.content.lease() as lease, contextlib.AsyncExitStack() as afterwards:
             if container.runtime == "simulated":
-                raise InvalidParameter(
-                    f"{container.name} runs a simulated program, so it cannot be committed"
-                )
+                raise InvalidParameter(f"{container.name} is emulated, so it cannot be committed")
             lease.hold(parent)
             if options.pauses and container.state.status == "running":
                 with contextlib.suppress(Conflict):  # it has just exited

@@ -136,7 +136,7 @@ class Instances:
         if instance.task is None:
             raise Failed(f"failed to join PID namespace: container {other.id} is not running")
         if other.runtime != container.runtime:
-            raise Conflict("failed to join PID namespace: real and simulated programs cannot share one")
+            raise Conflict("failed to join PID namespace: real programs and stub programs cannot share one")
         return instance.task
 
     async def find_settled(self, term: str) -> tuple[ContainerRecord, ContainerInstance]:

@@ -13,7 +13,7 @@ from ..runtime.runtime import Runtime, VolumeFiles
 ENGINE_RUNTIMES = ("runc", "io.containerd.runc.v2")
 """Docker's runtime names, which Compose files use. Here they mean any suitable runtime."""
 
-NO_REAL_PROGRAMS = "This container runs a small simulated program, because real ones cannot run here"
+NO_REAL_PROGRAMS = "This container runs a stub program, because real ones cannot run here"
 
 
 class Runtimes:
@@ -81,6 +81,6 @@ class Runtimes:
 
 
 def _without_host_files(mounts: Sequence[MountPoint]) -> str:
-    """Return why a simulated program cannot have these mounts, or "". It would get the machine's files."""
+    """Return why a stub program cannot have these mounts, or "". It would get the machine's files."""
     paths = [mount.source for mount in mounts if mount.host_path not in ("", DEVICES, SHARED_MEMORY)]
     return f"only real programs, in a live cluster, can mount {paths[0]} of their host" if paths else ""

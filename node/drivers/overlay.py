@@ -71,7 +71,7 @@ class OverlayDriver(Driver):
         mtu(spec.options, UNDERLAY_MTU_DEFAULT)
         if DIRECT_RETURN_OPTION in spec.options:
             raise errors.NotImplemented(
-                f"{DIRECT_RETURN_OPTION} is not simulated: tasks answer through the balancer. Leave it out"
+                f"{DIRECT_RETURN_OPTION} is not supported: tasks answer through the balancer. Leave it out"
             )
 
     async def create(self, network: NetworkRecord) -> Mapping[str, str]:

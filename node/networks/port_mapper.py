@@ -148,7 +148,7 @@ class PortMapper:
         """Publish one request; ``opened`` gets what undoes that. Raises Failed."""
         if request.protocol not in PROTOCOLS:
             port = f"{request.container_port}/{request.protocol}"
-            raise Failed(f"port {port} cannot be published: only TCP and UDP are simulated here")
+            raise Failed(f"port {port} cannot be published: only TCP and UDP are supported")
         bindings, firewall = _bindings(request, gateways), self._machine.firewall
         translated = [one for one in bindings if not one.is_routed]
         number = self._bind(container, request, translated, opened) if translated else 0
@@ -198,7 +198,7 @@ class PortMapper:
     ) -> Callable[[], None]:
         """Open a host port to the host's programs, to the LAN and, with ``is_real``, to the real machine.
 
-        With ``may_be_shared``, accept a port that another simulated host already has on the real machine.
+        With ``may_be_shared``, accept a port that another emulated host already has on the real machine.
         Return a function that closes the port. Raises OSError.
         """
         host, firewall, tasks = self._machine.host, self._machine.firewall, self._tasks

@@ -25,7 +25,7 @@ OPERATOR_FIELDS = (
     "[ ingress | internal | attachable | scope ] are not supported."
 )
 NO_IPV6_ON_OVERLAYS = (
-    "IPv6 on overlay networks is not simulated, because it does not work in Docker either: its hosts choose "
+    "IPv6 on overlay networks is not supported, because it does not work in Docker either: its hosts choose "
     "different subnets, and services get no IPv6 address. Leave out --ipv6, or use bridge, macvlan or ipvlan"
 )
 RESERVED_IPV6 = IPv6Network("::/80")
@@ -58,7 +58,7 @@ def check_families(spec: NetworkSpec, *, is_plugin: bool = False) -> None:
         raise errors.NotImplemented(NO_IPV6_ON_OVERLAYS)
     if spec.enable_ipv6 and (is_plugin or spec.ipam_driver not in (DEFAULT_IPAM, NULL_IPAM)):
         raise errors.NotImplemented(
-            "IPv6 is not simulated for plugins: leave out --ipv6, or use the built-in drivers"
+            "IPv6 is not supported for plugins: leave out --ipv6, or use the built-in drivers"
         )
 
 

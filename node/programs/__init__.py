@@ -1,1 +1,1 @@
-"""The programs that run in simulated containers, and the catalogue of images that start them."""
+"""The programs that run as stubs in containers, and the catalogue of images that start them."""

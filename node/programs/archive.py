@@ -25,7 +25,7 @@ MEMBERS_MAX = 10_000
 DIRECTORY_MODE = 0o755
 FILE_MODE = 0o644
 ARCHIVE_BYTES_MAX = 4 * 1024 * 1024
-NO_SPACE = "no space left on device: a simulated container keeps small files"
+NO_SPACE = "no space left on device: an emulated container keeps small files"
 
 
 class SimulatedFiles(Files):

@@ -1,4 +1,4 @@
-"""Parses the command lines of simulated programs. An unsupported option is an error, never ignored."""
+"""Parses the command lines of stub programs. An unsupported option is an error, never ignored."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ REAL_ONES = "real programs run under `shoal up`, on machines that allow it"
 
 
 class Refusal(Exception):
-    """A simulated program does not support an option or argument; the exception's text names it."""
+    """A stub program does not support an option or argument; the exception's text names it."""
 
     def message(self, program: str) -> str:
         """Return the error message that ``program`` prints."""
-        return f"{program}: {self} is not known to this small simulated {program}: {REAL_ONES}"
+        return f"{program}: {self} is not known to this stub of {program}: {REAL_ONES}"
 
 
 class MissingArgument(Refusal):

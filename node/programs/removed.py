@@ -1,4 +1,4 @@
-"""Suggests a replacement for each simulated program that an earlier release had."""
+"""Suggests a replacement for each stub program that an earlier release had."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def advice(command: str) -> str:
     """Return what to add to the error "not found" for a command; "" if no release had it."""
     name = command.rpartition("/")[2]
     if name in INSTEAD:
-        return f": the simulated {name} was removed: {INSTEAD[name]}; {_REAL}"
+        return f": the stub of {name} was removed: {INSTEAD[name]}; {_REAL}"
     if command in SHELL_INSTEAD:
-        return f": the simulated shell has no {name} any more: {SHELL_INSTEAD[name]}"
+        return f": the stub shell has no {name} any more: {SHELL_INSTEAD[name]}"
     return ""

@@ -1,4 +1,4 @@
-"""Runs simulated programs: the main process of a container (PID 1), and those of `docker exec`.
+"""Runs stub programs: the main process of a container (PID 1), and those of `docker exec`.
 
     start(ProgramSpec) --> SimulatedTask --> Userland: what all programs of the container share
 
@@ -49,7 +49,7 @@ WITHOUT_EFFECT = {
     "Sysctls": "--sysctl",
     "Ulimits": "--ulimit",
 }
-"""HostConfig fields that have no effect on simulated programs, with the CLI options that set them."""
+"""HostConfig fields that have no effect on stub programs, with the CLI options that set them."""
 
 
 class SimulatedTask:
@@ -216,7 +216,7 @@ class SimulatedTask:
 
 
 class SimulatedRuntime:
-    """The Runtime (node/runtime/runtime.py) for simulated programs, which run as asyncio tasks.
+    """The Runtime (node/runtime/runtime.py) for stub programs, which run as asyncio tasks.
 
     ``bug(container, error)`` receives exceptions that a program should not raise.
     """
@@ -252,7 +252,7 @@ class SimulatedRuntime:
         sources = [mount.source for mount in mounts if mount.type == "bind" or mount.subpath]
         if sources:
             return (
-                f"simulated programs cannot see {sources[0]} of this machine; real programs can "
+                f"stub programs cannot see {sources[0]} of this machine; real programs can "
                 "(--runtime crun, or the images host and python)"
             )
         return ""
@@ -324,7 +324,7 @@ class SimulatedRuntime:
         )
 
     async def limit(self, container: ContainerRecord) -> None:
-        """Do nothing: resource limits are not enforced on simulated programs, which use very little."""
+        """Do nothing: resource limits are not enforced on stub programs, which use very little."""
 
 
 def user_of(text: str, groups: tuple[str, ...], files: Files) -> User:
@@ -389,4 +389,4 @@ def _environment(program: ProgramSpec, home: str) -> dict[str, str]:
 def warnings(spec: ContainerSpec) -> Sequence[str]:
     """Return one warning that lists all requested options without effect; none if there are none."""
     idle = [option for key, option in WITHOUT_EFFECT.items() if spec.host_config.get(key)]
-    return [f"Not simulated, and without effect: {', '.join(idle)}"] if idle else []
+    return [f"Without effect in an emulated container: {', '.join(idle)}"] if idle else []

@@ -152,7 +152,7 @@ async def hello(process: Process) -> int:
     """Print what the image hello-world prints."""
     process.stdout.write(
         "\nHello from Shoal!\n"
-        "This message shows that your simulated Docker host works: the docker CLI asked it for a\n"
+        "This message shows that your emulated Docker host works: the docker CLI asked it for a\n"
         f"container ({short(process.userland.hostname)}), it made one, and this program ran in it.\n\n"
     )
     return 0

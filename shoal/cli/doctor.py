@@ -150,7 +150,7 @@ def _real_programs() -> Finding:
         with tempfile.TemporaryDirectory(dir=home(), prefix="doctor-", ignore_cleanup_errors=True) as folder:
             notice = asyncio.run(run_one(Path(folder), IMAGES_CACHE))
     except (ClusterError, NodeError, OSError) as error:
-        return Finding("missing", f"containers run small simulated programs only. {error}")
+        return Finding("missing", f"containers run stub programs only. {error}")
     return Finding("warning", notice) if notice else Finding("ok", "containers run them")
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-SUMMARY = "Run a swarm of simulated Docker hosts on this machine."
+SUMMARY = "Run a swarm of emulated Docker hosts on this machine."
 EXAMPLES = (
     "shoal up -d                      start three hosts in the background",
     'eval "$(shoal env node-1)"       send docker commands to node-1',
@@ -12,7 +12,7 @@ EXAMPLES = (
 SECTIONS = {
     "Get started": {
         "demo": "Take the guided tour.",
-        "up": "Start a cluster of simulated Docker hosts.",
+        "up": "Start a cluster of emulated Docker hosts.",
         "env": "Print the variables that point the docker command at a node.",
         "status": "Show the nodes of a cluster.",
         "down": "Stop a cluster and delete its files.",

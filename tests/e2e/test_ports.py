@@ -134,7 +134,7 @@ def test_a_port_that_a_program_of_this_machine_has_is_open_inside_and_run_says_s
             done = docker("node-1", "run", "-d", "--name", "late", "-p", "18083:80", "nginx")
             assert done.code == 0
             assert done.err.splitlines() == [
-                "WARNING: port 18083 is open to simulated hosts and containers alone: "
+                "WARNING: port 18083 is open to emulated hosts and containers alone: "
                 "another program of your machine has it"
             ]
             lan = cluster.nodes[0].config.lan_address.partition("/")[0]

@@ -32,7 +32,7 @@ def swarm():
 
 @pytest.mark.parametrize("name", REMOVED)
 def test_a_removed_program_is_refused_with_what_to_use(swarm, name):
-    advice = f"the simulated {name} was removed: use "
+    advice = f"the stub of {name} was removed: use "
     with pytest.raises(shoal.Refused, match=f"executable file not found in .PATH: {advice}"):
         swarm.run(f"run-{name}", name)
     box = swarm.containers["box"]

@@ -1,4 +1,4 @@
-"""What users could rely on in the last release still works. CONTRIBUTING.md says how to renew surface.yaml."""
+"""What the last release promised still works. CONTRIBUTING.md tells how to renew surface.yaml."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Handles requests for features that a simulated host lacks: managed plugins and checkpoints."""
+"""Handles requests for features that an emulated host lacks: managed plugins and checkpoints."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from ..http import Answer, Request, json_response
 from ..router import route
 
 PLUGINS = (
-    "plugins cannot be installed on a simulated host: start the plugin's program beside it, "
+    "plugins cannot be installed on an emulated host: start the plugin's program beside it, "
     "and tell the host where it listens (docs/plugins.md)"
 )
 CHECKPOINTS = (

@@ -132,7 +132,7 @@ def _scope() -> Sequence[str]:
     if not (os.path.exists(f"{PLACE}/cgroup.controllers") and os.path.exists(manager)):
         return ()
     unit = f"--unit={UNIT}{time.monotonic_ns():x}"
-    about = "--description=Containers of a simulated Docker host"
+    about = "--description=Containers of an emulated Docker host"
     options = ("--scope", "--quiet", "--collect", unit, about, "--property=Delegate=yes")
     return ("systemd-run", *(("--user",) if user else ()), *options, "--")
 

@@ -2,7 +2,7 @@
 
 The root user of a container is the user who runs the node. A container with an engine's socket, or with the
 whole home directory, could do all that this user can do. So these are refused, also through symlinks.
-Paths that mean files of the simulated host do not come from this machine: see host_files.py.
+Paths that mean files of the emulated host do not come from this machine: see host_files.py.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class BindSources:
         if real.is_socket() or real.name in SOCKETS:
             return (
                 "it is a socket, with which a program could control this machine; "
-                "/var/run/docker.sock is that of the simulated host"
+                "/var/run/docker.sock is that of the emulated host"
             )
         if real.parts[1:2] in (("proc",), ("sys",)) and not (read_only and len(real.parts) == 2):
             return f"its files are settings of this machine; all of /{real.parts[1]} can be mounted with :ro"

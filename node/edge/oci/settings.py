@@ -93,7 +93,7 @@ def devices(host_config: Mapping[str, Any]) -> Sequence[tuple[str, str]]:
         path = device.get("PathOnHost", "")
         if path not in DEVICES:
             allowed = " and ".join(DEVICES)
-            raise Failed(f"cannot give {path} to a container: simulated hosts have no devices but {allowed}")
+            raise Failed(f"cannot give {path} to a container: emulated hosts have no devices but {allowed}")
         if not os.path.exists(path):
             reason = "no such file or directory"
             raise Failed(f'error gathering device information while adding custom device "{path}": {reason}')

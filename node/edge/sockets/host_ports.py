@@ -1,4 +1,4 @@
-"""Opens ports of a simulated host on this machine, at the node's own address and at localhost.
+"""Opens ports of an emulated host on this machine, at the node's own address and at localhost.
 
     curl localhost:8080  ---+
     curl 127.0.0.2:8080  ---+--> real sockets  ===  conversation in the simulation  --->  container port 80
@@ -22,7 +22,7 @@ from ...interfaces import HostPort
 from ...tasks import start_task
 from .port_forwarding import Connect, TcpForwarder, UdpForwarder
 
-ANY = "0.0.0.0"  # noqa: S104 - a simulated host's wildcard address; nothing binds to it here
+ANY = "0.0.0.0"  # noqa: S104 - an emulated host's wildcard address; nothing binds to it here
 ANY_IPV6 = "::"
 LOCALHOST, LOCALHOST_IPV6 = "127.0.0.1", "::1"
 LOOK_S = 1.0
@@ -38,7 +38,7 @@ Place = tuple[str, ...]
 
 
 class RealOutside:
-    """Opens real sockets for the ports of a simulated host (see Outside in node/interfaces.py).
+    """Opens real sockets for the ports of an emulated host (see Outside in node/interfaces.py).
 
     ``address`` is the node's address on this machine, ``lan_address`` its host's in the simulation.
     ``on_partly_open(port, reason)`` is called for ports that are not open everywhere.
@@ -76,7 +76,7 @@ class RealOutside:
 
     def _explain(self, port: HostPort, missing: Mapping[Place, int]) -> str:
         """Explain why a port is not open at these places, and how to reach it."""
-        inside = f"port {port.number} is open to simulated hosts and containers alone"
+        inside = f"port {port.number} is open to emulated hosts and containers alone"
         if any(number in PRIVILEGED for number in missing.values()):
             return f"{inside}: on your own machine, ports below 1024 need root"
         rest = [place[0] for place in self._places(port) if place not in missing]

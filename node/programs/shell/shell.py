@@ -212,7 +212,7 @@ class Shell(ShellState):
         name = process.arguments[0]
         program = find(name, process.userland.programs)
         if program is None:
-            instead = advice(name) or f": simulated containers have a few small programs; {REAL_ONES}"
+            instead = advice(name) or f": this container has only a few stub programs; {REAL_ONES}"
             return process.fail(f"{self.name}: {name}: not found{instead}", NOT_FOUND_CODE)
         userland = process.userland
         entry = userland.enter(" ".join(process.arguments), process.pid, process.user, terminal=process.tty)

@@ -36,7 +36,7 @@ def command(step: bool, keep: bool) -> None:
         raise click.UsageError("--step waits for keys, but this is not a terminal")
     begun = time.monotonic()
     tour = Tour(len(SCENES), step=step)
-    tour.say("Shoal starts three simulated Docker hosts. They use real etcd, gRPC and VXLAN.")
+    tour.say("Shoal starts three emulated Docker hosts. They use real etcd, gRPC and VXLAN.")
     tour.say(
         f"The tour has {len(SCENES)} parts and takes about {LASTS_S} seconds. Each part shows commands that "
         'you can type, and checks the results. "node-1 $" means: docker commands go to the host node-1.'

@@ -85,7 +85,7 @@ from shoal.web.address import serve_later
 def command(
     name: str, detach: bool, no_swarm: bool, no_broker: bool, python: dict[str, str], **options: Any
 ) -> None:
-    """Start a cluster of simulated Docker hosts on this machine.
+    """Start a cluster of emulated Docker hosts on this machine.
 
     \b
     shoal up -d                    start three hosts in the background

@@ -59,7 +59,7 @@ def programs(tour: Tour) -> None:
     try:
         _, text = tour.engine("node-1").run("python", ["python", "--version"])
     except EngineError as error:
-        tour.say(f"This machine cannot run them: {error}. Instead, containers run small simulated programs.")
+        tour.say(f"This machine cannot run them: {error}. Instead, containers run stub programs.")
         return
     tour.show(text)
     tour.check("it is the Python that runs this tour", text.split()[-1:] == [platform.python_version()])
@@ -68,13 +68,13 @@ def programs(tour: Tour) -> None:
 
 
 def _warn_if_simulated(tour: Tour, image: str) -> None:
-    """Warn if an image is simulated because a package is missing. The tour downloads none."""
+    """Warn if an image has only stubs because a package is missing. The tour downloads none."""
     engine = tour.engine("node-1")
     created = engine.call("POST", "/containers/create", {"Image": image}, timeout_s=None)
     engine.call("DELETE", f"/containers/{created['Id']}")
     for warning in created["Warnings"] or ():
         if warning.startswith(NO_REAL_PROGRAMS):
-            tour.say(f"The image {image} is simulated in this tour{warning.removeprefix(NO_REAL_PROGRAMS)}")
+            tour.say(f"The image {image} has only stubs in this tour{warning.removeprefix(NO_REAL_PROGRAMS)}")
 
 
 def overlay(tour: Tour) -> None:

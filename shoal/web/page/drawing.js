@@ -11,7 +11,7 @@ export function stateOf(host) {
 }
 
 export function kindOf(container) {
-  return `${container.is_simulated ? "simulated" : "real"} ${container.service ? `task of ${container.service}` : "container"}`;
+  return `${container.is_simulated ? "emulated" : "real"} ${container.service ? `task of ${container.service}` : "container"}`;
 }
 
 export function problemOf(host, named = listed) {
@@ -80,7 +80,7 @@ export function drawing(page, { hosts, networks, services }) {
   const isSmall = hosts.length > CARDS_MAX;
   return html`<section class="drawing" aria-label="The swarm">
     <div class="scrolls"><div class="board ${isSmall ? "small" : ""} ${page.about.is_lab ? "lab" : ""}" style="--hosts: ${hosts.length}">
-      <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ simulated\n✕ does not run\n▪ packet"}</p>${byName(hosts, (host) => card(page, host, isSmall))}</div>
+      <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ emulated\n✕ does not run\n▪ packet"}</p>${byName(hosts, (host) => card(page, host, isSmall))}</div>
       ${byName(page.lanes.flatMap((name) => networks.filter((one) => one.name === name)), (network) => lane(page, network, hosts, isSmall))}
       <canvas aria-hidden="true"></canvas>
     </div></div>

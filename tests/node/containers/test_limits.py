@@ -281,6 +281,6 @@ def test_options_that_are_not_simulated_are_named() -> None:
     async def scenario(world: World) -> None:
         idle = {"ReadonlyRootfs": True, "Sysctls": {"net.ipv4.ip_forward": "1"}, "CapDrop": []}
         shape = await ask(world, "POST", "/containers/create", {"Image": "alpine", "HostConfig": idle})
-        assert shape["Warnings"] == ["Not simulated, and without effect: --read-only, --sysctl"]
+        assert shape["Warnings"] == ["Without effect in an emulated container: --read-only, --sysctl"]
 
     play(scenario, nodes=1, swarm=False)

@@ -65,7 +65,7 @@ def test_a_folder_of_the_machine_needs_real_programs() -> None:
         answer = await world.request("node-1", "POST", "/containers/create", body)
         assert answer.status == 400
         assert json.loads(answer.body)["message"] == (
-            "cannot run the image alpine: simulated programs cannot see /srv/app of this machine; "
+            "cannot run the image alpine: stub programs cannot see /srv/app of this machine; "
             "real programs can (--runtime crun, or the images host and python)"
         )
 

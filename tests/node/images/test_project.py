@@ -107,7 +107,7 @@ def test_what_is_not_offered_is_refused_by_name(
     (tmp_path / "compose.yaml").write_text(
         f"services: {{a: {{image: base}}}}\nnetworks: {{default: {{{network}}}}}"
     )
-    assert re.search(f"{name}.* not simulated", sh("fails docker compose -p refused up", tmp_path))
+    assert re.search(f"{name}.* not supported", sh("fails docker compose -p refused up", tmp_path))
 
 
 def test_compose_watch_brings_changes_into_the_container(sh: Terminal, tmp_path: Path) -> None:

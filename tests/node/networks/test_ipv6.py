@@ -145,7 +145,7 @@ def test_a_configured_pool_replaces_the_derived_one_and_avoids_the_lan():
 
 REFUSED = [
     ((), {"Driver": "overlay"}, "because it does not work in Docker either"),
-    ((), {"IPAM": {"Driver": "example"}}, "IPv6 is not simulated for plugins"),
+    ((), {"IPAM": {"Driver": "example"}}, "IPv6 is not supported for plugins"),
     ((), {"IPAM": {"Driver": "null"}, "EnableIPv4": False}, "ipv6 pool is empty"),
     ((), {"Options": {"com.docker.network.driver.mtu": "1279"}}, "Cannot read IPv6 setup for bridge br-"),
     ((), {"Options": {"com.docker.network.host_ipv6": "10.0.0.1"}}, "not an IPv6 address"),

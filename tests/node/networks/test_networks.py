@@ -75,7 +75,7 @@ def test_what_a_network_cannot_be_here_is_told() -> None:
     async def scenario(world: World) -> None:
         controller = world.agent("node-1").controller
         spec = NetworkSpec(name="secret", driver="overlay", attachable=True, enable_ipv6=True)
-        with pytest.raises(NotSimulated, match="IPv6 on overlay networks is not simulated"):
+        with pytest.raises(NotSimulated, match="IPv6 on overlay networks is not supported"):
             await controller.create(spec)
 
     play(scenario)

@@ -102,8 +102,8 @@ def test_how_it_ends(text: str, code: int, words: str) -> None:
 def test_what_it_does_not_know_it_refuses_and_names_the_real_one(text: str, what: str) -> None:
     outcome = sh(text)
     assert outcome.code == 2
-    assert outcome.text.endswith(f": {what} is not known to this small simulated sh: {REAL_ONES}\n") or (
-        f"{what} is not known to this small simulated exit" in outcome.text
+    assert outcome.text.endswith(f": {what} is not known to this stub of sh: {REAL_ONES}\n") or (
+        f"{what} is not known to this stub of exit" in outcome.text
     )
 
 

@@ -33,7 +33,7 @@ def test_every_program_refuses_an_option_that_it_does_not_know() -> None:
         small = name.removeprefix("/")
         assert outcome.code == 2, name
         assert re.fullmatch(
-            rf"{small}: .*-Y.* is not known to this small simulated {small}: {REAL_ONES}\n", outcome.text
+            rf"{small}: .*-Y.* is not known to this stub of {small}: {REAL_ONES}\n", outcome.text
         )
 
 

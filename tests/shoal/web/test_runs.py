@@ -64,7 +64,7 @@ def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> 
 @pytest.mark.exhaustive
 def test_a_run_goes_from_event_to_event_and_is_forked(sh: Terminal) -> None:
     with served(sh, f"{EXAMPLES}/partition.yaml") as address, opened(address) as page:
-        expect(page.get_by_role("img", name="simulated container")).to_have_count(3)
+        expect(page.get_by_role("img", name="emulated container")).to_have_count(3)
         for _ in range(4):
             button(page, "Next event").click()
         expect(headline(page)).to_contain_text("node-3 is cut off")

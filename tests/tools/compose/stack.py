@@ -31,7 +31,7 @@ _PUBLISHED = re.compile(r"\*:(\d+)->2375/tcp")
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where a simulated host runs: the number of the machine, and the port there."""
+    """Where an emulated host runs: the number of the machine, and the port there."""
 
     machine: int
     port: int
@@ -52,11 +52,11 @@ class Stack(Expectations):
         return self._run(f"unix://{self.machines[machine - 1].socket}", arguments)
 
     def on(self, place: Place, *arguments: str) -> str:
-        """`docker ARGUMENTS` on a simulated host."""
+        """`docker ARGUMENTS` on an emulated host."""
         return self._run(f"tcp://192.168.65.{place.machine + 1}:{place.port}", arguments)
 
     def succeeds(self, place: Place, *arguments: str) -> bool:
-        """Whether a docker command does, on a simulated host."""
+        """Whether a docker command does, on an emulated host."""
         try:
             self.on(place, *arguments)
         except Failed:
@@ -64,7 +64,7 @@ class Stack(Expectations):
         return True
 
     def places(self) -> dict[str, Place]:
-        """Where each simulated host runs, by its name."""
+        """Where each emulated host runs, by its name."""
         form = "{{json .}}"
         wanted = ("--filter", "desired-state=running", "--format", form)
         found = {}
@@ -76,7 +76,7 @@ class Stack(Expectations):
         return found
 
     def states(self, place: Place) -> dict[str, str]:
-        """Ready or Down: the simulated hosts as one of them sees them."""
+        """Ready or Down: the emulated hosts as one of them sees them."""
         try:
             lines = self.on(place, "node", "ls", "--format", "{{.Hostname}} {{.Status}}").splitlines()
         except Failed:
@@ -120,7 +120,7 @@ def is_deployed(stack: Stack) -> str:
     used = {place.machine for place in places.values()}
     stack.expect(len(used) == MACHINES, "every machine has hosts", places)
     stack.until("they form a swarm", lambda: _all_ready(stack))
-    return f"docker stack deploy: {NODES} simulated hosts on {MACHINES} machines"
+    return f"docker stack deploy: {NODES} emulated hosts on {MACHINES} machines"
 
 
 def talks_between_machines(stack: Stack) -> str:

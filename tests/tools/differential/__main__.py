@@ -106,14 +106,14 @@ def _compare(scripts: list[Script], status: Status, told: Console) -> tuple[str,
 
 @contextlib.contextmanager
 def _single_hosts(tree: packages.Tree, home: Path, say: Say) -> Iterator[tuple[Player, Player]]:
-    say(f"starting engine {tree.version} and a simulated host")
+    say(f"starting engine {tree.version} and an emulated host")
     with hosts.real(tree) as real, hosts.simulated() as simulated:
         yield Player(real, home), Player(simulated, home)
 
 
 @contextlib.contextmanager
 def _two_swarms(tree: packages.Tree, home: Path, say: Say) -> Iterator[tuple[Player, Player]]:
-    say(f"starting a machine for two engines {tree.version}, and two simulated hosts")
+    say(f"starting a machine for two engines {tree.version}, and two emulated hosts")
     with swarms.real(tree, say) as real, swarms.simulated() as simulated:
         timeout_s = swarms.SIMULATED_TIMEOUT_S
         yield (

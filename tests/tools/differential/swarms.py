@@ -148,7 +148,7 @@ def simulated() -> Iterator[tuple[Way, ...]]:
         try:
             done = subprocess.run(up, env=environment, capture_output=True, text=True, check=False)
             if done.returncode != 0:
-                raise NoEngine(f"the simulated hosts did not start: {done.stderr or done.stdout}")
+                raise NoEngine(f"the emulated hosts did not start: {done.stderr or done.stdout}")
             yield tuple(Way(_docker_host(shoal, host, environment)) for host in HOSTS)
         finally:
             subprocess.run([shoal, "down"], env=environment, capture_output=True, check=False)

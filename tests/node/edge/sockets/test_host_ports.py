@@ -151,7 +151,7 @@ async def test_a_program_that_has_all_of_a_port_leaves_it_to_the_simulation() ->
     with socket.create_server(("", 0)) as program:
         port = program.getsockname()[1]
         assert host().unavailable_reason(published(port)) == (
-            f"port {port} is open to simulated hosts and containers alone: "
+            f"port {port} is open to emulated hosts and containers alone: "
             "another program of your machine has it"
         )
 
@@ -183,6 +183,6 @@ def without_root() -> Iterator[None]:
 async def test_a_port_below_1024_needs_root_and_says_so() -> None:
     with without_root():
         assert host().unavailable_reason(published(97)) == (
-            "port 97 is open to simulated hosts and containers alone: "
+            "port 97 is open to emulated hosts and containers alone: "
             "on your own machine, ports below 1024 need root"
         )
