@@ -90,7 +90,7 @@ from .plugins.compensations import Compensations
 from .plugins.plugin import PluginTable
 from .runtime.console import Console
 from .runtime.runtime import Runtime
-from .services.access_limits import LimitedOutside, NextTasks, ServiceLimit
+from .services.access_limits import CallerLimit, LimitedOutside, NextTasks
 from .services.manager_events import ManagerEvents
 from .services.service_logs import ServiceLogs
 from .services.services import Services
@@ -389,7 +389,7 @@ class Agent:
     def api_for(self, caller: ContainerRecord) -> App:
         """Return the Engine API for a container that mounts this host's socket."""
         rules = self.containers.access
-        limit = ServiceLimit(rules.granted(caller), rules, self.transfers, self.swarm_cache, self.config.name)
+        limit = CallerLimit(rules.granted(caller), rules, self.transfers, self.swarm_cache, self.config.name)
         return ContainerSocket(self.backend, self.clock, limit)
 
     def _receive(self, channel: Channel, source: str, datagram: bytes) -> None:

@@ -22,6 +22,7 @@ from ..interfaces import NoOutside, Outside
 from ..model.output import Output
 from ..networks.controller import Controller
 from ..observe.system import System
+from ..services.access_limits import CallerLimit
 from ..services.service_logs import ServiceLogs
 from ..services.services import Services
 from ..services.shared_files import SharedFiles
@@ -81,3 +82,5 @@ class Backend:
     configs: SharedFiles
     events: Events
     outside: Outside = NoOutside()  # noqa: RUF009 - it has no state
+    limit: CallerLimit | None = None
+    """Set if the caller is a container. Routes pass it to whatever makes containers, services or tags."""

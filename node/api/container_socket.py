@@ -11,14 +11,14 @@ from collections.abc import Callable, Mapping
 
 import msgspec
 
-from ..containers.access import PRIVILEGED, refusal
+from ..containers.access import PRIVILEGED, check_image, refusal
+from ..images.transfers import Transfers
 from ..interfaces import Clock
 from ..model.mount import VolumeRecord
-from ..services.access_limits import ServiceLimit
+from ..services.access_limits import CallerLimit
 from .app import App
 from .backend import Backend
 from .http import Answer, Request, Response, json_response
-from .limited_backend import limited
 from .parse_container import exec_spec
 from .parse_network import network_spec
 from .routes.nodes import find_node
@@ -44,7 +44,7 @@ OPEN: Mapping[str, str] = {
     """,
     "DELETE": "/containers/* /networks/* /volumes/* /images/* /services/* /secrets/* /configs/*",
 }
-"""Routes that touch only the simulated host, or that limited_backend.py holds to the limit."""
+"""Routes that touch only the simulated host, or that pass Backend.limit on."""
 CONTROLLING: Mapping[str, str] = {
     "HEAD": "/containers/*/archive",
     "GET": "/containers/*/archive /containers/*/export /containers/*/changes /containers/*/attach/ws",
@@ -71,12 +71,26 @@ def route_name(method: str, pattern: re.Pattern[str]) -> str:
     return f"{method} {pattern.pattern.replace('(.+)', '*')}"
 
 
+def _limited(backend: Backend, limit: CallerLimit) -> Backend:
+    """Return a backend with the same state, whose containers, services and images stay within a limit."""
+    content = backend.builder.content.limited(lambda image: check_image(image.files, limit.access))
+    transfers = Transfers(backend.images, content, limit.check_names)
+    builder = dataclasses.replace(
+        backend.builder,
+        transfers=transfers,
+        content=content,
+        limit=limit.access,
+        check_names=limit.check_names,
+    )
+    return dataclasses.replace(backend, transfers=transfers, builder=builder, limit=limit)
+
+
 class ContainerSocket(App):
     """Answers the requests of one container."""
 
-    def __init__(self, backend: Backend, clock: Clock, limit: ServiceLimit) -> None:
-        super().__init__(limited(backend, limit), clock)
-        self._backend, self._limit, self._rules = backend, limit.limit, limit.rules
+    def __init__(self, backend: Backend, clock: Clock, limit: CallerLimit) -> None:
+        super().__init__(_limited(backend, limit), clock)
+        self._backend, self._limit, self._rules = backend, limit.access, limit.rules
         self.checks: Mapping[str, Callable[..., Request]] = {
             "POST /containers/*/exec": self._check_exec,
             "POST /exec/*/start": self._check_known_exec,

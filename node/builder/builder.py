@@ -14,9 +14,10 @@ from ..containers.defaults import BUILD_LABEL, config_of, with_image
 from ..containers.programs import Programs
 from ..errors import Conflict, Failed, InvalidParameter, NotFound, Unavailable
 from ..images.content import Content, ReportProgress
-from ..images.images import Images
+from ..images.images import Images, NameCheck
 from ..images.transfers import Transfers
 from ..interfaces import Clock
+from ..model.access import MachineAccess
 from ..model.container import ContainerSpec
 from ..model.image import (
     HistoryEntry,
@@ -55,6 +56,9 @@ class Builder:
     containers: Containers
     programs: Programs
     clock: Clock
+    limit: MachineAccess | None = None
+    """For the containers of RUN steps, if the caller is a container."""
+    check_names: NameCheck | None = None
 
     def _now(self) -> datetime:
         return datetime.fromtimestamp(self.clock.wall(), UTC)
@@ -69,13 +73,13 @@ class Builder:
                 f"a build for {options.platform} is not supported: this machine is {native}"
             )
         proxies = [f"{name}={value}" for name, value in options.arguments.items() if name.upper() in PROXIES]
-        template = replace(options.container, environment=tuple(proxies))
+        template = replace(options.container, environment=tuple(proxies), access_limit=self.limit)
         async with self.content.lease() as lease:
             files = lease.build_files
             context = await open_context(files, await files.receive(archive), options.dockerfile)
             runner = Runner(self.containers, self.programs, self.content, lease, template, report_progress)
             image = await Build(options, context, runner, self.transfers, self._now).run()
-            await self.images.add(image, options.tags, "create")
+            await self.images.add(image, options.tags, "create", self.check_names)
         await report_progress({"aux": {"ID": image.id}})
         await report_progress({"stream": f"Successfully built {short_digest(image.id)}\n"})
         for tag in options.tags:
@@ -99,7 +103,7 @@ class Builder:
                 created=self._now(), created_by=" ".join(container.arguments), comment=options.comment
             )
             image = derived(parent, step, await lease.commit(container), config=config, author=options.author)
-            await self.images.add(replace(image, parent=parent.id), options.tags, "create")
+            await self.images.add(replace(image, parent=parent.id), options.tags, "create", self.check_names)
         return image.id
 
     async def _unpause(self, identity: str) -> None:
@@ -118,7 +122,7 @@ class Builder:
                 HistoryEntry(created=self._now(), comment=comment),
             )
             image = derived(empty_image(self.content.architecture), step, layer, config=config)
-            await self.images.add(image, options.tags, "import")
+            await self.images.add(image, options.tags, "import", self.check_names)
         for line in filter(None, (owners_warning(image), image.id)):
             await report_progress({"status": line})
         return image.id

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 
 from msgspec.structs import replace
 
@@ -34,6 +34,10 @@ NAMES_MAX = 1_000
 """The maximum number of tags and digests per image."""
 _ID = re.compile(r"(?:sha256:)?([0-9a-f]{1,64})")
 _PRINTED_ID = re.compile("[0-9a-f]{12}|[0-9a-f]{64}")
+
+
+NameCheck = Callable[[Sequence[str]], None]
+"""Raises Forbidden if the caller may not give an image one of these names."""
 
 
 def built_in_for(name: Reference) -> catalogue.Image | None:
@@ -82,8 +86,12 @@ class Images:
         """Return the containers created from an image."""
         return [one for one in self._cache.view.containers.values() if one.image_id == image.id]
 
-    async def add(self, image: ImageRecord, names: Sequence[str], action: str) -> None:
+    async def add(
+        self, image: ImageRecord, names: Sequence[str], action: str, check: NameCheck | None = None
+    ) -> None:
         """Store an image and add ``names`` to it, untagging other images. ``action`` is the event to emit."""
+        if check:
+            check(names)
         if any(name.endswith(f":{catalogue.TAG}") for name in names):
             raise InvalidParameter(f"the tag {catalogue.TAG} belongs to the images of Shoal: choose another")
         async with self._changing:
@@ -101,11 +109,11 @@ class Images:
             await self._write(named)
         self._events.emit("image", action, image.id, {"name": names[0] if names else image.id})
 
-    async def tag(self, term: str, name: Reference) -> None:
+    async def tag(self, term: str, name: Reference, check: NameCheck | None = None) -> None:
         """Add a tag to an image."""
         if name.digest:
             raise InvalidParameter("refusing to create a tag with a digest reference")
-        await self.add(self.find(term), [str(name)], "tag")
+        await self.add(self.find(term), [str(name)], "tag", check)
 
     async def remove(self, term: str, *, force: bool) -> tuple[Sequence[dict[str, str]], int]:
         """Untag an image, and delete it if no name is left (`docker rmi`). Raises NotFound, Conflict.

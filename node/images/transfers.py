@@ -12,7 +12,7 @@ from ..model.image import ImageRecord, owners_warning
 from ..model.reference import Reference, parse_reference
 from ..runtime import catalogue
 from .content import ANONYMOUS, Content, Credentials, ReportProgress, TemporaryFailure
-from .images import Images, built_in_for
+from .images import Images, NameCheck, built_in_for
 
 MANIFEST_TYPE = "application/vnd.oci.image.manifest.v1+json"
 
@@ -24,13 +24,14 @@ class NoRegistry(NotFound):
 class Transfers:
     """Moves images between a host, registries and archives. All methods raise NodeError."""
 
-    def __init__(self, images: Images, content: Content) -> None:
+    def __init__(self, images: Images, content: Content, check_names: NameCheck | None = None) -> None:
         self._images = images
         self._content = content
+        self._check_names = check_names
 
     def limited(self, check: Callable[[ImageRecord], None]) -> Transfers:
         """Return the transfers for requests from a container; see Content.limited."""
-        return Transfers(self._images, self._content.limited(check))
+        return Transfers(self._images, self._content.limited(check), self._check_names)
 
     def present(self, term: str) -> ImageRecord | None:
         """Return the image of this name; None if the host has none."""
@@ -139,7 +140,7 @@ class Transfers:
             for image in images:
                 if image.files.base and image.files.base not in catalogue.names():
                     raise InvalidParameter(f"this Shoal has no built-in image {image.files.base}")
-                await self._images.add(image, image.tags, "load")
+                await self._images.add(image, image.tags, "load", self._check_names)
             return images
 
     async def save(self, terms: Sequence[str]) -> AsyncGenerator[bytes, None]:

@@ -1,14 +1,14 @@
-"""Holds the services that a container makes to its limit, and keeps such ports off the machine."""
+"""Holds a container's services and image names to its limit, and keeps their ports off the machine."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from msgspec.structs import replace
 
-from ..containers.access import AccessRules
+from ..containers.access import AccessRules, refusal
 from ..errors import InvalidParameter
 from ..images.transfers import Transfers
 from ..interfaces import Conversation, HostPort, NoOutside, Outside, RealPort
@@ -16,6 +16,7 @@ from ..model.access import MachineAccess, is_below, limit_of, with_limit
 from ..model.container import ContainerSpec
 from ..model.image import ImageFiles
 from ..model.mount import VOLUMES_ROOT
+from ..model.reference import parse_reference
 from ..model.service import ServiceRecord, TaskRecord, TaskStatus
 from ..model.service_spec import ServiceSpec, TaskContainerSpec
 from ..model.times import NEVER
@@ -24,10 +25,10 @@ from .task_container import container_spec
 
 
 @dataclass(frozen=True, slots=True)
-class ServiceLimit:
-    """Applies one container's limit to service specs. ``host`` is the name of this node."""
+class CallerLimit:
+    """Applies one container's limit to service specs and image names. ``host`` is this node's name."""
 
-    limit: MachineAccess
+    access: MachineAccess
     rules: AccessRules
     transfers: Transfers
     swarm: StoreCache
@@ -40,18 +41,35 @@ class ServiceLimit:
         """
         if before is not None and replace(spec, mode=before.spec.mode) == before.spec:
             return spec
-        limit = replace(self.limit, ports=_open_ports(before) if before is not None else ())
+        limit = replace(self.access, ports=_open_ports(before) if before is not None else ())
         spec = replace(spec, task_template=with_limit(spec.task_template, limit))
         self.check(spec)
         return spec
 
     def check(self, spec: ServiceSpec) -> None:
         """Raise Forbidden if a task with this spec would exceed the limit on this host."""
-        limit = self.limit
+        limit = self.access
         if limit_of(spec.task_template) is None:  # the user's mounts follow symlinks
             limit = replace(limit, readable=(), writable=())
         limited = replace(spec, task_template=with_limit(spec.task_template, limit))
         self.rules.check_task(*NextTasks(self.transfers, self.swarm, self.host).of(limited))
+
+    def check_names(self, names: Sequence[str]) -> None:
+        """Refuse an image name under which something with more access would run the caller's programs."""
+        users = {
+            one.spec.image: f"the container {one.name}"
+            for one in self.rules.records.all()
+            if self.rules.excess(one, self.access)
+        }
+        for service in self.swarm.view.services.by_id.values():
+            for template in (spec.task_template for spec in (service.spec, service.previous) if spec):
+                its = limit_of(template)  # what the user's tasks have on other hosts is not known here
+                if template.container_spec is not None and (its is None or its.excess_over(self.access)):
+                    users[template.container_spec.image] = f"the service {service.spec.name}"
+        by_repository = {parse_reference(image).repository: user for image, user in users.items()}
+        for name in names:
+            if user := by_repository.get(parse_reference(name).repository):
+                raise refusal(f"{user} runs an image of the name {name}")
 
 
 @dataclass(frozen=True, slots=True)

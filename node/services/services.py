@@ -25,6 +25,7 @@ from ..model.times import rfc3339, seconds
 from ..state import keys
 from ..state.store_cache import StoreCache
 from . import service_changes
+from .access_limits import CallerLimit
 from .lookup import find, in_order
 from .normal_form import normal_form
 from .task_list import TaskCounts, count_tasks
@@ -40,7 +41,8 @@ class Services:
     """The backend of `docker service`: lists, finds, creates, updates and removes services.
 
     ``cache`` returns the swarm's store cache, or raises Unavailable if this node is not a manager.
-    ``find_network`` finds a network by name or id, or raises NotFound.
+    ``limit`` is that of the caller, if it is a container. ``find_network`` finds a network by name or id,
+    or raises NotFound.
     """
 
     _cache: Callable[[], StoreCache]
@@ -64,18 +66,25 @@ class Services:
         """Return a service's numbers of running, desired and completed tasks."""
         return count_tasks(self._cache().view.services, service)
 
-    async def create(self, spec: ServiceSpec) -> str:
+    async def create(self, spec: ServiceSpec, limit: CallerLimit | None = None) -> str:
         """Create a service, and return its id. Raises NodeError."""
         cache, now = self._cache(), rfc3339(self._clock.wall())
         spec = self._checked(spec)
+        if limit:
+            spec = self._checked(limit.applied(spec, None))
         service = ServiceRecord(id=swarm_id(self._rng), created=now, updated=now, spec=spec)
         await cache.change(partial(service_changes.create_service, service=service))
         return service.id
 
-    async def update(self, term: str, version: int, spec: ServiceSpec) -> None:
+    async def update(
+        self, term: str, version: int, spec: ServiceSpec, limit: CallerLimit | None = None
+    ) -> None:
         """Give a service a new spec, if it still has this version. Raises NodeError."""
         cache, now = self._cache(), rfc3339(self._clock.wall())
         spec = self._checked(spec)
+        if limit:
+            before = self.find(term)  # by id from here on: the name could pass to another service
+            term, spec = before.id, self._checked(limit.applied(spec, before))
         if not earlier_rules.apply():
             await self._first_tasks(cache, self.find(term))
         change = partial(service_changes.update_service, version=version, spec=spec, now=now)
@@ -93,11 +102,15 @@ class Services:
                 async with asyncio.timeout(left_s):
                     await cache.until(lambda view: bool(view.services.of_service(service.id)))
 
-    async def roll_back(self, term: str, version: int) -> None:
+    async def roll_back(self, term: str, version: int, limit: CallerLimit | None = None) -> None:
         """Give a service its previous spec, if it still has this version. Raises NodeError."""
         cache, now = self._cache(), rfc3339(self._clock.wall())
-        change = partial(service_changes.roll_back_service, version=version, now=now)
-        await cache.change(partial(change, identity=self.find(term).id))
+        service = self.find(term)
+        if limit and service.previous is not None:
+            limit.check(service.previous)
+        await cache.change(
+            partial(service_changes.roll_back_service, identity=service.id, version=version, now=now)
+        )
 
     async def remove(self, term: str) -> None:
         """Remove a service. Its tasks stop afterwards. Raises NodeError."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ... import errors
 from ...errors import Conflict, InvalidParameter, NotFound, NotModified
 from ...interfaces import Clock
@@ -19,6 +21,8 @@ from ..router import route
 from ..select_containers import CONTAINER_FILTERS, ListOptions
 from ..shapes import RESOURCES, kept
 from .networks import prune_until
+
+PORTS_STAY_INSIDE = "ports that a container publishes are open to emulated hosts and containers alone"
 
 
 class ContainerRoutes:
@@ -76,7 +80,11 @@ class ContainerRoutes:
                     f"image with reference {spec.image} was found but does not match the specified platform: "
                     f"wanted {wanted}, actual: {its.platform}"
                 )
+        if limit := self._backend.limit:
+            spec = replace(spec, access_limit=limit.access)
         identity, warnings = await self._containers.create(request.text("name"), spec)
+        if limit and (spec.port_bindings or spec.publish_all):
+            warnings = [*warnings, PORTS_STAY_INSIDE]
         return json_response({"Id": identity, "Warnings": [*warnings, *create_warnings(spec)]}, 201)
 
     @route("POST", "/containers/{name}/start")

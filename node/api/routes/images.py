@@ -29,6 +29,7 @@ class ImageRoutes:
 
     def __init__(self, backend: Backend, clock: Clock) -> None:
         self._images = backend.images
+        self._check_names = backend.limit.check_names if backend.limit else None
         self._clock = clock
 
     @route("GET", "/images/json")
@@ -74,7 +75,9 @@ class ImageRoutes:
     @route("POST", "/images/{name}/tag")
     async def tag(self, request: Request, name: str) -> Answer:
         """Add a tag to an image."""
-        await self._images.tag(name, parse_reference(request.text("repo"), request.text("tag")))
+        await self._images.tag(
+            name, parse_reference(request.text("repo"), request.text("tag")), self._check_names
+        )
         return Response(201)
 
     @route("DELETE", "/images/{name}")

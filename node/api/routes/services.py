@@ -31,6 +31,7 @@ class ServiceRoutes:
         self._services = backend.services
         self._tasks = backend.tasks
         self._outside = backend.outside
+        self._limit = backend.limit
 
     @route("GET", "/services")
     async def list(self, request: Request) -> Answer:
@@ -53,7 +54,9 @@ class ServiceRoutes:
         """Create a service."""
         spec = service_spec(request.object())
         warnings = self._warnings(request, spec, _published(spec))
-        return json_response({"ID": await self._services.create(spec), "Warnings": warnings}, 201)
+        return json_response(
+            {"ID": await self._services.create(spec, self._limit), "Warnings": warnings}, 201
+        )
 
     def _warnings(
         self, request: Request, spec: ServiceSpec, ports: set[tuple[int, str]]
@@ -69,12 +72,12 @@ class ServiceRoutes:
         """Update a service's spec, or roll it back to the previous one."""
         version, spec = version_of(request, "service"), service_spec(request.object())
         if request.text("rollback") == "previous":
-            await self._services.roll_back(term, version)
+            await self._services.roll_back(term, version, self._limit)
             return json_response({"Warnings": None})
         warnings = self._warnings(
             request, spec, _published(spec) - _published(self._services.find(term).spec)
         )
-        await self._services.update(term, version, spec)
+        await self._services.update(term, version, spec, self._limit)
         return json_response({"Warnings": warnings})
 
     @route("GET", "/services/{id}")

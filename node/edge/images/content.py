@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import copy
 import os
 import stat
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Sequence
@@ -37,28 +36,34 @@ DOCKER_HUB_ADDRESS = "https://registry-1.docker.io"
 NO_INTERNET = "this cluster was started with --no-internet"
 
 
+def _own_store(config: NodeConfig) -> LayerStore:
+    # Files are owned by the subordinate ids of containers' users, so each id range needs its own store.
+    stores = config.layer_store or IMAGES_CACHE.with_name("layers")
+    return LayerStore(stores.resolve() / f"ids-{user_ids.find().users[-1][1]}", config.directory)
+
+
 class DiskContent:
     """Implements Content (node/images/content.py) with the layer store on this machine's disk."""
 
-    def __init__(self, config: NodeConfig, runtime: CrunRuntime) -> None:
+    def __init__(
+        self,
+        config: NodeConfig,
+        runtime: CrunRuntime,
+        check: Callable[[ImageRecord], None] | None = None,
+        store: LayerStore | None = None,
+    ) -> None:
         self.architecture = GO_ARCHITECTURES.get(os.uname().machine, os.uname().machine)
         self.asks_docker_hub = config.internet or bool(config.registry_mirror)
         self.runtime = runtime
-        self.check: Callable[[ImageRecord], None] | None = None
-        """Set in a limited view."""
-        self.cache_prefix = ""
+        self.check = check
+        """Set for requests from a container."""
+        self.cache_prefix = f"limited:{config.directory.absolute()}:" if check else ""
         self._config = config
-        # Files are owned by the subordinate ids of containers' users, so each id range needs its own store.
-        root = (
-            config.layer_store or IMAGES_CACHE.with_name("layers")
-        ) / f"ids-{user_ids.find().users[-1][1]}"
-        self._store = LayerStore(root.parent.resolve() / root.name, config.directory)
+        self._store = store or _own_store(config)
         runtime.trees.find_layer = lambda identity: self._store.folder("layer", identity) / "files"
 
     def limited(self, check: Callable[[ImageRecord], None]) -> DiskContent:
-        view = copy.copy(self)
-        view.check, view.cache_prefix = check, f"limited:{self._config.directory.absolute()}:"
-        return view
+        return DiskContent(self._config, self.runtime, check, self._store)
 
     @contextlib.contextmanager
     def _disk_errors(self) -> Iterator[None]:
