@@ -117,7 +117,7 @@ class DebugPrompt:
         return ""
 
     async def _logs(self, arguments: list[str]) -> str:
-        return (await self._testbed.logs(self._homes[arguments[0]], arguments[0], LOG_LINES)).text
+        return (await self._testbed.clients.logs(self._homes[arguments[0]], arguments[0], LOG_LINES)).text
 
     async def _execute(self, arguments: list[str]) -> str:
         name, *command = arguments

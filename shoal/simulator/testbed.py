@@ -17,9 +17,9 @@ from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.worlds.exchanges import Exchange
-from shoal.scenario.worlds.testbed import DataLoss, RunObserver, Unsupported
+from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver, Unsupported
 from shoal.scenario.worlds.transcript import Printed, Transcript
-from shoal.simulator.clients import EngineClients
+from shoal.simulator.clients import TIMEOUT_S, EngineClients
 from shoal.simulator.kernel.disk import DiskFault
 from shoal.simulator.latencies import Timing, timing_of
 from shoal.simulator.snapshots import WorldStateReader
@@ -56,11 +56,14 @@ async def open_world(
     return world, testbed
 
 
-class _WatchedWorld(WorldListener):
-    """The observing half of SimulatedTestbed: snapshots, exchanges, packet hops and container output."""
+class SimulatedTestbed(WorldListener):
+    """The Testbed of a simulated world: sends requests, kills and freezes nodes, and injects faults."""
+
+    world = "simulated"
 
     def __init__(self, world: World) -> None:
         self._world = world
+        self.clients = EngineClients(world)
         self._state = WorldStateReader(world)
         self._start = 0.0
         self._observer: RunObserver | None = None
@@ -75,6 +78,89 @@ class _WatchedWorld(WorldListener):
 
     def begin(self) -> None:
         self._start = self._world.clock.now()
+
+    def now(self) -> float:
+        return round(self._world.clock.now() - self._start, 9)
+
+    async def sleep_until(self, at: float) -> None:
+        await self._world.clock.sleep(max(0.0, at + self._start - self._world.clock.now()))
+
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
+        return await self.clients.request(node, method, path, body)
+
+    async def execute(
+        self, node: str, container: str, command: tuple[str, ...], timeout_s: float = TIMEOUT_S
+    ) -> Outcome:
+        return await self.clients.execute(node, container, command, timeout_s)
+
+    # -- nodes and faults -------------------------------------------------------------------------
+
+    def nodes(self) -> tuple[str, ...]:
+        return tuple(self._world.hosts)
+
+    async def kill(self, node: str) -> None:
+        await self._world.kill(node)
+        self._transcript.node_ended(node, self._world.clock.now())
+        self.clients.hang_up(node)
+        self._changed()
+
+    async def start(self, node: str) -> None:
+        await self._world.start(node)
+
+    async def restart(self, node: str) -> None:
+        await self._world.stop(node)
+        self.clients.hang_up(node)
+        self._changed()
+        await self._world.start(node)
+
+    async def pause(self, node: str) -> None:
+        self._world.freeze(node)
+        self._changed()
+
+    async def resume(self, node: str) -> None:
+        """Thaw a frozen node. Do nothing if it was killed in the meantime."""
+        self._world.thaw(node)
+        self._changed()
+
+    async def inject(self, node: str, injection: Injection) -> str:
+        agent, warning = self._world.hosts[node].agent, ""
+        if agent is not None:
+            fault = agent.faults.inject(injection, self._world.clock.now())
+            warning = unreached(fault, agent.container_records.all())
+        self._changed()
+        return warning
+
+    async def heal(self, ids: tuple[str, ...] = ()) -> None:
+        now = self._world.clock.now()
+        for host in self._world.hosts.values():
+            if not ids:
+                host.disk.faults.clear()
+            if host.agent is not None:
+                faults = host.agent.faults
+                faults.heal(ids or [seen.fault.id for seen in faults.list(now)], now)
+        self._changed()
+
+    async def fault_counts(self, node: str) -> Sequence[FaultCount]:
+        agent = self._world.hosts[node].agent
+        return () if agent is None else agent.faults.counts(self._world.clock.now())
+
+    async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
+        disk = self._world.hosts[node].disk
+        fault = DiskFault(step.container, step.delay, step.error)
+        disk.faults[fault] = None
+        self._world.loop.call_later(step.lasts, disk.faults.pop, fault, None)
+        return lambda: fault.hits
+
+    async def inspect_disks(self, node: str) -> None:
+        return
+
+    def data_losses(self, node: str) -> dict[str, DataLoss]:
+        return {}
+
+    async def lose_store_member(self, member: int, duration_s: float) -> None:
+        raise Unsupported("the simulated store has no members that can be lost")
+
+    # -- observing --------------------------------------------------------------------------------
 
     async def snapshot(self) -> SwarmSnapshot:
         return self._state.read(self._world.clock.now() - self._start)
@@ -135,84 +221,3 @@ class _WatchedWorld(WorldListener):
     def _show(self, observer: RunObserver) -> None:
         self._is_planned = False
         observer.snapshot(self._state.read(self._world.clock.now() - self._start))
-
-
-class SimulatedTestbed(_WatchedWorld, EngineClients):
-    """The Testbed of a simulated world: sends requests, kills and freezes nodes, and injects faults."""
-
-    world = "simulated"
-
-    def __init__(self, world: World) -> None:
-        _WatchedWorld.__init__(self, world)
-        EngineClients.__init__(self, world)
-
-    def now(self) -> float:
-        return round(self._world.clock.now() - self._start, 9)
-
-    async def sleep_until(self, at: float) -> None:
-        await self._world.clock.sleep(max(0.0, at + self._start - self._world.clock.now()))
-
-    def nodes(self) -> tuple[str, ...]:
-        return tuple(self._world.hosts)
-
-    async def kill(self, node: str) -> None:
-        await self._world.kill(node)
-        self._transcript.node_ended(node, self._world.clock.now())
-        self.hang_up(node)
-        self._changed()
-
-    async def start(self, node: str) -> None:
-        await self._world.start(node)
-
-    async def restart(self, node: str) -> None:
-        await self._world.stop(node)
-        self.hang_up(node)
-        self._changed()
-        await self._world.start(node)
-
-    async def pause(self, node: str) -> None:
-        self._world.freeze(node)
-        self._changed()
-
-    async def resume(self, node: str) -> None:
-        """Thaw a frozen node. Do nothing if it was killed in the meantime."""
-        self._world.thaw(node)
-        self._changed()
-
-    async def inject(self, node: str, injection: Injection) -> str:
-        agent, warning = self._world.hosts[node].agent, ""
-        if agent is not None:
-            fault = agent.faults.inject(injection, self._world.clock.now())
-            warning = unreached(fault, agent.container_records.all())
-        self._changed()
-        return warning
-
-    async def heal(self, ids: tuple[str, ...] = ()) -> None:
-        now = self._world.clock.now()
-        for host in self._world.hosts.values():
-            if not ids:
-                host.disk.faults.clear()
-            if host.agent is not None:
-                faults = host.agent.faults
-                faults.heal(ids or [seen.fault.id for seen in faults.list(now)], now)
-        self._changed()
-
-    async def fault_counts(self, node: str) -> Sequence[FaultCount]:
-        agent = self._world.hosts[node].agent
-        return () if agent is None else agent.faults.counts(self._world.clock.now())
-
-    async def disturb_disk(self, node: str, step: DiskStep) -> Callable[[], int]:
-        disk = self._world.hosts[node].disk
-        fault = DiskFault(step.container, step.delay, step.error)
-        disk.faults[fault] = None
-        self._world.loop.call_later(step.lasts, disk.faults.pop, fault, None)
-        return lambda: fault.hits
-
-    async def inspect_disks(self, node: str) -> None:
-        return
-
-    def data_losses(self, node: str) -> dict[str, DataLoss]:
-        return {}
-
-    async def lose_store_member(self, member: int, duration_s: float) -> None:
-        raise Unsupported("the simulated store has no members that can be lost")

@@ -2,14 +2,17 @@
 
 The limits are on the tail: most code is far below them. What may exceed one stands in ALLOWED with its
 reason, and has to leave when it no longer does. Dunder methods and properties do not count as methods:
-Python's protocols ask for the first, and the second read like fields.
+Python's protocols ask for the first, and the second read like fields. Inherited methods count if no other
+class has that base: then the two are one class in two parts.
 """
 
 from __future__ import annotations
 
 import ast
 import fnmatch
+import functools
 import re
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -31,12 +34,22 @@ ALLOWED: dict[str, str] = {
     "node/networks/endpoints.py: EndpointLifecycle.__init__ has parameters": "a connect asks all of them",
     "node/containers/supervisor.py: ContainerSupervisor.__init__ has parameters": "it runs all steps",
     "node/edge/grpc/client.py: NodeClient has methods": "one for each call in proto/",
+    "node/edge/netns/host_network.py: HostNetwork has methods": "a KernelSandbox, which it specializes",
+    "node/programs/archive.py: SimulatedFiles has methods": "those of Files, and those of `docker cp`",
     "node/stack/sandbox.py: Sandbox has methods": "one for each way to open a socket",
     "shoal/cluster/testbed/play.py: play has parameters": "four of them are optional callbacks",
+    "shoal/cluster/testbed/testbed.py: LiveTestbed has methods": "those of the interface Testbed",
+    "shoal/cluster/testbed/testbed.py: LiveTestbed has lines": "likewise",
+    "shoal/scenario/docker/client.py: DockerClient has methods": "one for each docker command of a step",
+    "shoal/scenario/worlds/testbed.py: Testbed has methods": "all that a scenario asks of a world",
+    "shoal/scripting/swarm.py: Swarm has methods": "the public interface of scripts",
+    "shoal/simulator/testbed.py: SimulatedTestbed has methods": "those of the interface Testbed",
     "shoal/simulator/kernel/runtime.py: VirtualTimeRuntime.__init__ has parameters": "as every runtime",
     "shoal/simulator/shim/sockets.py: Socket has methods": "those of socket.socket",
     "shoal/simulator/shim/descriptors.py: stream has parameters": "those of io.open",
     "tests/node/api/memory_containers.py: MemoryContainers has methods": "its protocol has 13",
+    "tests/node/services/orchestra.py: Orchestra has methods": "one for each event that a test causes",
+    "tests/tools/nemesis/users.py: User has methods": "one for each thing that a user does",
 }
 """Why an error is allowed, by its text without figures: "node/x.py: Class.method has lines"."""
 
@@ -62,7 +75,7 @@ def errors_in_code(path: str, text: str) -> Iterator[str]:
         lines = (definition.end_lineno or definition.lineno) - definition.lineno + 1
         if isinstance(definition, ast.ClassDef):
             yield from _too_many(subject, "lines", lines, CLASS_LINES_MAX)
-            methods = sum(_counts_as_method(statement) for statement in definition.body)
+            methods = len(_methods(path, tree, definition))
             yield from _too_many(subject, "methods", methods, CLASS_METHODS_MAX)
         else:
             yield from _too_many(subject, "lines", lines, FUNCTION_LINES_MAX)
@@ -92,6 +105,39 @@ def _definitions(
             yield from _definitions(child, f"{outer}{child.name}.")
         elif not isinstance(child, ast.expr):  # which cannot hold any
             yield from _definitions(child, outer)
+
+
+def _methods(path: str, tree: ast.Module, definition: ast.ClassDef) -> set[str]:
+    """The names of a class's methods, with those from the base classes that it has for itself."""
+    names = {statement.name for statement in definition.body if _counts_as_method(statement)}
+    for base in definition.bases:
+        name = ast.unparse(base)
+        if _subclasses()[name] > 1:
+            continue
+        home, module = _home_of(name, path, tree)
+        for other in module.body:
+            if isinstance(other, ast.ClassDef) and other.name == name and other is not definition:
+                names |= _methods(home, module, other)
+    return names
+
+
+@functools.cache
+def _subclasses() -> Counter[str]:
+    """How many of our classes have a base, by its name."""
+    texts = (path.read_text() for path in files() if path.suffix == ".py")
+    lists = (bases for text in texts for bases in re.findall(r"^ *class \w+\((.*)\):", text, re.MULTILINE))
+    return Counter(name for bases in lists for name in bases.split(", "))
+
+
+def _home_of(name: str, path: str, tree: ast.Module) -> tuple[str, ast.Module]:
+    """The file of ours from which a module imports a name; otherwise the module itself."""
+    for statement in tree.body:
+        if isinstance(statement, ast.ImportFrom) and name in (alias.name for alias in statement.names):
+            package = Path(path).parents[statement.level - 1] if statement.level else Path()
+            home = package / f"{(statement.module or '').replace('.', '/')}.py"
+            if (ROOT / home).is_file():
+                return home.as_posix(), ast.parse((ROOT / home).read_text())
+    return path, tree
 
 
 def _counts_as_method(statement: ast.stmt) -> bool:
@@ -175,6 +221,10 @@ BAD_CODE = {
     "C.f has 7 parameters": DOCSTRING + "class C:\n    def f(self, a, b, c, d, e, f, g): ...\n",
     "C has 251 lines": DOCSTRING + "class C:\n" + "    x = 1\n" * 250,
     "C has 16 methods": DOCSTRING + "class C:\n" + "".join(f"    def f{i}(self): ...\n" for i in range(16)),
+    "D has 16 methods": DOCSTRING
+    + "class C:\n"
+    + "".join(f"    def f{i}(self): ...\n" for i in range(15))
+    + "class D(C):\n    def f0(self): ...\n    def g(self): ...\n",
 }
 
 AT_THE_LIMIT = DOCSTRING + (

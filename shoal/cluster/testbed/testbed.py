@@ -8,25 +8,33 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from types import TracebackType
+from typing import TypeVar
 
-from shoal.cluster.connections import connect_store
+from shoal.cluster import lifecycle
+from shoal.cluster.connections import connect_node, connect_store
 from shoal.cluster.engine_client import Engine, EngineError
 from shoal.cluster.live import node_processes
 from shoal.cluster.processes import alive, ignore_interrupts, is_stopped
-from shoal.cluster.record import NODES_MAX, Cluster, ClusterError, existing, live
+from shoal.cluster.record import NODES_MAX, ClusterError, NodeEntry, existing, live
 from shoal.cluster.testbed.crash_logs import CrashLogs
 from shoal.cluster.testbed.disks import LiveDisks
-from shoal.cluster.testbed.nodes import POLL_S, LiveNodes
+from shoal.cluster.testbed.injected_faults import InjectedFaults
 from shoal.cluster.testbed.output_follower import OutputFollower
 from shoal.cluster.testbed.packet_observers import PacketObservers
 from shoal.cluster.testbed.snapshots import ClusterStateReader
-from shoal.cluster.testbed.user_changes import UserChanges
+from shoal.cluster.testbed.user_changes import POLL_S, UserChanges
 from shoal.judge.verdict import Verdict
+from shoal.node.chaos.faults import Injection
+from shoal.node.chaos.table import FaultCount
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.edge.keeper.disk.requests import why_unavailable
+from shoal.node.errors import NodeError, Unavailable
+from shoal.node.interfaces import Unreachable
 from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
@@ -35,7 +43,7 @@ from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.validation import data_folders
 from shoal.scenario.worlds.engine_api import NotStarted
-from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver
+from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver, Unsupported
 from shoal.scenario.worlds.transcript import Printed
 from shoal.suggestions import suggested
 
@@ -45,87 +53,16 @@ SPREAD_TRIES = 40
 ANSWER_TIMEOUT_S = 60.0
 """The timeout of an Engine API request."""
 
+ANSWER_S = 10.0
+"""The timeout for a node to answer gRPC calls after it has started."""
+
 REQUESTS_MAX = 200
 """The limit on concurrent requests; each takes a thread."""
 
-
-class _FollowedNodes(LiveNodes):
-    """Kills and freezes nodes without losing what their containers have printed."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        super().__init__(cluster)
-        self._output = OutputFollower(self.configs, self.entry)
-
-    async def kill(self, node: str) -> None:
-        await self._hold(node)
-        await super().kill(node)
-        self._output.killed(node)
-
-    async def start(self, node: str) -> None:
-        self._output.resuming(node)  # a frozen node is resumed, to shut down gracefully
-        await super().start(node)
-
-    async def pause(self, node: str) -> None:
-        await self._hold(node)
-        await super().pause(node)
-
-    async def resume(self, node: str) -> None:
-        self._output.resuming(node)
-        await super().resume(node)
-
-    async def _hold(self, node: str) -> None:
-        if not self._output.must_hold(node):
-            return
-        try:
-            await self._signal(lambda: node_processes.freeze_programs(self.entry(node)))
-            await self._output.hold(node)
-        except asyncio.CancelledError:
-            await self._signal(lambda: node_processes.resume(self.entry(node)))
-            raise
+Result = TypeVar("Result")
 
 
-class _NodesWithDisks(_FollowedNodes):
-    """Adds the data folders of real programs to the nodes. ``get`` sends a node a GET request."""
-
-    def __init__(self, cluster: Cluster, get: Callable[[str, str], Awaitable[Outcome]]) -> None:
-        super().__init__(cluster)
-        self._disks = LiveDisks({node: config.directory for node, config in self.configs.items()}, get)
-
-    async def kill(self, node: str) -> None:
-        await self._disks.going(node)
-        await super().kill(node)
-
-    async def start(self, node: str) -> None:
-        await self._disks.going(node)
-        since_ns = time.time_ns()
-        await super().start(node)
-        self._disks.back(node, since_ns=since_ns)
-
-    async def pause(self, node: str) -> None:
-        await self._disks.going(node)
-        await super().pause(node)
-
-    async def resume(self, node: str) -> None:
-        if node not in self._killed:
-            self._disks.back(node)
-        await super().resume(node)
-
-    async def heal(self, ids: tuple[str, ...] = ()) -> None:
-        if not ids:
-            await self._disks.heal()
-        await super().heal(ids)
-
-    async def disturb_disk(self, node: str, step: model.DiskStep) -> Callable[[], int]:
-        return await self._disks.disturb(node, step)
-
-    async def inspect_disks(self, node: str) -> None:
-        await self._disks.going(node)
-
-    def data_losses(self, node: str) -> dict[str, DataLoss]:
-        return self._disks.losses(node)
-
-
-class LiveTestbed(_NodesWithDisks):
+class LiveTestbed:
     """The Testbed for a live cluster. It is an async context manager, which cleans up on exit.
 
     Raises ClusterError.
@@ -148,7 +85,20 @@ class LiveTestbed(_NodesWithDisks):
         ``is_new``: the cluster was started for this run, so crashes at its start count, too.
         """
         cluster = live(name, "real time")
-        super().__init__(cluster, lambda node, path: self._send(node, "GET", path, None))
+        self._cluster = cluster.name
+        self.configs = {entry.config.name: entry.config for entry in cluster.nodes}
+        self._clients = {node: connect_node(config) for node, config in self.configs.items()}
+        self._retired: list[NodeClient] = []
+        self._killed: dict[str, None] = {}
+        self._paused: dict[str, None] = {}
+        self._faults = {node: _no_faults(self, node, client) for node, client in self._clients.items()}
+        self._unfinished: list[str] = []
+        """The nodes that were killed while their data folders were busy, until the verdict takes them."""
+        self._lost_members = False
+        self._one_by_one = ThreadPoolExecutor(max_workers=1)
+        self._output = OutputFollower(self.configs, self.entry)
+        folders = {node: config.directory for node, config in self.configs.items()}
+        self._disks = LiveDisks(folders, lambda node, path: self._send(node, "GET", path, None))
         self._start = time.monotonic()
         self._store = connect_store(cluster) if cluster.store else None
         self._state = ClusterStateReader(self._store, self.configs)
@@ -197,6 +147,136 @@ class LiveTestbed(_NodesWithDisks):
 
     async def sleep_until(self, at: float) -> None:
         await asyncio.sleep(max(0.0, at - self.now()))
+
+    def nodes(self) -> tuple[str, ...]:
+        return tuple(self.configs)
+
+    def reachable(self) -> Iterator[tuple[str, NodeClient]]:
+        """Yield the nodes that can answer, each with its client."""
+        for node, client in self._clients.items():
+            if node not in self._killed and node not in self._paused:
+                yield node, client
+
+    def entry(self, node: str) -> NodeEntry:
+        """Return a node's entry, freshly read from the cluster's record."""
+        return existing(self._cluster).node(node)
+
+    # -- lifecycle --------------------------------------------------------------------------------
+
+    async def kill(self, node: str) -> None:
+        await self._disks.going(node)
+        await self._hold_output(node)
+        self._killed[node] = None
+        self._paused.pop(node, None)
+        await self._signal(
+            lambda: node_processes.kill(self.entry(node), partial(self._unfinished.append, node))
+        )
+        self._output.killed(node)
+
+    async def start(self, node: str) -> None:
+        """Start or restart a node, and wait until it answers. Raises Unavailable."""
+        await self._disks.going(node)
+        since_ns = time.time_ns()
+        self._output.resuming(node)  # a frozen node is resumed, to shut down gracefully
+        try:
+            await self._signal(lambda: lifecycle.restart(self._cluster, node))
+        except ClusterError as error:
+            raise Unavailable(str(error)) from None
+        self._killed.pop(node, None)
+        self._paused.pop(node, None)
+        self._retired.append(self._clients[node])  # a call may still be using it
+        self._clients[node] = connect_node(self.configs[node])
+        self._faults[node] = _no_faults(self, node, self._clients[node])
+        await _answering(node, self._clients[node])
+        self._disks.back(node, since_ns=since_ns)
+
+    async def restart(self, node: str) -> None:
+        await self.start(node)
+
+    async def pause(self, node: str) -> None:
+        await self._disks.going(node)
+        await self._hold_output(node)
+        self._paused[node] = None
+        await self._signal(lambda: node_processes.freeze(self.entry(node)))
+
+    async def resume(self, node: str) -> None:
+        """Resume a frozen node, and send the heals that it missed. Raises NodeError if a fault remains."""
+        if node not in self._killed:
+            self._disks.back(node)
+        self._output.resuming(node)
+        self._paused.pop(node, None)
+        await self._signal(lambda: node_processes.resume(self.entry(node)))
+        await self._faults[node].send_heals()
+
+    async def _hold_output(self, node: str) -> None:
+        """Freeze a node's programs and read their output, so that a kill or pause loses none of it."""
+        if not self._output.must_hold(node):
+            return
+        try:
+            await self._signal(lambda: node_processes.freeze_programs(self.entry(node)))
+            await self._output.hold(node)
+        except asyncio.CancelledError:
+            await self._signal(lambda: node_processes.resume(self.entry(node)))
+            raise
+
+    async def _signal(self, work: Callable[[], Result]) -> Result:
+        """Run ``work`` in a thread, after all earlier work has finished, even if that was cancelled.
+
+        A scenario can be interrupted while a node is being frozen. If resuming raced with that, some of the
+        node's processes would stay frozen.
+        """
+        return await asyncio.get_running_loop().run_in_executor(self._one_by_one, work)
+
+    # -- faults -----------------------------------------------------------------------------------
+
+    async def inject(self, node: str, injection: Injection) -> str:
+        """Inject a fault unless the node is killed; return its warning, or "". Raises NodeError."""
+        return "" if node in self._killed else await self._faults[node].inject(injection)
+
+    async def heal(self, ids: tuple[str, ...] = ()) -> None:
+        """Heal faults that this object injected; on a frozen node, as soon as it is resumed.
+
+        Raises NodeError if a fault remains. The next call retries.
+        """
+        if not ids:
+            await self._disks.heal()
+        for faults in self._faults.values():
+            faults.mark_healed(ids)
+        calls = (self._faults[node].send_heals() for node, _ in self.reachable())
+        # One node that fails does not stop the others.
+        for error in await asyncio.gather(*calls, return_exceptions=True):
+            if error is not None:
+                raise error
+
+    async def fault_counts(self, node: str) -> Sequence[FaultCount]:
+        if node in self._killed or node in self._paused:
+            return ()
+        try:
+            return await self._clients[node].fault_counts()
+        except Unreachable:
+            return ()
+
+    async def disturb_disk(self, node: str, step: model.DiskStep) -> Callable[[], int]:
+        return await self._disks.disturb(node, step)
+
+    async def inspect_disks(self, node: str) -> None:
+        await self._disks.going(node)
+
+    def data_losses(self, node: str) -> dict[str, DataLoss]:
+        return self._disks.losses(node)
+
+    async def lose_store_member(self, member: int, duration_s: float) -> None:
+        try:
+            await asyncio.to_thread(
+                lifecycle.send_command,
+                existing(self._cluster),
+                command="lose-store-member",
+                member=str(member),
+                duration_s=f"{duration_s:g}",
+            )
+        except ClusterError as error:
+            raise Unsupported(str(error)) from None
+        self._lost_members = True
 
     # -- what a user does -------------------------------------------------------------------------
 
@@ -247,6 +327,28 @@ class LiveTestbed(_NodesWithDisks):
 
     # -- cleanup ----------------------------------------------------------------------------------
 
+    async def restore(self) -> list[str]:
+        """Undo all faults, freezes and kills; return an error message for each that could not be undone."""
+        problems = []
+        for undo in (*(partial(self.resume, node) for node in self._paused), partial(self.heal)):
+            try:
+                await undo()
+            except NodeError as error:
+                problems.append(str(error))
+        if self._lost_members:
+            try:
+                await asyncio.to_thread(
+                    lifecycle.send_command, existing(self._cluster), command="restore-store-members"
+                )
+            except ClusterError as error:
+                problems.append(str(error))
+        for node in list(self._killed):
+            try:
+                await self.start(node)
+            except Unavailable as error:
+                problems.append(str(error))
+        return problems
+
     async def _tidy_up(self) -> list[str]:
         """Undo all changes to the cluster; return an error message for each that could not be undone."""
         try:
@@ -258,12 +360,31 @@ class LiveTestbed(_NodesWithDisks):
             return problems
         finally:
             self.crash_logs.close()
-            await self.close_clients()
+            self._one_by_one.shutdown(wait=False)
+            for client in (*self._clients.values(), *self._retired):
+                await client.close()
             for engine in self._engines.values():
                 engine.close()
             self._threads.shutdown(wait=False, cancel_futures=True)
             if self._store is not None:
                 await self._store.close()
+
+
+def _no_faults(testbed: LiveTestbed, node: str, client: NodeClient) -> InjectedFaults:
+    return InjectedFaults(node, client, lambda: testbed.entry(node).is_alive)
+
+
+async def _answering(node: str, client: NodeClient) -> None:
+    deadline = time.monotonic() + ANSWER_S
+    while True:
+        try:
+            await client.status()
+        except (Unreachable, NodeError):
+            if time.monotonic() > deadline:
+                raise Unavailable(f"{node} has started, but does not answer") from None
+            await asyncio.sleep(POLL_S)
+        else:
+            return
 
 
 async def _spread(testbed: LiveTestbed) -> None:

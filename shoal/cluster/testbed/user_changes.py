@@ -8,9 +8,9 @@ from collections.abc import Awaitable, Callable
 
 import msgspec
 
-from shoal.cluster.testbed.nodes import POLL_S
 from shoal.scenario.worlds.testbed import Outcome
 
+POLL_S = 0.05
 REMOVE_TRIES = 40
 """Attempts to remove a network. Its last endpoint must disappear from the store first."""
 STOP_S = 60.0

@@ -9,13 +9,13 @@ import threading
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
 from shoal.cluster.live import node_processes
 from shoal.cluster.record import Cluster, NodeEntry
-from shoal.cluster.testbed.nodes import LiveNodes
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import Injection, Scope
 from shoal.node.chaos.kinds import Partition
 from shoal.node.chaos.table import FaultTable
@@ -29,6 +29,11 @@ from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import serving
 
 
+def connected(cluster: Cluster) -> LiveTestbed:
+    with patch("shoal.cluster.testbed.testbed.live", return_value=cluster):
+        return LiveTestbed(cluster.name, keeps=True, follows=False)
+
+
 async def test_a_fault_is_healed_though_its_node_was_not_heard_out(tmp_path: Path) -> None:
     clock, faults, address = SystemClock(), FaultTable(random.Random(1)), some_address()
     port = free_port(address, socket.SOCK_STREAM)
@@ -37,7 +42,7 @@ async def test_a_fault_is_healed_though_its_node_was_not_heard_out(tmp_path: Pat
         name="c", directory=tmp_path, block=0, swarm=False, nodes=[NodeEntry(config=config, state="ready")]
     )
     async with serving(address, port, GrpcControl(clock), faults):
-        hosts = LiveNodes(cluster)
+        hosts = connected(cluster)
         injecting = asyncio.create_task(
             hosts.inject("node-1", Injection(Partition(), Scope(("node-2",)), 60.0, id="step-1"))
         )
@@ -47,13 +52,13 @@ async def test_a_fault_is_healed_though_its_node_was_not_heard_out(tmp_path: Pat
         assert len(faults.list(clock.now())) == 1
         await hosts.heal()
         assert faults.list(clock.now()) == ()
-        await hosts.close_clients()
+        await hosts.__aexit__(None, None, None)
 
 
 @asynccontextmanager
 async def with_a_cut(
     folder: Path, monkeypatch: pytest.MonkeyPatch
-) -> AsyncIterator[tuple[LiveNodes, Callable[[], int]]]:
+) -> AsyncIterator[tuple[LiveTestbed, Callable[[], int]]]:
     """One node with the fault "cut", and a function that counts its faults."""
     clock, faults, address = SystemClock(), FaultTable(random.Random(1)), some_address()
     port = free_port(address, socket.SOCK_STREAM)
@@ -63,11 +68,11 @@ async def with_a_cut(
     monkeypatch.setattr(node_processes, "freeze", lambda _: True)
     monkeypatch.setattr(node_processes, "resume", lambda _: True)
     async with serving(address, port, GrpcControl(clock), faults):
-        hosts = LiveNodes(Cluster(name="c", directory=folder, block=0, swarm=False, nodes=[entry]))
+        hosts = connected(Cluster(name="c", directory=folder, block=0, swarm=False, nodes=[entry]))
         monkeypatch.setattr(hosts, "entry", lambda _: entry)
         await hosts.inject("node-1", Injection(Partition(), Scope(("node-2",)), 60.0, id="cut"))
         yield hosts, lambda: len(faults.list(clock.now()))
-        await hosts.close_clients()
+        await hosts.__aexit__(None, None, None)
 
 
 @pytest.mark.parametrize(
@@ -104,7 +109,7 @@ async def test_a_node_that_is_being_frozen_is_resumed_afterwards(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     entry = NodeEntry(config=NodeConfig(name="node-1", directory=tmp_path), state="ready")
-    hosts = LiveNodes(Cluster(name="c", directory=tmp_path, block=0, swarm=False, nodes=[entry]))
+    hosts = connected(Cluster(name="c", directory=tmp_path, block=0, swarm=False, nodes=[entry]))
     begun, may_end, done = threading.Event(), threading.Event(), list[str]()
 
     def freeze(_: NodeEntry) -> bool:
@@ -124,4 +129,4 @@ async def test_a_node_that_is_being_frozen_is_resumed_afterwards(
     may_end.set()
     await undoing
     assert done == ["frozen", "resumed"]
-    await hosts.close_clients()
+    await hosts.__aexit__(None, None, None)
