@@ -12,7 +12,8 @@ from pathlib import Path
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.testbed.compose import ComposeOutput, Log, RunningProject, read_model
-from shoal.cluster.testbed.testbed import LiveTestbed, impossible, refusal
+from shoal.cluster.testbed.refusals import impossible, refusal
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.compose.project import Project
 from shoal.scenario.faults.chaos import drawn
 from shoal.scenario.play.run import Emit, ScenarioRunner, ignore

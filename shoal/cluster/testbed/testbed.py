@@ -19,8 +19,8 @@ from shoal.cluster import lifecycle
 from shoal.cluster.connections import connect_node, connect_store
 from shoal.cluster.engine_client import Engine, EngineError
 from shoal.cluster.live import node_processes
-from shoal.cluster.processes import alive, ignore_interrupts, is_stopped
-from shoal.cluster.record import NODES_MAX, ClusterError, NodeEntry, existing, live
+from shoal.cluster.processes import ignore_interrupts
+from shoal.cluster.record import ClusterError, NodeEntry, existing, live
 from shoal.cluster.testbed.crash_logs import CrashLogs
 from shoal.cluster.testbed.disks import LiveDisks
 from shoal.cluster.testbed.injected_faults import InjectedFaults
@@ -32,20 +32,15 @@ from shoal.judge.verdict import Verdict
 from shoal.node.chaos.faults import Injection
 from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.edge.keeper.disk.requests import why_unavailable
 from shoal.node.errors import NodeError, Unavailable
 from shoal.node.interfaces import Unreachable
 from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema import model
-from shoal.scenario.schema.fault_steps import StoreMemberLostStep
-from shoal.scenario.schema.swarm_steps import RemoveNodeStep
-from shoal.scenario.validation import data_folders
 from shoal.scenario.worlds.engine_api import NotStarted
 from shoal.scenario.worlds.testbed import DataLoss, Outcome, RunObserver, Unsupported
 from shoal.scenario.worlds.transcript import Printed
-from shoal.suggestions import suggested
 
 SPREAD_TRIES = 40
 """How often to poll until all nodes have seen the cleanup. Another user's fault may prevent that."""
@@ -394,51 +389,3 @@ async def _spread(testbed: LiveTestbed) -> None:
         if all(node.revision >= snapshot.revision for node in snapshot.nodes.values()):
             return
         await asyncio.sleep(POLL_S)
-
-
-def impossible(scenario: model.Scenario) -> str:
-    """Return why no live cluster can play this scenario, or ""."""
-    if scenario.nodes > NODES_MAX:
-        simulated = suggested("sim")
-        return (
-            f"{scenario.nodes} nodes are too many for one machine ({NODES_MAX} at most): "
-            f'"{simulated}" plays it in a simulation'
-        )
-    for _, nodes, containers in data_folders.disk_faults(scenario):
-        if names := data_folders.without_data(scenario, nodes, containers):
-            return (
-                f"real programs on {names[0]} notice no fault of a disk: {data_folders.ADVICE}, "
-                f'or use "{suggested("sim")}"'
-            )
-    return why_unavailable() if data_folders.has_data(scenario) else ""
-
-
-def refusal(scenario: model.Scenario, cluster: str) -> str:
-    """Return why this running cluster cannot play this scenario, or ""."""
-    entries = existing(cluster).nodes
-    for step in scenario.timeline:
-        if isinstance(step, StoreMemberLostStep) and existing(cluster).etcd_members < 2:
-            return (
-                "the store of this cluster has one member. Without --name, Shoal starts a cluster with three"
-            )
-        if isinstance(step, RemoveNodeStep):
-            return f'it removes a node of cluster "{cluster}". Without --name, Shoal starts a new one'
-    if any(network.ingress for network in scenario.networks.values()):
-        return (
-            f'it replaces the ingress network of cluster "{cluster}". Without --name, Shoal starts a new one'
-        )
-    if scenario.settings:
-        return (
-            f'it changes settings, but cluster "{cluster}" is running. Without --name, Shoal starts a new one'
-        )
-    if len(entries) < scenario.nodes:
-        return f'it needs {scenario.nodes} nodes, but cluster "{cluster}" has {len(entries)}'
-    for entry in entries:
-        name = entry.config.name
-        if entry.state == "elsewhere":
-            return "its nodes run on other machines"
-        if not alive(entry.process):
-            return f'{name} is not running: start it with "{suggested(f"restart {name}", cluster)}"'
-        if entry.process is not None and is_stopped(entry.process):
-            return f'{name} is frozen: resume it with "{suggested(f"resume {name}", cluster)}"'
-    return ""

@@ -1,0 +1,60 @@
+"""Says why a live cluster cannot play a scenario."""
+
+from __future__ import annotations
+
+from shoal.cluster.processes import alive, is_stopped
+from shoal.cluster.record import NODES_MAX, existing
+from shoal.node.edge.keeper.disk.requests import why_unavailable
+from shoal.scenario.schema import model
+from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.swarm_steps import RemoveNodeStep
+from shoal.scenario.validation import data_folders
+from shoal.suggestions import suggested
+
+
+def impossible(scenario: model.Scenario) -> str:
+    """Return why no live cluster can play this scenario, or ""."""
+    if scenario.nodes > NODES_MAX:
+        simulated = suggested("sim")
+        return (
+            f"{scenario.nodes} nodes are too many for one machine ({NODES_MAX} at most): "
+            f'"{simulated}" plays it in a simulation'
+        )
+    for _, nodes, containers in data_folders.disk_faults(scenario):
+        if names := data_folders.without_data(scenario, nodes, containers):
+            return (
+                f"real programs on {names[0]} notice no fault of a disk: {data_folders.ADVICE}, "
+                f'or use "{suggested("sim")}"'
+            )
+    return why_unavailable() if data_folders.has_data(scenario) else ""
+
+
+def refusal(scenario: model.Scenario, cluster: str) -> str:
+    """Return why this running cluster cannot play this scenario, or ""."""
+    entries = existing(cluster).nodes
+    for step in scenario.timeline:
+        if isinstance(step, StoreMemberLostStep) and existing(cluster).etcd_members < 2:
+            return (
+                "the store of this cluster has one member. Without --name, Shoal starts a cluster with three"
+            )
+        if isinstance(step, RemoveNodeStep):
+            return f'it removes a node of cluster "{cluster}". Without --name, Shoal starts a new one'
+    if any(network.ingress for network in scenario.networks.values()):
+        return (
+            f'it replaces the ingress network of cluster "{cluster}". Without --name, Shoal starts a new one'
+        )
+    if scenario.settings:
+        return (
+            f'it changes settings, but cluster "{cluster}" is running. Without --name, Shoal starts a new one'
+        )
+    if len(entries) < scenario.nodes:
+        return f'it needs {scenario.nodes} nodes, but cluster "{cluster}" has {len(entries)}'
+    for entry in entries:
+        name = entry.config.name
+        if entry.state == "elsewhere":
+            return "its nodes run on other machines"
+        if not alive(entry.process):
+            return f'{name} is not running: start it with "{suggested(f"restart {name}", cluster)}"'
+        if entry.process is not None and is_stopped(entry.process):
+            return f'{name} is frozen: resume it with "{suggested(f"resume {name}", cluster)}"'
+    return ""
