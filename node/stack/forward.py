@@ -17,10 +17,10 @@ from ..datapath.drops import Drop
 from ..model.address import is_link_local
 from ..wire import icmp
 from ..wire.ipv4 import Packet
-from .arp import AddressResolution
 from .fragments import split
 from .icmp import Icmp
 from .interface import Interface
+from .resolution import AddressResolution
 from .routes import RouteTable
 from .translation.relays import Relays
 from .translation.translator import ArrivedPacket, TranslationTableFull, Translator

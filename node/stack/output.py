@@ -18,10 +18,10 @@ from dataclasses import dataclass
 from ..model.address import LOOPBACK_IPV6, is_link_local
 from ..wire import ip, ipv4, ipv6
 from ..wire.ipv4 import Packet
-from .arp import AddressResolution
 from .errors import MessageTooLong, os_error
 from .fragments import split
 from .interface import LOOPBACK, Interface, Loopback, OwnAddresses, is_loopback
+from .resolution import AddressResolution
 from .routes import RouteTable
 
 PATH_MTU_S = 600.0

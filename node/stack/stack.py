@@ -27,7 +27,6 @@ from ..wire import discovery, ethernet, icmp, ip, ipv4
 from ..wire.ipv4 import Packet
 from ..wire.malformed import Malformed
 from ..wire.super_frame import segments, strip
-from .arp import AddressResolution
 from .echo import EchoTable
 from .errors import os_error
 from .forward import Forwarder, Rules
@@ -35,6 +34,7 @@ from .fragments import DiscardedFragments, Reassembly
 from .icmp import Icmp, UpperProtocol
 from .interface import LOOPBACK, Interface, Loopback, OwnAddresses, Transmit, is_loopback
 from .output import IpOutput
+from .resolution import AddressResolution
 from .routes import RouteTable, connected_routes
 from .tcp.protocol import Tcp
 from .translation.translator import ArrivedPacket, TranslationTableFull
