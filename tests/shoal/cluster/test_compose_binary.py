@@ -14,7 +14,7 @@ from shoal.cli.commands import play, scenario
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed import compose
 from shoal.packages import System
-from shoal.scenario.testbed import Unsupported
+from shoal.scenario.worlds.testbed import Unsupported
 from tests.support.stand_ins import stand_in
 
 MODEL = json.dumps({"services": {"box": {"image": "alpine"}}})

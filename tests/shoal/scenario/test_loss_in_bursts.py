@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from shoal.scenario.load import ScenarioError, parse
+from shoal.scenario.files.load import ScenarioError, parse
 
 import shoal
 from shoal.node.chaos.kinds import Loss
