@@ -22,7 +22,8 @@ from shoal.stored_formats import FIRST, MARK, USER_FILE
 def schema() -> dict[str, Any]:
     """Return the JSON schema of scenario files, for editors and for docs/reference.py."""
     whole = msgspec.json.schema(Scenario, schema_hook=_duration)
-    for kind in (Scenario, *_subclasses(Struct)):
+    kinds: list[type[msgspec.Struct]] = [Scenario, *_subclasses(Struct)]
+    for kind in kinds:
         if definition := whole["$defs"].get(kind.__name__):
             _describe_keys(kind, definition["properties"])
     whole["$defs"]["Scenario"]["properties"][MARK] = {
