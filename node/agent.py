@@ -209,7 +209,7 @@ class Agent:
         self.zones = Zones()
         ipams, compensations = self.ipams, self.compensations
         self.network_lifecycle = NetworkLifecycle(
-            self.caches, self.drivers, ipams, compensations, DefaultPools.of(config)
+            self.caches, self.drivers, ipams, compensations, DefaultPools.of(config, rng)
         )
         name, parts = config.name, NodeNetworks(config.name, self.network_lifecycle)
         self.endpoints = EndpointLifecycle(

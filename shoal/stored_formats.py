@@ -81,8 +81,8 @@ RECORD = Format(1, _SAME_SHOAL)
 """Each JSON value in etcd and in state.db."""
 CLUSTER = Format(2, "stop the cluster with the Shoal that started it")
 """cluster.json. It has all settings of its nodes, so a new setting needs a new version."""
-RECORDING = Format(2, _SAME_SHOAL)
-"""The first line of a recording, and of a saved moment. For version 1, see node/model/earlier_rules.py."""
+RECORDING = Format(3, _SAME_SHOAL)
+"""The first line of a recording, and of a saved moment. See also cluster/simulated/old_recordings/."""
 JOINED_SWARM = Format(1, _SAME_SHOAL)
 """swarm.json. It also covers the certificates beside it."""
 LAYERS = Format(1, "set layer_store to another folder")

@@ -11,7 +11,6 @@ from ipaddress import ip_address
 from typing import Any
 
 from ..errors import InvalidParameter
-from ..model import earlier_rules
 from ..model.container import ContainerSpec, ExecSpec, RestartPolicy
 from ..model.network import EndpointSpec
 from .docker_json.host_config import UNSET
@@ -22,8 +21,7 @@ from .shapes import CONFIG, HOST_CONFIG, Shape, kept
 RESTART_POLICIES = ("no", "always", "on-failure", "unless-stopped")
 PORTS_MAX = SIZE_MAX = 65_535
 
-KEPT_EARLIER: tuple[tuple[str, Any], ...] = (("MemorySwap", -1), ("MaskedPaths", []), ("ReadonlyPaths", []))
-KEPT_WHEN_EMPTY = (*KEPT_EARLIER, ("CpuShares", -1), ("ShmSize", -1))
+KEPT_WHEN_EMPTY = {"MemorySwap": -1, "CpuShares": -1, "ShmSize": -1, "MaskedPaths": [], "ReadonlyPaths": []}
 """HostConfig values that are in UNSET but meaningful for their field, so they are kept."""
 PROTOCOLS = ("tcp", "udp", "sctp")
 
@@ -72,7 +70,7 @@ def container_spec(body: Fields) -> ContainerSpec:
 def _kept(fields: Fields, shape: Shape) -> dict[str, Any]:
     """Return the fields that are kept for `inspect`, without values that mean "not set"."""
     given = kept(fields, shape).items()
-    meaningful = KEPT_EARLIER if earlier_rules.apply() else KEPT_WHEN_EMPTY
+    meaningful = KEPT_WHEN_EMPTY.items()
     return {key: value for key, value in given if value not in UNSET or (key, value) in meaningful}
 
 

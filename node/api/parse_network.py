@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from .. import errors
 from ..drivers.options import parse_bool
-from ..model import earlier_rules
 from ..model.address import parse_cidr
 from ..model.network import EndpointSpec, NetworkSpec, Subnet
 from .fields import Fields
@@ -75,9 +74,6 @@ def _is_blank(settings: Fields, key: str) -> bool:
 def endpoint_spec(settings: Fields) -> EndpointSpec:
     """Read the user's fields of one EndpointSettings, and ignore those that the engine fills in."""
     addresses = settings.object("IPAMConfig")
-    named = addresses.text("IPv6Address"), *addresses.texts("LinkLocalIPs")
-    if earlier_rules.apply() and any(":" in address for address in named):
-        raise errors.InvalidParameter(earlier_rules.REFUSED)
     return EndpointSpec(
         address=addresses.text("IPv4Address"),
         address6=addresses.text("IPv6Address"),

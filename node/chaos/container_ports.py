@@ -60,6 +60,7 @@ class ContainerFaults:
     _transit: Transit
 
     def __post_init__(self) -> None:
+        self.refusal = refusal
         self.listeners: list[Callable[[], None]] = []
         """Called when faulted_ports() has changed although the faults have not."""
         self._senders = self._transit.senders
@@ -197,7 +198,7 @@ class ContainerFaults:
         counters = self._board.counters
         if treatment.mode is not None or (treatment.delay_s > 0 and counters.held >= HELD_MAX):
             lose(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
-            if treatment.mode is Mode.REJECT and (answer := refusal(frame)) is not None:
+            if treatment.mode is Mode.REJECT and (answer := self.refusal(frame)) is not None:
                 counters.copies += 1
                 self._pass_on(port, answer, REFUSAL, 1, not is_outgoing)
             return

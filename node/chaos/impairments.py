@@ -209,7 +209,6 @@ def apply_all(
     packets = run.segments if run else 1
     for active, traffic in sorted(applying, key=_rank) if len(applying) > 1 else applying:
         kind = active.fault.kind
-        # A delay without effect still draws its jitter: stored recordings depend on the rng's state.
         counts = not isinstance(kind, kinds.StalledWatch) and (can_wait or not isinstance(kind, kinds.Delay))
         if counts:
             active.matched += packets

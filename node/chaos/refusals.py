@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from ..model import earlier_rules
 from ..wire import ethernet, icmp, ip, ipv4, tcp
 from ..wire.malformed import Malformed
 from ..wire.super_frame import first_segment
@@ -15,16 +14,18 @@ def refusal(frame: bytes, *, only_tcp: bool = False) -> bytes | None:
     """
     if len(frame) < ethernet.HEADER_BYTES or frame[0] & 1 or frame[12:14] not in ip.ETHERTYPES:
         return None
-    if only_tcp and earlier_rules.apply():
-        return None
-    data = first_segment(frame)[ethernet.HEADER_BYTES :]
     try:
-        packet = ip.parse(data)
-        is_tcp = packet.protocol == ipv4.PROTOCOL_TCP and not packet.is_fragment and not earlier_rules.apply()
+        packet = ip.parse(first_segment(frame)[ethernet.HEADER_BYTES :])
+        is_tcp = packet.protocol == ipv4.PROTOCOL_TCP and not packet.is_fragment
         segment = tcp.parse(packet.payload, packet.source, packet.destination) if is_tcp else None
     except Malformed:
         return None
-    if (only_tcp and segment is None) or _is_unanswerable(packet, segment):
+    return None if only_tcp and segment is None else answer_to(frame, packet, segment)
+
+
+def answer_to(frame: bytes, packet: ipv4.Packet, segment: tcp.Segment | None) -> bytes | None:
+    """Return the reset or ICMP error for a parsed frame; None if no error may be sent."""
+    if _is_unanswerable(packet, segment):
         return None
     if segment is not None and segment.flags & tcp.ACK:  # RFC 9293 section 3.5.2
         reset = tcp.Segment(
@@ -32,6 +33,7 @@ def refusal(frame: bytes, *, only_tcp: bool = False) -> bytes | None:
         )
         protocol, payload = ipv4.PROTOCOL_TCP, reset.emit(packet.destination, packet.source)
     else:
+        data = first_segment(frame)[ethernet.HEADER_BYTES :]
         error = icmp.Error(icmp.UNREACHABLE, icmp.PORT_UNREACHABLE, data)
         protocol, payload = ipv4.PROTOCOL_ICMP, error.emit(packet.destination, packet.source)
     answer = ipv4.Packet(packet.destination, packet.source, protocol, payload)

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from itertools import product
 
 from ..errors import Conflict, Unavailable
+from ..model.choices import keep, numbered
 from ..wire.super_frame import SuperFrame
 from .faults import Direction, Fault, Injection, Scope, Traffic
 from .impairments import DELIVER, Impairment, Treatment, apply_all
@@ -108,7 +109,7 @@ class FaultTable:
             raise Unavailable(f"{FAULTS_MAX} faults are in force already: heal some first")
         if injection.id in self._active:
             raise Conflict(f"fault {injection.id} is in force already: heal it first, or choose another id")
-        identity = injection.id or self._draw_id()
+        identity = injection.id or keep(self._rng, numbered(self._rng, "id of a fault"), self._draw_id())
         fault = Fault(identity, injection.kind, injection.scope, now, now + injection.duration_s)
         self._injected += 1
         self._active[identity] = Impairment(fault, self._injected)

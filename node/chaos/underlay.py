@@ -70,6 +70,7 @@ class FaultyUnderlay:
     _lost_arriving: LostArriving
 
     def __post_init__(self) -> None:
+        self.refusal = _refusal
         self._established: dict[tuple[Channel, str, int], None] = {}
         self._line = DelayLine(self._clock)
         self.senders = Senders()
@@ -104,7 +105,7 @@ class FaultyUnderlay:
     def _send_treated(self, flow: tuple[Channel, str, int], datagram: bytes, treatment: Treatment) -> bool:
         channel, destination, flow_hash = flow
         if treatment.mode is Mode.REJECT:
-            if (answer := _refusal(datagram)) is not None and self.held < HELD_MAX:
+            if (answer := self.refusal(datagram)) is not None and self.held < HELD_MAX:
                 # Not at once: the switchboard is in the middle of sending.
                 self.copied += 1
                 soon = Treatment(due=self._clock.now())
@@ -160,7 +161,7 @@ class FaultyUnderlay:
                 if treatment.mode is not None:
                     network = self._names.network_of(channel, int.from_bytes(part[4:7], "big"))
                     self._lost_arriving(channel, network, source, part, self._clock.now())
-                    if treatment.mode is Mode.REJECT and (answer := _refusal(part)) is not None:
+                    if treatment.mode is Mode.REJECT and (answer := self.refusal(part)) is not None:
                         self.copied += self._inner.send(channel, source, 0, answer)
                     continue
                 carried = treatment.corrupt(part, ENCAPSULATION_BYTES)

@@ -14,7 +14,6 @@ import msgspec
 
 from ..errors import Conflict, Failed, Forbidden, InvalidParameter, NodeError, NotFound
 from ..interfaces import Clock
-from ..model import earlier_rules
 from ..model.container import ContainerRecord
 from ..model.network import EndpointSpec, NetworkRecord
 from ..model.times import rfc3339
@@ -50,7 +49,7 @@ class ContainerNetworks:
             container = self._records.find(container.id)
             if network.name not in container.networks:
                 _check_combination(container, network)
-            elif instance.running_sandbox is not None or earlier_rules.apply():
+            elif instance.running_sandbox is not None:
                 raise _already_connected(container, network)
             elif network.scope == "local":
                 return  # Docker keeps the first settings here, and the last in a swarm network

@@ -21,6 +21,7 @@ from ..errors import (
 )
 from ..images.images import Images
 from ..interfaces import Clock
+from ..model.choices import new_id
 from ..model.container import ContainerRecord, ContainerSpec, RestartPolicy
 from ..model.ids import local_id
 from ..model.image import ImageRecord
@@ -77,11 +78,10 @@ class Containers:
         self._instances = instances
         self._supervisor = supervisor
         self._sandboxes = sandboxes
-        self._volumes = volumes
-        self._images = images
+        self._volumes, self._images = volumes, images
         self._find_network = find_network
-        self._clock = clock
-        self._rng = rng
+        self._clock, self._rng = clock, rng
+        self.check_spec, self.check_resources, self.arguments_of = check_spec, check_resources, arguments_of
         self.access = AccessRules(records, volumes)
         """Holds containers that have an access limit to it. The node adds what it knows of services."""
         self._shown_notices: set[str] = set()
@@ -106,7 +106,7 @@ class Containers:
         self, name: str, spec: ContainerSpec, unlisted: ImageRecord | None = None
     ) -> tuple[str, Sequence[str]]:
         """Create a container; return its id and warnings. ``unlisted`` is a build's intermediate image."""
-        check_spec(spec, self._find_network)
+        self.check_spec(spec, self._find_network)
         record = unlisted or self._images.find(spec.image)
         image = catalogue.image_with(record.files, spec.image)
         if name:
@@ -119,15 +119,16 @@ class Containers:
         joined = joined_container(spec.network_mode, self._records)
         runtime, notice = await self._instances.runtimes.choose(spec, image, mounts, joined)
         spec, warnings = runtime.supported(spec)
+        identity = new_id(self._rng, local_id, f"container {name or 'without a name'}")
         container = ContainerRecord(
-            id=local_id(self._rng),
-            name=name.removeprefix("/") or free_name(self._records, self._rng),
+            id=identity,
+            name=name.removeprefix("/") or free_name(self._records, self._rng, identity),
             created=rfc3339(self._clock.wall()),
             spec=spec,
             image_id=record.id,
             files=record.files,
             runtime=runtime.name,
-            arguments=arguments_of(spec),
+            arguments=self.arguments_of(spec),
             networks=networks_of(spec, self._find_network),
             links=links,
             mounts=mounts,
@@ -269,7 +270,7 @@ class Containers:
         self, term: str, limits: Mapping[str, Any], restart: RestartPolicy | None
     ) -> Sequence[str]:
         """Update a container's resource limits, and its restart policy unless None. Return warnings."""
-        check_resources(limits, updates=True)
+        self.check_resources(limits, updates=True)
         container = self._records.find(term)
         asked = msgspec.structs.replace(container.spec, host_config=dict(limits))
         runtime, instance = self._instances.runtimes.of(container), self._instances.of(container)

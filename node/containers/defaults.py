@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from ..errors import InvalidParameter, NotFound
-from ..model import earlier_rules
+from ..model.choices import keep
 from ..model.container import ContainerRecord, ContainerSpec, LinkRecord
 from ..model.ids import container_name
 from ..model.image import Healthcheck, ImageConfig, without_nulls
@@ -40,13 +40,13 @@ IMAGE_PORTS_MAX = 65_536
 _PORTS = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?")
 
 
-def free_name(records: ContainerRecords, rng: random.Random) -> str:
-    """Choose a name that no container of the node has."""
+def free_name(records: ContainerRecords, rng: random.Random, identity: str) -> str:
+    """Choose a name for the container with this id that no other one of the node has."""
     taken = {container.name for container in records.all()}
     attempt = 0
     while (name := container_name(rng, attempt)) in taken:
         attempt += 1
-    return name
+    return keep(rng, f"name of container {identity}", name, lambda one: one not in taken)
 
 
 def check_spec(spec: ContainerSpec, find: Callable[[str], NetworkRecord]) -> None:
@@ -143,7 +143,7 @@ def networks_of(spec: ContainerSpec, find: Callable[[str], NetworkRecord]) -> di
         return {}
     main = _real(mode)
     endpoints = {_real(name): endpoint for name, endpoint in spec.endpoints.items()}
-    names_all = spec.task or (mode == "default" and not earlier_rules.apply())
+    names_all = spec.task or mode == "default"
     if main not in endpoints and not (endpoints and names_all):
         endpoints = {main: EndpointSpec(), **endpoints}
     return {_name_of(term, find): endpoint for term, endpoint in endpoints.items()}
@@ -230,8 +230,7 @@ def validate_modes(spec: ContainerSpec) -> None:
     """Raise InvalidParameter for invalid or conflicting options."""
     _check_program(spec)
     check_resources(spec.host_config)
-    if not earlier_rules.apply():
-        _check_namespaces(spec)
+    _check_namespaces(spec)
     check_log(spec.host_config)
     check_health(spec.config)
     chosen(spec.host_config)

@@ -11,6 +11,7 @@ import msgspec
 
 from ..errors import Conflict, NodeError, NotFound
 from ..interfaces import Clock
+from ..model.choices import new_id
 from ..model.container import ContainerRecord, ExecRecord, ExecSpec
 from ..model.ids import local_id
 from ..model.output import AttachSpec, Output
@@ -90,7 +91,8 @@ class Execs:
         if spec.user:  # the container's own is looked up only at the start, which saves a call of the keeper
             await _user(container, main, spec)
         self._make_room()
-        record = ExecRecord(id=local_id(self._rng), container=container.id, spec=spec)
+        identity = new_id(self._rng, local_id, f"an exec in {container.name}")
+        record = ExecRecord(id=identity, container=container.id, spec=spec)
         self._execs[record.id] = record
         self._containers.add(container.id)
         self._supervisor.emit(container, f"exec_create: {spec.command_line}", execID=record.id)

@@ -13,7 +13,6 @@ from typing import Any
 import msgspec
 
 from ..errors import Conflict, InvalidParameter
-from ..model import earlier_rules
 from ..model.container import ContainerRecord, RestartPolicy
 
 MEMORY_BYTES_MIN = 6 * 1024 * 1024
@@ -53,7 +52,7 @@ def _rules(given: Mapping[str, Any], *, updates: bool) -> list[tuple[bool, str]]
     period, quota, cpus = number("CpuPeriod"), number("CpuQuota"), number("NanoCpus")
     swappiness, weight = given.get("MemorySwappiness"), number("BlkioWeight")
     shares, score = number("CpuShares"), number("OomScoreAdj")
-    rules = [
+    return [
         (memory != 0 and memory < MEMORY_BYTES_MIN, "Minimum memory limit allowed is 6MB"),
         (
             memory > 0 and 0 < swap < memory,
@@ -80,11 +79,6 @@ def _rules(given: Mapping[str, Any], *, updates: bool) -> list[tuple[bool, str]]
         ),
         (0 < quota < QUOTA_US_MIN, "CPU cfs quota can not be less than 1ms (i.e. 1000)"),
         (weight > 0 and weight not in BLKIO_WEIGHTS, "Range of blkio weight is from 10 to 1000"),
-    ]
-    if earlier_rules.apply():
-        return rules
-    return [
-        *rules,
         (shares < 0, f"invalid CPU shares ({shares}): value must be a positive integer"),
         (number("ShmSize") < 0, "SHM size can not be less than 0"),
         (abs(score) > 1000, f"Invalid value {score}, range for oom score adj is [-1000, 1000]"),

@@ -14,7 +14,8 @@ BACKOFF_RESET_S = 10.0
 
 def stop_signal(container: ContainerRecord) -> int:
     """Return the signal that `docker stop` sends to a container."""
-    return number_of(container.spec.stop_signal or "SIGTERM")
+    stored = container.spec.stop_signal.upper().removeprefix("SIG")  # a stored container can have "SIG42"
+    return number_of(stored or "TERM")
 
 
 def cancels_restart_policy(container: ContainerRecord, signal: int) -> bool:
@@ -22,8 +23,7 @@ def cancels_restart_policy(container: ContainerRecord, signal: int) -> bool:
 
     SIGKILL and the container's stop signal do; if it has no stop signal configured, any signal does.
     """
-    own = container.spec.stop_signal
-    return signal == SIGKILL or not own or signal == number_of(own)
+    return signal == SIGKILL or not container.spec.stop_signal or signal == stop_signal(container)
 
 
 def should_restart(container: ContainerRecord, exit_code: int) -> bool:

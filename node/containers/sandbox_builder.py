@@ -21,7 +21,6 @@ from functools import partial
 
 from ..dns import files
 from ..errors import Conflict, Failed, NodeError, NotFound
-from ..model import earlier_rules
 from ..model.container import ContainerRecord
 from ..model.failpoint import Failpoint
 from ..model.ids import short
@@ -151,8 +150,7 @@ class SandboxBuilder:
             if len(container.networks) > 1 and name == container.spec.network_mode:
                 error = type(error)(f"could not find a network matching network mode {name}: {error}")
             raise error from None
-        is_open = network.attachable or (network.ingress and earlier_rules.apply())
-        if network.scope == "swarm" and not (is_open or container.spec.task):
+        if network.scope == "swarm" and not (network.attachable or container.spec.task):
             raise not_attachable(network)
         if container.spec.task and network.scope == "local" and not network.predefined:
             raise Conflict(f"network with name {name} already exists")  # it hides the swarm's on a worker

@@ -19,6 +19,7 @@ from shoal.kvstore.store import Transaction
 from ..config import NodeConfig
 from ..errors import Conflict, NotFound
 from ..interfaces import Clock
+from ..model.choices import new_id
 from ..model.container import ContainerRecord
 from ..model.ids import local_id
 from ..model.mount import VOLUME_DRIVER, MountPoint, VolumeRecord, VolumeSpec
@@ -153,7 +154,8 @@ class Volumes:
         if known is not None and spec.driver in ("", VOLUME_DRIVER):
             return known
         created = rfc3339(self._clock.wall())
-        return new_volume(spec, spec.name or local_id(self._rng), created, self._directory)
+        name = spec.name or new_id(self._rng, local_id, "a volume")
+        return new_volume(spec, name, created, self._directory)
 
     async def make_files(self, volumes: Iterable[VolumeRecord]) -> None:
         """Create the directories of new volumes, whose records are already stored."""

@@ -23,6 +23,7 @@ from shoal.kvstore.store import Put, Store, Transaction, absent
 from ..config import NodeConfig
 from ..errors import Conflict, Failed, Forbidden, InvalidParameter, Unavailable
 from ..interfaces import Clock, SwarmStores
+from ..model.choices import new_id
 from ..model.facts import SwarmFacts
 from ..model.ids import swarm_id
 from ..model.join_token import JoinTokens
@@ -156,9 +157,11 @@ class Formation:
         )
         data_port = addresses.check_data_path(address_options.data_path, new_swarm.data_port, interfaces)
         addresses.check_pools(new_swarm.address_pools, new_swarm.subnet_size)
-        node = self._record(swarm_id(self.rng), "manager", advertised, address_options.availability)
+        node = self._record(
+            new_id(self.rng, swarm_id, "the node"), "manager", advertised, address_options.availability
+        )
         swarm = SwarmRecord(
-            id=swarm_id(self.rng),
+            id=new_id(self.rng, swarm_id, "the swarm"),
             created=node.created,
             updated=node.created,
             spec=new_swarm.spec,
@@ -193,7 +196,9 @@ class Formation:
             address_options.advertise, self._address, listens_at[1], interfaces
         )
         addresses.check_data_path(address_options.data_path, 0, interfaces)
-        node = self._record(swarm_id(self.rng), "worker", advertised, address_options.availability)
+        node = self._record(
+            new_id(self.rng, swarm_id, "the node"), "worker", advertised, address_options.availability
+        )
         enrolment = Enrolment(node=node, listens_at=listens_at, data_address=address_options.data_path)
         try:
             await self._join(enrolment, managers, token)

@@ -13,6 +13,7 @@ import re
 
 import msgspec
 
+from .choices import new_id
 from .member import Role
 
 _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
@@ -44,7 +45,7 @@ def fingerprint(authority: bytes) -> str:
 
 def new_secret(key_rng: random.Random) -> str:
     """Return 128 random bits as 25 base-36 digits. ``key_rng`` must be cryptographically secure."""
-    return digits(key_rng.getrandbits(128), 25)
+    return new_id(key_rng, lambda rng: digits(rng.getrandbits(128), 25), "a join token")
 
 
 def digits(number: int, length: int) -> str:

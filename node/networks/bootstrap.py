@@ -11,6 +11,7 @@ from shoal.stored_formats import RECORD, UnknownFormat
 
 from ..errors import Conflict, Failed, Unavailable
 from ..interfaces import Clock
+from ..model.choices import new_id
 from ..model.ids import local_id, swarm_id
 from ..model.network import DEFAULT_BRIDGE, GATEWAY_BRIDGE, PREDEFINED_NAMES, NetworkSpec, Subnet
 from ..model.times import rfc3339
@@ -71,8 +72,8 @@ async def load_identity(own: StoreCache, rng: random.Random, key_rng: random.Ran
     """
     stored = await own.store.get(keys.IDENTITY)
     if stored is None:
-        text = local_id(rng)
-        found = Identity(f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:32]}", swarm_id(rng))
+        text, node_id = new_id(rng, local_id, "the engine"), new_id(rng, swarm_id, "the node")
+        found = Identity(f"{text[:8]}-{text[8:12]}-{text[12:16]}-{text[16:20]}-{text[20:32]}", node_id)
     else:
         try:
             found = decode(stored.value, Identity)
@@ -111,8 +112,8 @@ async def _create_missing(
     spec: NetworkSpec, lifecycle: NetworkLifecycle, clock: Clock, rng: random.Random
 ) -> None:
     if lifecycle.caches["local"].view.index.named.get(spec.name) is None:
-        predefined = spec.name in PREDEFINED_NAMES
-        await lifecycle.create(spec, NewNetwork(local_id(rng), rfc3339(clock.wall()), "local", predefined))
+        identity, predefined = new_id(rng, local_id, f"network {spec.name}"), spec.name in PREDEFINED_NAMES
+        await lifecycle.create(spec, NewNetwork(identity, rfc3339(clock.wall()), "local", predefined))
 
 
 async def create_ingress_network(lifecycle: NetworkLifecycle, clock: Clock, rng: random.Random) -> None:
@@ -124,8 +125,9 @@ async def create_ingress_network(lifecycle: NetworkLifecycle, clock: Clock, rng:
         has_own_pools = formed is not None and (formed.address_pools, formed.subnet_size) != DEFAULT_POOLS
         subnets = () if has_own_pools else (INGRESS_SUBNET,)
         spec = NetworkSpec(name=INGRESS, driver="overlay", subnets=subnets, ingress=True)
+        identity = new_id(rng, swarm_id, f"network {INGRESS}")
         try:
-            await lifecycle.create(spec, NewNetwork(swarm_id(rng), rfc3339(clock.wall()), "swarm"))
+            await lifecycle.create(spec, NewNetwork(identity, rfc3339(clock.wall()), "swarm"))
         except Conflict:
             return  # another manager won the race
         except Unavailable:

@@ -16,6 +16,7 @@ import msgspec
 from ..drivers.base import Driver
 from ..errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
 from ..interfaces import Clock
+from ..model.choices import new_id
 from ..model.ids import local_id, short, swarm_id
 from ..model.network import DEFAULT_IPAM, PREDEFINED_NAMES, EndpointRecord, NetworkRecord, NetworkSpec, Scope
 from ..model.times import rfc3339
@@ -146,7 +147,7 @@ class Controller:
         scope = self._scope(spec, driver)
         node_local = scope != driver.data_scope
         spec, warnings = _for_swarm(spec, node_local=node_local) if scope == "swarm" else (spec, [])
-        identity = swarm_id(self._rng) if scope == "swarm" else local_id(self._rng)
+        identity = new_id(self._rng, swarm_id if scope == "swarm" else local_id, f"network {spec.name}")
         skips_gateway = not node_local and await driver.skips_gateway(
             transactions.with_configuration(self._caches["local"].view, spec)
         )

@@ -15,9 +15,14 @@ calls for an endpoint are undone as soon as it is not in use (node/plugins/compe
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import random
+from collections import ChainMap
 from collections.abc import Iterable, KeysView, Mapping
 from dataclasses import replace
+from functools import partial
+from typing import Any
 
 import msgspec
 
@@ -27,6 +32,7 @@ from ..dns.zones import Zones
 from ..drivers.base import Driver, JoinInfo
 from ..drivers.bridge import BridgeDriver
 from ..errors import Forbidden, Unavailable
+from ..model.choices import keep, new_id, recorded, reserved
 from ..model.container import ContainerRecord, dns_names
 from ..model.ids import local_id, short
 from ..model.network import (
@@ -54,6 +60,8 @@ from .port_requests import exposed_ports, requested_ports
 from .running_sandbox import Attachment, RunningSandbox
 
 NO_SPEC = EndpointSpec()
+RELEASE_S = 15.0
+"""How long a replay waits for a recorded address: longer than a container takes to stop."""
 
 
 class EndpointLifecycle:
@@ -80,9 +88,7 @@ class EndpointLifecycle:
         self._drivers = drivers
         self._ipam_drivers = ipam_drivers
         self._compensations = compensations
-        self._zones = zones
-        self._events = events
-        self._rng = rng
+        self._zones, self._events, self._rng = zones, events, rng
         self._reservations = AddressReservations(node)
 
     @property
@@ -137,7 +143,7 @@ class EndpointLifecycle:
 
     def _draft(self, running: RunningSandbox, network: NetworkRecord, name: str) -> EndpointRecord:
         return EndpointRecord(
-            id=local_id(self._rng),
+            id=new_id(self._rng, local_id, f"the endpoint of {running.container} in network {network.name}"),
             network=network.id,
             node=self._node,
             name=name,
@@ -152,11 +158,13 @@ class EndpointLifecycle:
         pinned = dict.fromkeys(network.families, "") if pinned is None else pinned
         driver, cache = self._drivers[network.driver], self._caches[network.scope]
         has_gateway = driver.gives_gateway and not network.internal
+        await _wait_for_recorded(self._rng, cache, draft)
+        kept = partial(_kept_address, self._rng, draft, self._reservations)
         addressing = transactions.Addressing(
             pinned=pinned,
             gives_gateway=has_gateway and not await driver.skips_gateway(network),
-            choose_mac=driver.choose_mac,
-            choose_address=lambda *seen: self._reservations.choose(cache.view, network, draft.id, *seen),
+            choose_mac=lambda address: keep(self._rng, _address_of("MAC", draft), driver.choose_mac(address)),
+            choose_address=lambda *seen: kept(cache.view, network, seen),
         )
         self._compensations.mark_in_use(draft.id)
         try:
@@ -306,6 +314,35 @@ class EndpointLifecycle:
             network.swarm_id or network.id,
             {"container": container, "name": network.name, "type": network.driver},
         )
+
+
+def _address_of(kind: str, endpoint: EndpointRecord) -> str:
+    return f"{kind} address of {endpoint.name} (endpoint {endpoint.id})"
+
+
+async def _wait_for_recorded(rng: random.Random, cache: StoreCache, draft: EndpointRecord) -> None:
+    """In a replay, wait until the previous holders of an endpoint's recorded addresses have released them."""
+    if wanted := {recorded(rng, _address_of(kind, draft)) for kind in ("IPv4", "IPv6")} - {None}:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(RELEASE_S):
+                await cache.until(lambda view: wanted.isdisjoint(view.addresses(draft.network)))
+
+
+def _kept_address(
+    rng: random.Random,
+    draft: EndpointRecord,
+    reservations: AddressReservations,
+    view: View,
+    network: NetworkRecord,
+    seen: tuple[Any, str, Family],
+) -> str:
+    """Return the recorded address of an endpoint, or choose one that is not recorded for another."""
+    taken, last, family = seen
+    what = _address_of(f"IPv{family}", draft)
+    avoided = {} if recorded(rng, what) else reserved(rng)
+    unavailable = ChainMap(avoided, taken) if avoided else taken
+    address = reservations.choose(view, network, draft.id, unavailable, last, family)
+    return keep(rng, what, address, lambda one: one not in taken)
 
 
 def _completed(endpoint: EndpointRecord, info: JoinInfo) -> EndpointRecord:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..errors import Failed
+from ..model.choices import Keep
 from ..model.network import PortRequest
 
 DYNAMIC = (32_768, 60_999)
@@ -27,24 +28,28 @@ class PortAllocator:
         """Address, protocol and number of all taken ports."""
         return tuple(self._taken)
 
-    def take(self, request: PortRequest, addresses: Sequence[str]) -> int:
+    def take(
+        self, request: PortRequest, addresses: Sequence[str], keep: Keep[int] = lambda port, _: port
+    ) -> int:
         """Allocate a port of the request's range that is free on all addresses. Raises Failed if none is."""
         protocol = request.protocol
         first, last = (request.first, request.last) if request.first else DYNAMIC
         cursor = (addresses[0], protocol, first, last)
         size = last - first + 1
         begin = self._last.get(cursor, first - 1) + 1 - first
-        for step in range(size):
-            port = first + (begin + step) % size
-            holders = [address for address in addresses if (address, protocol, port) in self._taken]
-            if not holders:
-                self._taken.update({(address, protocol, port): None for address in addresses})
-                if size > 1:
-                    self._last[cursor] = port
-                return port
-            if size == 1:
-                raise Failed(f"Bind for {holders[0]}:{port} failed: port is already allocated")
-        raise Failed("all ports are allocated")
+
+        def holders(port: int) -> list[str]:
+            return [address for address in addresses if (address, protocol, port) in self._taken]
+
+        port = next((one for step in range(size) if not holders(one := first + (begin + step) % size)), 0)
+        if not port and size == 1:
+            raise Failed(f"Bind for {holders(first)[0]}:{first} failed: port is already allocated")
+        if not port:
+            raise Failed("all ports are allocated")
+        if size > 1:
+            port = self._last[cursor] = keep(port, lambda one: not holders(one))
+        self._taken.update({(address, protocol, port): None for address in addresses})
+        return port
 
     def release(self, address: str, protocol: str, port: int) -> None:
         """Release a port that was taken."""

@@ -18,6 +18,7 @@ import errno
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 
 from ..drivers.base import Driver
 from ..drivers.bridge import BINDING_OPTION, mode_of
@@ -26,8 +27,8 @@ from ..drivers.machine import Machine
 from ..drivers.remote import RemoteDriver
 from ..errors import Failed
 from ..interfaces import Clock, Closable, Conversation, HostPort, NoOutside, Outside
-from ..model import earlier_rules
 from ..model.address import format_ip, parse_ip, with_port
+from ..model.choices import keep, numbered
 from ..model.container import ContainerRecord, ContainerSpec
 from ..model.network import (
     ANY_IPV4,
@@ -170,8 +171,10 @@ class PortMapper:
         """Choose one host port for all bindings, open it, and return it. Raises Failed."""
         # If both families lead to one target, they are one port on the real machine.
         is_one = len(bindings) > 1 and bindings[0].target == bindings[1].target
+        rng, what = self._machine.rng, f"host port for {request.container_port} of container {container}"
         for attempt in range(TRIES_MAX):
-            number = self._allocator.take(request, [one.address for one in bindings])
+            kept = partial(keep, rng, numbered(rng, what))
+            number = self._allocator.take(request, [one.address for one in bindings], kept)
             is_last = is_exact(request) or attempt == TRIES_MAX - 1
             with contextlib.ExitStack() as trying:
                 for one in bindings:
@@ -201,15 +204,7 @@ class PortMapper:
         With ``may_be_shared``, accept a port that another emulated host already has on the real machine.
         Return a function that closes the port. Raises OSError.
         """
-        host, firewall, tasks = self._machine.host, self._machine.firewall, self._tasks
-        listen = port.address, port.number
-        if earlier_rules.apply() and family_of(port.address) == 6:
-            listen = "::", port.number  # any IPv6 address was accepted, also one that the host lacks
-        proxy: Proxy
-        if port.protocol == "tcp":
-            proxy = TcpProxy(host, listen, target, tasks)
-        else:
-            proxy = UdpProxy(host, listen, target, tasks, self._clock)
+        firewall, proxy = self._machine.firewall, self._proxy(port, target)
         opened = (self._outside if is_real else NoOutside()).open(port, proxy.connect)
         if opened.is_shared and not may_be_shared:
             opened.close()
@@ -224,6 +219,11 @@ class PortMapper:
             proxy.close()
 
         return close
+
+    def _proxy(self, port: HostPort, target: TextAddress) -> Proxy:
+        if port.protocol == "tcp":
+            return TcpProxy(self._machine.host, (port.address, port.number), target, self._tasks)
+        return UdpProxy(self._machine.host, (port.address, port.number), target, self._tasks, self._clock)
 
     # -- outside the simulation -------------------------------------------------------------------
 

@@ -14,7 +14,6 @@ from ipaddress import IPv6Network, ip_address, ip_network
 from .. import errors
 from ..drivers.options import announcement_schedule
 from ..errors import Forbidden, InvalidParameter, combined
-from ..model import earlier_rules
 from ..model.address import format_ip, parse_cidr, parse_ip
 from ..model.network import DEFAULT_IPAM, NULL_IPAM, NetworkSpec, Subnet
 from ..state import swarm_errors
@@ -66,7 +65,7 @@ def validate_swarm_network(spec: NetworkSpec) -> None:
     """Apply a manager's rules (swarmkit: controlapi/network.go). Raises InvalidParameter, NotImplemented."""
     if spec.ingress and spec.driver != "overlay":
         raise swarm_errors.unsupported("only overlay driver is currently supported for ingress network")
-    if spec.ingress and spec.attachable and not earlier_rules.apply():
+    if spec.ingress and spec.attachable:
         raise swarm_errors.invalid("ingress network cannot be attachable")
     validate_swarm_name(spec.name)
 

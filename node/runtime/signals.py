@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from ..errors import InvalidParameter
-from ..model import earlier_rules
 
 SIGHUP, SIGINT, SIGQUIT, SIGKILL, SIGTERM = 1, 2, 3, 9, 15
 
@@ -27,9 +26,8 @@ def number_of(text: str) -> int:
     """Turn "SIGTERM", "term" or "15" into a number. Raises InvalidParameter."""
     name = text.strip().upper().removeprefix("SIG")
     number = NUMBERS.get(name) or _MORE_NAMES.get(name)
-    digits = name if earlier_rules.apply() else text
-    if number is None and digits.isascii() and digits.isdecimal() and len(digits) <= 9:
-        number = int(digits)
+    if number is None and text.isascii() and text.isdecimal() and len(text) <= 9:
+        number = int(text)
     if not number:
         raise InvalidParameter(f"invalid signal: {text}")
     if number > REAL_TIME[-1]:

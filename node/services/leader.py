@@ -202,7 +202,9 @@ class Leader:
             service = self._cache.view.services.by_id.get(identity)
             if service is not None and virtual_addresses.lacks_address(self._cache.view, service):
                 self._without_address.add(identity)
-                await self._cache.change(partial(virtual_addresses.complete, identity=identity))
+                await self._cache.change(
+                    partial(virtual_addresses.complete, identity=identity, rng=self._rng)
+                )
             else:
                 self._without_address.discard(identity)
 

@@ -6,12 +6,14 @@ with each other only on the same host, which the scheduler handles when it place
 
 from __future__ import annotations
 
+import random
 from collections.abc import Container, Iterable, Iterator
 from itertools import chain
 
 from msgspec.structs import replace
 
 from ..errors import Failed
+from ..model.choices import keep
 from ..model.service import ServiceRecord
 from ..model.service_spec import ServicePort, ServiceSpec
 from ..state.swarm_errors import invalid
@@ -38,16 +40,20 @@ def check_ports(spec: ServiceSpec, others: Iterable[ServiceRecord]) -> None:
 
 
 def choose_ports(
-    spec: ServiceSpec, before: Iterable[ServicePort], others: Iterable[ServiceRecord], last: int
+    service: ServiceRecord,
+    before: Iterable[ServicePort],
+    others: Iterable[ServiceRecord],
+    last: int,
+    rng: random.Random | None,
 ) -> tuple[tuple[ServicePort, ...], int]:
     """Return a service's ports with their published numbers, and the last number allocated.
 
     An ingress port without a number keeps the one that it had (``before``), or gets the next free one. In
     host mode, each host chooses. Raises Failed if none is free.
     """
-    if spec.endpoint_spec is None:
+    if service.spec.endpoint_spec is None:
         return (), last
-    ports = spec.endpoint_spec.ports
+    ports = service.spec.endpoint_spec.ports
     taken = {
         (port.protocol, port.published_port)
         for port in (*ports, *(port for other in others for port in other.ports))
@@ -55,24 +61,27 @@ def choose_ports(
     had: dict[ServicePort, ServicePort] = {
         replace(port, published_port=0): port for port in before if FIRST <= port.published_port <= LAST
     }
-    chosen = []
+    chosen: list[ServicePort] = []
     for port in ports:
         if port.published_port or port.publish_mode == "host":
             chosen.append(port)
             continue
         number = had[port].published_port if port in had else 0
-        if not number or (port.protocol, number) in taken:
-            number = last = _next(port.protocol, taken, last)
+        used = {one for protocol, one in taken if protocol == port.protocol}
+        if not number or number in used:
+            number = last = _next(used, last)
+        what = f"published port {len(chosen) + 1} of service {service.id}, spec {service.specs}"
+        number = keep(rng, what, number, lambda one: one not in used)  # noqa: B023 - it is called at once
         taken.add((port.protocol, number))
         chosen.append(replace(port, published_port=number))
     return tuple(chosen), last
 
 
-def _next(protocol: str, taken: Container[tuple[str, int]], last: int) -> int:
+def _next(taken: Container[int], last: int) -> int:
     """Return the next free port after ``last``, wrapping around, so that reuse is as late as possible."""
     start = last + 1 if FIRST <= last < LAST else FIRST
     for number in chain(range(start, LAST + 1), range(FIRST, start)):
-        if (protocol, number) not in taken:
+        if number not in taken:
             return number
     raise Failed(f"all published ports from {FIRST} to {LAST} are taken: remove a service, or name a port")
 

@@ -7,6 +7,8 @@ remove    depends on the service's record
 
 from __future__ import annotations
 
+import random
+
 from msgspec.structs import replace
 
 from shoal.kvstore.store import Compare, Delete, Put, Transaction, absent
@@ -22,7 +24,7 @@ from .references import check_files, check_ingress, check_networks
 from .virtual_addresses import release, reserve
 
 
-def create_service(view: View, service: ServiceRecord) -> Transaction:
+def create_service(view: View, service: ServiceRecord, rng: random.Random | None = None) -> Transaction:
     """Create a service with its ports and virtual addresses. Raises NodeError."""
     others = list(view.services.by_id.values())
     check_networks(view, service.spec)
@@ -31,10 +33,12 @@ def create_service(view: View, service: ServiceRecord) -> Transaction:
     check_files(view.services, service.spec)
     if any(other.spec.name == service.spec.name for other in others):
         raise exists(f"name conflicts with an existing object: service {service.spec.name} already exists")
-    return _write(view, service, None)
+    return _write(view, service, None, rng)
 
 
-def update_service(view: View, identity: str, version: int, spec: ServiceSpec, now: str) -> Transaction:
+def update_service(
+    view: View, identity: str, version: int, spec: ServiceSpec, now: str, rng: random.Random | None = None
+) -> Transaction:
     """Give a service a new spec, and clear the status of its previous update. Raises NodeError."""
     before = _current(view, identity)
     check_networks(view, spec)
@@ -47,20 +51,24 @@ def update_service(view: View, identity: str, version: int, spec: ServiceSpec, n
     if before.spec.name != spec.name:
         raise unsupported("renaming services is not supported")
     _check_version(view, identity, version)
-    return _write(view, _renewed(before, spec, now), before)
+    return _write(view, _renewed(before, spec, now), before, rng)
 
 
-def roll_back_service(view: View, identity: str, version: int, now: str) -> Transaction:
+def roll_back_service(
+    view: View, identity: str, version: int, now: str, rng: random.Random | None = None
+) -> Transaction:
     """Swap a service's current and previous specs; a second rollback undoes the first. Raises NodeError."""
     before = _current(view, identity)
     if before.previous is None:
         raise failed_precondition(f"service {identity} does not have a previous spec")
     _check_version(view, identity, version)
     status = UpdateStatus(state="rollback_started", started=now, message="manually requested rollback")
-    return _write(view, replace(_renewed(before, before.previous, now), update=status), before)
+    return _write(view, replace(_renewed(before, before.previous, now), update=status), before, rng)
 
 
-def roll_back_update(view: View, service: ServiceRecord, reason: str, now: str) -> Transaction:
+def roll_back_update(
+    view: View, service: ServiceRecord, reason: str, now: str, rng: random.Random | None = None
+) -> Transaction:
     """Restore a service's previous spec after a failed update. It then has no previous spec.
 
     Raises NodeError, for example if another service has taken one of the ports meanwhile.
@@ -69,7 +77,7 @@ def roll_back_update(view: View, service: ServiceRecord, reason: str, now: str) 
     check_ports(service.previous, [other for other in view.services.by_id.values() if other.id != service.id])
     status = UpdateStatus(state="rollback_started", started=now, message=f"update rolled back {reason}")
     renewed = replace(_renewed(service, service.previous, now), previous=None, update=status)
-    return _write(view, renewed, service)
+    return _write(view, renewed, service, rng)
 
 
 def remove_service(view: View, identity: str) -> Transaction:
@@ -110,13 +118,15 @@ def _renewed(before: ServiceRecord, spec: ServiceSpec, now: str) -> ServiceRecor
     )
 
 
-def _write(view: View, service: ServiceRecord, before: ServiceRecord | None) -> Transaction:
+def _write(
+    view: View, service: ServiceRecord, before: ServiceRecord | None, rng: random.Random | None
+) -> Transaction:
     """Plan the write of a service with its ports and VIPs, conditional on the state that was checked."""
     view.require(keys.SERVICES, keys.SERVICES_GUARD)
     others = [other for other in view.services.by_id.values() if other.id != service.id]
     last = view.last_number(keys.SERVICES_GUARD)
-    ports, last = choose_ports(service.spec, before.ports if before is not None else (), others, last)
-    reserved = reserve(view, service, before)
+    ports, last = choose_ports(service, before.ports if before is not None else (), others, last, rng)
+    reserved = reserve(view, service, before, rng)
     key = keys.SERVICES + service.id
     record = replace(service, ports=ports, virtual_addresses=reserved.addresses)
     had = before is not None and bool(before.ports or before.virtual_addresses or before.had_endpoint)

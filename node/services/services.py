@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from ..errors import Forbidden, NotFound
 from ..interfaces import Clock
-from ..model import earlier_rules
+from ..model.choices import keep, new_id, numbered
 from ..model.ids import container_name, swarm_id
 from ..model.network import NetworkRecord
 from ..model.service import ServiceRecord
@@ -72,8 +72,9 @@ class Services:
         spec = self._checked(spec)
         if limit:
             spec = self._checked(limit.applied(spec, None))
-        service = ServiceRecord(id=swarm_id(self._rng), created=now, updated=now, spec=spec)
-        await cache.change(partial(service_changes.create_service, service=service))
+        identity = new_id(self._rng, swarm_id, f"service {spec.name}")
+        service = ServiceRecord(id=identity, created=now, updated=now, spec=spec)
+        await cache.change(partial(service_changes.create_service, service=service, rng=self._rng))
         return service.id
 
     async def update(
@@ -85,10 +86,9 @@ class Services:
         if limit:
             before = self.find(term)  # by id from here on: the name could pass to another service
             term, spec = before.id, self._checked(limit.applied(spec, before))
-        if not earlier_rules.apply():
-            await self._first_tasks(cache, self.find(term))
+        await self._first_tasks(cache, self.find(term))
         change = partial(service_changes.update_service, version=version, spec=spec, now=now)
-        await cache.change(partial(change, identity=self.find(term).id))
+        await cache.change(partial(change, identity=self.find(term).id, rng=self._rng))
 
     async def _first_tasks(self, cache: StoreCache, service: ServiceRecord) -> None:
         """Wait until the leader has made tasks for a service that was just created, or scaled up from 0.
@@ -108,9 +108,8 @@ class Services:
         service = self.find(term)
         if limit and service.previous is not None:
             limit.check(service.previous)
-        await cache.change(
-            partial(service_changes.roll_back_service, identity=service.id, version=version, now=now)
-        )
+        change = partial(service_changes.roll_back_service, version=version, now=now)
+        await cache.change(partial(change, identity=service.id, rng=self._rng))
 
     async def remove(self, term: str) -> None:
         """Remove a service. Its tasks stop afterwards. Raises NodeError."""
@@ -121,7 +120,10 @@ class Services:
         """Resolve a spec's networks, then normalize and validate it. Raises NodeError."""
         networks = tuple(self._with_id(each) for each in spec.task_template.networks)
         spec = replace(spec, task_template=replace(spec.task_template, networks=networks))
-        spec = normal_form(replace(spec, name=spec.name or container_name(self._rng)))
+        name = spec.name or keep(
+            self._rng, numbered(self._rng, "name of a service"), container_name(self._rng)
+        )
+        spec = normal_form(replace(spec, name=name))
         validate_service(spec)
         return spec
 

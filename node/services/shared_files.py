@@ -17,6 +17,7 @@ from shoal.kvstore.store import VALUE_BYTES_MAX, Compare, Delete, Put, Transacti
 
 from ..errors import Unavailable
 from ..interfaces import Clock
+from ..model.choices import new_id
 from ..model.ids import swarm_id
 from ..model.service import ConfigRecord, SecretRecord
 from ..model.times import rfc3339
@@ -72,7 +73,8 @@ class SharedFiles:
         """
         cache, now = self._cache(), rfc3339(self._clock.wall())
         _check(self._kind, spec)
-        record = replace(spec, id=swarm_id(self._rng), created=now, updated=now)
+        identity = new_id(self._rng, swarm_id, f"{self._kind} {spec.name}")
+        record = replace(spec, id=identity, created=now, updated=now)
         further: tuple[Put, ...] = ()
         if isinstance(record, SecretRecord) and self._access is not None:
             record, further = self._access.seal(record, content(record))

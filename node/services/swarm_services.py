@@ -53,7 +53,7 @@ class SwarmServices:
     def __post_init__(self) -> None:
         cache, me, clock = self.cache, self.membership, self.clock
         self.secrets = SecretAccess(cache, me, clock, self.key_rng)
-        down_after_s, pools = self.config.node_down_after_s, DefaultPools.of(self.config)
+        down_after_s, pools = self.config.node_down_after_s, DefaultPools.of(self.config, self.rng)
         self.leader = Leader(cache, me, clock, self.rng, self.telemetry, down_after_s, pools)
         self.logs = TaskLogs(cache, me, self.instances, self.calls)
         self.calls.serve(NodeAnswers(me, self.logs))

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import cached_property
 
-from ..model import earlier_rules
 from ..model.network import NetworkRecord
 from ..model.service import RANK, TaskRecord
 from ..state import ipam
@@ -29,8 +28,6 @@ class AddressBudget:
 
     def admit(self, task: TaskRecord) -> bool:
         """Set addresses aside for a task on its node. Return False, and set none aside, if any is missing."""
-        if earlier_rules.apply():
-            return True
         view = self._view
         service = view.services.by_id.get(task.service)
         if service is not None and lacks_address(view, service):

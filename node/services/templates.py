@@ -10,13 +10,11 @@ Source: swarmkit, template/context.go and expand.go.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from msgspec.structs import replace
 
-from ..model import earlier_rules
 from ..model.service_spec import TaskContainerSpec
 from .go_template.functions import Function
 from .go_template.printing import joined, quoted
@@ -43,8 +41,6 @@ TYPES = {
     "Task": "struct { ID string; Name string; Slot string }",
 }
 """The Go type of each field that is a struct, as named in the engine's error for a missing field."""
-_EARLIER_ACTION = re.compile(r'\{\{\s*((\.\w+)+|index\s+\.Service\.Labels\s+"[^"]*")\s*\}\}')
-"""Matches the only actions that Shoal 0.3.0 accepted."""
 
 
 def with_labels(values: Values, labels: Mapping[str, str]) -> Values:
@@ -95,8 +91,6 @@ def expand_container(container: TaskContainerSpec, values: Values) -> TaskContai
 
 def _expand(text: str, runner: Runner, what: str, *names: str) -> str:
     """Expand a text of a spec, which must stay UTF-8. An error begins with ``what`` and ``names``."""
-    if earlier_rules.apply() and "{{" in _EARLIER_ACTION.sub("", text):
-        raise ValueError(earlier_rules.REFUSED)
     try:
         return to_bytes(runner.expand(text)).decode(errors="replace")
     except ValueError as error:

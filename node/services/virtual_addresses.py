@@ -7,15 +7,17 @@ reserves it later (`complete`).
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from functools import partial
 
 from msgspec.structs import replace
 
 from shoal.kvstore.store import Compare, Delete, Put, Transaction, absent
 
 from ..errors import Failed, NotFound
-from ..model import earlier_rules
+from ..model.choices import Keep, keep
 from ..model.network import NetworkRecord
 from ..model.service import ServiceRecord
 from ..model.service_spec import ServiceSpec, TaskSpec
@@ -41,7 +43,9 @@ class Reservation:
     operations: list[Put | Delete] = field(default_factory=list)
 
 
-def reserve(view: View, service: ServiceRecord, before: ServiceRecord | None) -> Reservation:
+def reserve(
+    view: View, service: ServiceRecord, before: ServiceRecord | None, rng: random.Random | None
+) -> Reservation:
     """Reserve the virtual IPs that a service needs, and release those it no longer does. Raises NodeError.
 
     A newly joined network's cursor key is written even if no address is allocated, so that a concurrent
@@ -60,7 +64,10 @@ def reserve(view: View, service: ServiceRecord, before: ServiceRecord | None) ->
             result.addresses[network.id] = held[network.id]
             continue
         pools = [network.id, *view.index.with_same_subnet(network)]
-        if _is_balanced(service.spec) and (address := _free_address(view, network, pools)):
+        kept = partial(
+            keep, rng, f"virtual address of service {service.id} in {network.id}, spec {service.specs}"
+        )
+        if _is_balanced(service.spec) and (address := _free_address(view, network, pools, kept)):
             subnet = ipam.subnet_of(network, address)
             assert subnet is not None, "an address was chosen outside all subnets"
             result.addresses[network.id] = ipam.with_prefix(address, subnet.subnet)
@@ -76,16 +83,14 @@ def reserve(view: View, service: ServiceRecord, before: ServiceRecord | None) ->
     return result
 
 
-def _free_address(view: View, network: NetworkRecord, pools: list[str]) -> str:
+def _free_address(view: View, network: NetworkRecord, pools: list[str], kept: Keep[str]) -> str:
     """Return the address that a network gives next; "" if it has none."""
     if not network.gives_addresses:
         return ""
-    last, serial = view.last_address(network.id), ipam.is_serial(network)
+    last, serial, taken = view.last_address(network.id), ipam.is_serial(network), taken_in(view, pools)
     try:
-        return ipam.choose_address(network, taken_in(view, pools), last, serial=serial)
+        return kept(ipam.choose_address(network, taken, last, serial=serial), lambda one: one not in taken)
     except Failed:
-        if earlier_rules.apply():
-            raise
         return ""
 
 
@@ -98,13 +103,13 @@ def lacks_address(view: View, service: ServiceRecord) -> bool:
     )
 
 
-def complete(view: View, identity: str) -> Transaction:
+def complete(view: View, identity: str, rng: random.Random) -> Transaction:
     """Reserve the virtual addresses that a service waits for. The transaction is empty if none is free."""
     key, service = keys.SERVICES + identity, view.services.by_id.get(identity)
     if service is None or key in view.undecodable:
         return Transaction()
     try:
-        reserved = reserve(view, service, service)
+        reserved = reserve(view, service, service, rng)
     except NotFound:  # somebody has deleted the record of a network by hand
         return Transaction()
     if reserved.addresses == service.virtual_addresses:

@@ -21,7 +21,6 @@ from collections.abc import Callable
 
 from ..datapath.counters import Counters
 from ..datapath.drops import Drop
-from ..model import earlier_rules
 from ..model.address import ZERO_MAC
 from ..wire import discovery, ethernet, icmp, ip, ipv4
 from ..wire.ipv4 import Packet
@@ -81,8 +80,7 @@ class Stack:
         self.output.redirect = self._redirect
         self.output.unroutable = lambda packet: counters.drop(Drop.NO_ROUTE, packet.segments)
         loopback.add_address("127.0.0.1/8")
-        if not earlier_rules.apply():
-            loopback.add_address("::1/128")
+        loopback.add_address("::1/128")
 
     def add_interface(self, name: str, mac: bytes, mtu: int, transmit: Transmit) -> Interface:
         """Add an interface without addresses. Raises ValueError, and OSError EEXIST or ENOSPC.

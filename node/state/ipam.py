@@ -9,6 +9,7 @@ released address is reused as late as possible.
 from __future__ import annotations
 
 import hashlib
+import random
 from collections.abc import Collection, Container, Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -54,9 +55,11 @@ class DefaultPools:
     reserved: tuple[Block, ...] = ()
     """Subnets that the host itself reaches, such as its LAN: no local network gets them."""
     local6: Pools = ()
+    rng: random.Random | None = None
+    """The node's, through which a recording keeps subnets and VNIs."""
 
     @classmethod
-    def of(cls, config: NodeConfig) -> DefaultPools:
+    def of(cls, config: NodeConfig, rng: random.Random | None = None) -> DefaultPools:
         """Return the pools in a node's config, sorted by address (moby: newAddrSpace)."""
         given = tuple((pool.base, pool.size) for pool in config.default_address_pools)
         size = config.default_addr_pool_mask_length
@@ -65,6 +68,7 @@ class DefaultPools:
             local6=_in_order(tuple(pool for pool in given if family_of(pool[0]) == 6)),
             swarm=_in_order(tuple((base, size) for base in config.default_addr_pool)),
             reserved=(ip_interface(config.lan_address).network, ip_network(LAN_SUBNET6)),
+            rng=rng,
         )
 
     def for_engine(self, engine_id: str) -> DefaultPools:

@@ -18,7 +18,6 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from ..errors import Failed
-from ..model import earlier_rules
 from ..model.address import parse_ip
 from ..model.network import FAMILIES, Family, NetworkRecord
 from . import ipam
@@ -89,15 +88,13 @@ class AddressReservations:
         try:
             address = choose(_Unavailable(taken, reserved), last)
         except Failed:  # a transaction in flight may fail, so its address is worth a try
-            if earlier_rules.apply():
-                raise
             address = choose(taken, last)
         race.addresses[endpoint] = address
         return address
 
     def _lanes(self, view: View, race: _Race, endpoint: str) -> list[tuple[int, int]]:
         """Return the lanes to try as (remainder, modulus), the thinnest first; none without contention."""
-        if race.all_losses < LOSSES_BEFORE_LANE or earlier_rules.apply():
+        if race.all_losses < LOSSES_BEFORE_LANE:
             return []
         nodes = sorted({*view.members, self._node})
         thinnings = min(max(race.losses.get(endpoint, 0) - LOSSES_BEFORE_LANE, 0), THINNINGS_MAX)

@@ -22,7 +22,6 @@ from shoal.kvstore.store import Batch, CommitResult, Store, Transaction
 
 from ..errors import Unavailable
 from ..interfaces import Clock
-from ..model import earlier_rules
 from . import keys
 from .turns import Queue, Turn
 from .view import Change, View
@@ -134,7 +133,7 @@ class StoreCache:
         become impossible. Raises Unavailable if the store is unreachable, or if a record that the change
         depends on is undecodable. ``grouped`` changes may share a transaction (kvstore/group_commit.py).
         """
-        turn, grouped = Turn(self._queue, self.store), grouped and not earlier_rules.apply()
+        turn = Turn(self._queue, self.store)
         try:
             return await self._change(plan, turn, self._groups.commit if grouped else self.store.commit)
         finally:

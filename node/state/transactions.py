@@ -20,7 +20,7 @@ import msgspec
 from shoal.kvstore.store import OPERATIONS_MAX, Compare, Delete, Put, Transaction, absent
 
 from ..errors import Conflict, Failed, Forbidden, InvalidParameter, NotFound, Unavailable
-from ..model import earlier_rules
+from ..model.choices import keep
 from ..model.encryption import CURSOR_MARK, is_encrypted
 from ..model.network import (
     ANY_SUBNET,
@@ -73,8 +73,7 @@ def create_network(
     view.require(keys.NETWORKS)
     if view.index.named.get(spec.name) is not None:
         raise Conflict(f"network with name {spec.name} already exists")
-    present = [one.id for one in view.networks.values() if one.ingress] if spec.ingress else []
-    if present and not earlier_rules.apply():
+    if spec.ingress and (present := [one.id for one in view.networks.values() if one.ingress]):
         raise swarm_errors.exists(f"ingress network ({present[0]}) is already present")
     subnets, subnets6 = (_subnets(view, spec, new, pools, family) for family in FAMILIES)
     record = NetworkRecord(
@@ -85,7 +84,7 @@ def create_network(
         created=new.created,
         subnets=subnets,
         subnets6=subnets6,
-        vnis=_vnis(view, spec, subnets) if new.scope == "swarm" else (),
+        vnis=_vnis(view, spec, new.id, subnets, pools) if new.scope == "swarm" else (),
         ipam_driver=spec.ipam_driver,
         ipam_options=spec.ipam_options,
         internal=spec.internal,
@@ -134,7 +133,8 @@ def allocate_network(view: View, network_id: str, pools: ipam.DefaultPools) -> T
     subnets = _subnets(view, spec, NewNetwork(network.id, network.created, "swarm"), pools, 4)
     if not subnets:
         return Transaction()
-    record = msgspec.structs.replace(network, subnets=subnets, vnis=_vnis(view, spec, subnets))
+    vnis = _vnis(view, spec, network.id, subnets, pools)
+    record = msgspec.structs.replace(network, subnets=subnets, vnis=vnis)
     guard = Put(keys.NETWORKS_GUARD, str(record.vnis[-1]).encode())
     return Transaction(
         (Compare(guard.key, view.modified(guard.key)),),
@@ -197,9 +197,12 @@ def _subnets(
     requests = tuple(ipam.normalized(subnet) for subnet in listed if subnet.subnet)
     if not requests:
         try:
-            requests = (Subnet(subnet=str(pools.choose(new.scope, family, view.index)), gateway_given=True),)
+            block, taken = str(pools.choose(new.scope, family, view.index)), view.index.pools[family]
+            what = f"IPv{family} subnet of network {new.id}"
+            block = keep(pools.rng, what, block, lambda one: not taken.overlaps(ip_network(one)))
+            requests = (Subnet(subnet=block, gateway_given=True),)
         except InvalidParameter:
-            if spec.driver != "overlay" or earlier_rules.apply():
+            if spec.driver != "overlay":
                 raise
     return _reserved(view, requests, needs_gateway=not skips_gateway)
 
@@ -223,7 +226,9 @@ def _reserved(view: View, requests: tuple[Subnet, ...], *, needs_gateway: bool) 
     return tuple(chosen)
 
 
-def _vnis(view: View, spec: NetworkSpec, subnets: tuple[Subnet, ...]) -> tuple[int, ...]:
+def _vnis(
+    view: View, spec: NetworkSpec, network: str, subnets: tuple[Subnet, ...], pools: ipam.DefaultPools
+) -> tuple[int, ...]:
     """Return one VNI for each subnet: first those that the user listed, then the next free ones."""
     taken = dict(view.index.vnis)
     listed = [text for text in spec.options.get(vni.VNI_OPTION, "").split(",") if text]
@@ -233,7 +238,8 @@ def _vnis(view: View, spec: NetworkSpec, subnets: tuple[Subnet, ...]) -> tuple[i
         if index < len(listed):
             number = vni.parse_requested(listed[index], subnet.subnet, taken)
         else:
-            number = last = vni.choose(taken, last)
+            what = f"VNI of {subnet.subnet} in network {network}"
+            number = last = keep(pools.rng, what, vni.choose(taken, last), lambda one: one not in taken)
         taken[number] = None
         chosen.append(number)
     return tuple(chosen)

@@ -19,7 +19,6 @@ from functools import partial
 from shoal.kvstore.errors import StoreError, StoreUnavailable
 from shoal.kvstore.store import OPERATIONS_MAX, Delete, Put, Store, Transaction
 
-from ..model import earlier_rules
 from . import keys
 from .view import View
 
@@ -64,8 +63,6 @@ class Turn:
 
         ``losses`` counts the conflicts that the change has had. Raises StoreUnavailable.
         """
-        if earlier_rules.apply():
-            return False
         is_guarded = any(compare.key in GUARDS for compare in transaction.compares)
         if is_guarded and not self._has_lock and await self._lock():
             return True

@@ -14,7 +14,6 @@ import contextlib
 from collections.abc import Callable, Sequence
 
 from ..interfaces import ConnectionRefused, Control, Unreachable
-from ..model import earlier_rules
 from ..model.member import Member
 from ..tasks import start_task
 
@@ -50,8 +49,6 @@ class RollCall:
 
     async def reaches(self, others: Callable[[], Sequence[Member]], needed: int, lease_s: float) -> bool:
         """Return whether ``needed`` are alive of the members that ``others`` finds with a valid lease."""
-        if earlier_rules.apply():
-            return True
         now = asyncio.get_running_loop().time
         begun, changed = now(), asyncio.Event()
         present: set[str] = set()

@@ -22,6 +22,7 @@ from .. import errors
 from ..config import NodeConfig
 from ..errors import InvalidParameter
 from ..interfaces import Clock, SwarmStores
+from ..model.choices import keep, numbered
 from ..model.join_token import JoinTokens, digits, fingerprint, new_secret
 from ..model.member import Role
 from ..model.swarm import SwarmRecord, SwarmSpec
@@ -141,7 +142,8 @@ class SwarmSettings:
             return ""
         if before.unlock_key and not renew:
             return before.unlock_key
-        return UNLOCK_PREFIX + b64encode(self.key_rng.randbytes(UNLOCK_BYTES)).decode().rstrip("=")
+        key = UNLOCK_PREFIX + b64encode(self.key_rng.randbytes(UNLOCK_BYTES)).decode().rstrip("=")
+        return keep(self.key_rng, numbered(self.key_rng, "unlock key"), key)
 
 
 def merged(spec: SwarmSpec, changes: Mapping[str, Any]) -> SwarmSpec:

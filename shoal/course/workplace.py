@@ -14,7 +14,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.record import RECORDING, directory_of, existing
 from shoal.cluster.simulated import lifecycle as launch
 from shoal.cluster.simulated import recording
-from shoal.cluster.simulated.simulation import Simulation
+from shoal.cluster.simulated.replay import replay
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course import cluster_checks
 from shoal.course.archives import Unreadable
@@ -144,7 +144,7 @@ class Workplace:
         cluster, answers = existing(name), pairs_of(job.files.get(ANSWERS, b""))
         if cluster.is_simulated:
             lifecycle.send_command(cluster, command="wait")  # brings the recording up to the current time
-            with closing(Simulation(*recording.read(cluster.directory / RECORDING))) as copy:
+            with closing(replay(*recording.read(cluster.directory / RECORDING))) as copy:
                 found = marks(lab, answers, lambda one: copy.run(cluster_checks.examine(one, copy.testbed)))
                 return job.graded(lab, tuple(found))
         with asyncio.Runner() as runner:

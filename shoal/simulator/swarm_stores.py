@@ -13,6 +13,7 @@ from shoal.kvstore.memory import MemoryCluster, MemoryStore
 from shoal.kvstore.store import Store
 from shoal.node.errors import Unavailable
 from shoal.node.interfaces import NoSwarmStores
+from shoal.node.model.choices import new_id
 
 GIVEN = "simulated"
 """The address of the store that a world starts with."""
@@ -62,7 +63,8 @@ class SimulatedStores(NoSwarmStores):
 
     def authority(self, name: str) -> str:
         """Return a fake CA certificate in PEM armor. Nothing parses it."""
-        text = base64.b64encode(f"{name} {self._rng.getrandbits(128):032x}".encode()).decode()
+        serial = new_id(self._rng, lambda rng: f"{rng.getrandbits(128):032x}", "a certificate authority")
+        text = base64.b64encode(f"{name} {serial}".encode()).decode()
         return f"-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n"
 
     def cut(self, reason: str) -> None:

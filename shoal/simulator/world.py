@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import json
 import random
-from collections.abc import Coroutine, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -133,8 +133,9 @@ class World:
         self.clock = VirtualClock(loop)
         self.log = EventLog(self.clock.now)
         loop.set_exception_handler(partial(_report_bug, self.log))
-        rng = rng_for(seed, "fabric")  # stored recordings replay only with this name
-        self.transport = Transport(self.clock, rng, self.timing.transport)
+        self.transport = Transport(self.clock, rng_for(seed, "fabric"), self.timing.transport)
+        self.new_rng: Callable[[str, str], random.Random] = lambda node, component: rng_for(seed, component)
+        """Makes the rngs from which a node draws ids and tokens. A recorded cluster has its own."""
         self.plugins: Plugins = NoPlugins()
         """Used by the agents that start from now on."""
         self.store = MemoryCluster(self.clock.now)
@@ -192,7 +193,7 @@ class World:
         underlay = self.transport.underlay(host.config.underlay_address)
         stores = _swarm_stores(self, host, owner)
         deps = self._dependencies(host, owner, session, underlay, stores)
-        rng = rng_for(self.seed, f"{name}/{host.starts}")
+        rng = self.new_rng(name, f"{name}/{host.starts}")
         agent = Agent(host.config, deps, rng)
         self.transport.order.follow(agent.faults)
         host.run = Run(agent, owner, session, underlay, stores)
@@ -238,7 +239,7 @@ class World:
             own=host.own.session(name),
             telemetry=self.log.telemetry(name),
             plugins=self.plugins,
-            key_rng=rng_for(self.seed, f"{name}/{host.starts}/keys"),
+            key_rng=self.new_rng(name, f"{name}/{host.starts}/keys"),
             swarm_stores=stores,
             new_simulated_runtime=with_python if host.has_python else SimulatedRuntime,
             interceptors=self._interceptors(name),
@@ -333,7 +334,7 @@ def _with_neighbors(config: NodeConfig, others: Sequence[NodeConfig]) -> NodeCon
 def _swarm_stores(world: World, host: Host, owner: TaskOwner) -> SimulatedStores:
     name = host.config.name
     clock = NodeClock(world.loop, owner)
-    rng = rng_for(world.seed, f"{name}/{host.starts}/store")
+    rng = world.new_rng(name, f"{name}/{host.starts}/store")
     batch_s = BATCH_S if len(world.hosts) > LARGE else 0.0
     return SimulatedStores(
         name, world.stores, lambda session: DelayedStore(session, clock, rng, world.timing, batch_s), rng

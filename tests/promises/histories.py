@@ -3,6 +3,7 @@
     PYTHONPATH=CHECKOUT python tests/promises/histories.py tests/promises/data/histories-VERSION.json.xz
 
 The result has each recording, and the state to which that release replays it.
+Run that release's version of this file.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from contextlib import closing
 from pathlib import Path
 
 from shoal.cluster.simulated import recording
-from shoal.cluster.simulated.simulation import Simulation
+from shoal.cluster.simulated.replay import replay
 from shoal.course import load
 from shoal.course.cluster_checks import initial_state_of
 from shoal.node.api.http import Response
@@ -23,14 +24,10 @@ from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 
 
 class User:
-    """Gives a simulation inputs, and keeps them."""
+    """Gives a simulation inputs."""
 
     def __init__(self, simulation):
-        self.simulation, self.inputs, self.wait = simulation, [], simulation.advance
-
-    def give(self, given):
-        self.inputs.append((self.simulation.now, given))
-        self.simulation.apply(given)
+        self.simulation, self.wait, self.give = simulation, simulation.advance, simulation.apply
 
     def ask(self, node, method, path, body=None, **query):
         simulation, client = self.simulation, self.simulation.last_client + 1
@@ -70,6 +67,11 @@ class User:
 
     def change(self, node, verb):
         self.give(recording.Change(f"node-{node}", verb))
+
+    def save(self, file, initial):
+        self.give(recording.Mark())
+        recording.begin(file, initial)
+        recording.append(file, *self.simulation.entries)
 
     def state(self):
         """Return what `docker inspect` shows of everything."""
@@ -257,7 +259,7 @@ def own_swarm(user):
 
 def record(initial, story=None, before=()):
     """Record a story, after the inputs ``before``."""
-    with closing(Simulation(initial, before)) as simulation, tempfile.TemporaryDirectory() as folder:
+    with closing(replay(initial, before)) as simulation, tempfile.TemporaryDirectory() as folder:
         user, file = User(simulation), Path(folder, "recording")
         if story:
             user.network("app")
@@ -266,10 +268,8 @@ def record(initial, story=None, before=()):
         for node in range(1, initial.nodes + 1):
             if simulation.world.hosts[f"node-{node}"].agent:
                 user.run(node, "last-again" if before else "last", "bridge")  # its id shows any earlier draw
-        recording.begin(file, initial)
-        for timed in (*before, *user.inputs):
-            recording.append(file, timed)
-        with closing(Simulation(*recording.read(file))) as replayed:
+        user.save(file, initial)
+        with closing(replay(*recording.read(file))) as replayed:
             return {"recording": file.read_text(), "state": User(replayed).state()}
 
 

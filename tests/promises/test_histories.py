@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from shoal.cluster.simulated import recording
-from shoal.cluster.simulated.simulation import Simulation
+from shoal.cluster.simulated.replay import replay
 from tests.promises.histories import User, stored
 from tests.promises.test_stored_data import lost
 
@@ -20,22 +20,21 @@ HISTORIES = {
 @pytest.mark.parametrize("name", HISTORIES)
 def test_a_recording_replays_to_the_same_state(tmp_path, name):
     (file := tmp_path / "old").write_text(HISTORIES[name]["recording"])
-    with closing(Simulation(*recording.read(file))) as simulation:
+    with closing(replay(*recording.read(file))) as simulation:
         assert list(lost(HISTORIES[name]["state"], User(simulation).state())) == []
 
 
 @pytest.mark.slow
 def test_new_requests_after_an_old_recording_get_todays_rules_and_replay_too(tmp_path):
     (tmp_path / "old").write_text(HISTORIES["other_answers of 0.3.0"]["recording"])
-    recording.copy(tmp_path / "old", file := tmp_path / "new")
-    with closing(Simulation(*recording.read(file))) as simulation:
+    initial, entries = recording.read(tmp_path / "old")
+    with closing(replay(initial, entries)) as simulation:
         user = User(simulation)
         user.network("six", Driver="bridge", EnableIPv6=True)
         user.run(1, "later", "six")
-        for timed in user.inputs:
-            recording.append(file, timed)
+        user.save(file := tmp_path / "new", initial)
         state = user.state()
     assert state["1/later"]["NetworkSettings"]["Networks"]["six"]["GlobalIPv6Address"]
     assert state["2/last"]["Id"] == HISTORIES["other_answers of 0.3.0"]["state"]["2/last"]["Id"]
-    with closing(Simulation(*recording.read(file))) as simulation:
+    with closing(replay(*recording.read(file))) as simulation:
         assert User(simulation).state() == state

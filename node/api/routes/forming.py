@@ -6,7 +6,6 @@ from msgspec.structs import replace
 
 from ...errors import InvalidParameter
 from ...forming.formation import AddressOptions, NewSwarm
-from ...model import earlier_rules
 from ...model.member import Role
 from ...model.swarm import EncryptionConfig, SwarmSpec
 from ...swarm.settings import merged
@@ -92,7 +91,7 @@ class FormingRoutes:
 
 def _address_options(body: Fields) -> AddressOptions:
     """Read the addresses. The engine demands ListenAddr; here a request may also leave the field out."""
-    if body.given("ListenAddr") and not body.text("ListenAddr") and not earlier_rules.apply():
+    if body.given("ListenAddr") and not body.text("ListenAddr"):
         raise InvalidParameter('invalid ListenAddr "": invalid empty address')
     return AddressOptions(
         listen=body.text("ListenAddr"),

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
-
 from ...errors import InvalidParameter, NotFound
 from ...interfaces import Clock
-from ...model import earlier_rules, times
-from ...model.network import NetworkRecord, NetworkSpec
+from ...model import times
+from ...model.network import NetworkRecord
 from ...services.virtual_addresses import NODE_NETWORKS
 from .. import filters as by
 from .. import select
@@ -57,18 +55,8 @@ class NetworkRoutes:
     async def create(self, request: Request) -> Answer:
         """Create a network. Return its id and a warning."""
         spec = network_spec(request.fields())
-        if earlier_rules.apply() and self._was_refused(spec):
-            raise InvalidParameter(earlier_rules.REFUSED)
         identity, warning = await self._networks.create(spec)
         return json_response({"Id": identity, "Warning": warning}, 201)
-
-    def _was_refused(self, spec: NetworkSpec) -> bool:
-        """Return whether Shoal 0.3.0 refused a network before it drew an id for it."""
-        with contextlib.suppress(NotFound, InvalidParameter):
-            if self._networks.find(spec.name).name == spec.name:  # also one that a worker does not show
-                return True
-        is_new = "encrypted" in spec.options if spec.driver == "overlay" else spec.scope == "swarm"
-        return is_new or spec.enable_ipv6 or spec.driver == "ipvlan"
 
     @route("DELETE", "/networks/{name}")
     async def remove(self, _request: Request, name: str) -> Answer:

@@ -6,6 +6,8 @@ import random
 from collections.abc import Callable, Set
 from dataclasses import dataclass, field
 
+from ..task_addresses import AddressBudget
+
 
 @dataclass(frozen=True, slots=True)
 class DecisionContext:
@@ -21,3 +23,5 @@ class DecisionContext:
     """Names of the nodes that have been down for so long that their tasks count as orphaned."""
     ran_for: Callable[[str], float | None] = lambda task: None
     """Maps a task id to the seconds since it started running, or ended without running; else None."""
+    budget: type[AddressBudget] = AddressBudget
+    """Decides whether the networks of a task have addresses for it."""

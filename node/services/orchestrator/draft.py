@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from shoal.kvstore.store import OPERATIONS_MAX, VALUE_BYTES_MAX, Compare, Delete, Put, Transaction
 
-from ...model import ids
 from ...model.service import ServiceRecord, TaskRecord
 from ...state import keys
 from ...state.codec import encode
@@ -34,10 +33,6 @@ class Draft:
         self._operations: dict[str, Put | Delete] = {}
         self._compares: dict[str, Compare] = {}
         self._bytes = 0
-
-    def new_id(self) -> str:
-        """Return an id for a new task."""
-        return ids.swarm_id(self.context.rng)
 
     def tasks(self, service: str) -> list[TaskRecord]:
         """Return all tasks of a service, given by its id."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ...model.choices import keep_id
+from ...model.ids import swarm_id
 from ...model.member import NodeRecord
 from ...model.service import (
     RANK,
@@ -151,8 +153,11 @@ class ServicePlan:
         """
         service, others = self.service, self.slots.get(slot, ())
         created = max([self.now, *(timestamp(task.created) + STEP_S for task in others)])
+        after = f"after {others[-1].id}" if others else f"spec {service.specs}"
         return TaskRecord(
-            id=self.draft.new_id(),
+            id=keep_id(
+                self.draft.context.rng, swarm_id, f"id of task {slot} of service {service.id}, {after}"
+            ),
             service=service.id,
             service_name=service.spec.name,
             slot=slot if isinstance(slot, int) else 0,

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from ...model.choices import keep
 from ...model.service import TaskRecord, TaskStatus
 from ...model.times import rfc3339
 from ..task_addresses import AddressBudget
@@ -29,7 +30,7 @@ def place_tasks(draft: Draft) -> None:
         groups.setdefault((task.service, task.specs), []).append(task)
     if not groups:
         return
-    loads, budget = _loads(draft), AddressBudget(draft.view, draft.tasks)
+    loads, budget = _loads(draft), draft.context.budget(draft.view, draft.tasks)
     for group in groups.values():
         _confirm([task for task in group if task.node], loads, draft, budget)
         _place([task for task in group if not task.node], loads, draft, budget)
@@ -57,6 +58,10 @@ def _place(
     preferences = first.spec.placement.preferences if first.spec.placement is not None else ()
     labels = [each.spread.spread_descriptor for each in preferences if each.spread is not None]
     root = Branch(list(loads.values()), labels, first, filters)
+
+    def is_suitable(node: str) -> bool:
+        return node in loads and filters.failed_filter(loads[node]) is None
+
     for number, task in enumerate(tasks):
         load = root.take()
         if load is None:
@@ -65,7 +70,8 @@ def _place(
             for left in tasks[number:]:
                 _refuse(left, error, draft)
             return
-        _assign(task, ASSIGNED, load, draft, budget)
+        node = keep(draft.context.rng, f"node of task {task.id}", load.node.id, is_suitable)
+        _assign(task, ASSIGNED, loads[node], draft, budget)
 
 
 def _confirm(

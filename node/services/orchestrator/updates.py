@@ -133,7 +133,8 @@ def _has_failed(plan: ServicePlan, rules: UpdateRules) -> bool:
     reason = f"due to failure or early termination of task {update.failed}"
     if rules.action == "rollback" and not is_rollback and service.previous is not None:
         with contextlib.suppress(NodeError):  # if the rollback fails, pause instead
-            plan.draft.include(roll_back_update(plan.draft.view, service, reason, rfc3339(plan.now)))
+            draft = plan.draft
+            draft.include(roll_back_update(draft.view, service, reason, rfc3339(plan.now), draft.context.rng))
             return True
     subject = "rollback" if is_rollback and rules.action == "rollback" else "update"
     paused = replace(update, message=f"{subject} paused {reason}")

@@ -16,14 +16,14 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, TypeVar
 
 from shoal.cluster.simulated.exchange import Demand, Notice, Output
 from shoal.cluster.simulated.recording import InitialState, Input, Leave, Mark, Timed
-from shoal.cluster.simulated.simulation import Simulation
+from shoal.cluster.simulated.replay import replay
 
 TICK_S = 0.02
 """The step size while virtual time follows real time."""
@@ -44,14 +44,17 @@ class Driver:
     def __init__(
         self,
         initial: InitialState,
-        inputs: Iterable[Timed],
-        record: Callable[[Timed], None],
+        entries: Sequence[Timed],
+        record: Callable[..., None],
         *,
         is_script: bool,
     ) -> None:
-        """``record`` is called with each new input; ``is_script`` is for scripts. Raises as Simulation."""
+        """Replay ``entries``. ``is_script`` is for scripts. Raises as ``replay``.
+
+        ``record`` is called with the new entries at each input. The first call also has the replayed ones.
+        """
         self._thread = ThreadPoolExecutor(1, "simulation")
-        self.simulation = self._thread.submit(Simulation, initial, inputs).result()
+        self.simulation = self._thread.submit(replay, initial, entries).result()
         self.clients: dict[int, Callable[[Output], None]] = {}
         """The output callback of each client."""
         self.after_step: Callable[[], None] = lambda: None
@@ -62,7 +65,7 @@ class Driver:
         self._wake_up = asyncio.Event()
         self._last_input_at = time.monotonic()
         for client in list(self.simulation.exchanges):  # clients left over from the replay
-            self.apply(Leave(client))
+            self.inside(self.simulation.apply, Leave(client))
 
     def inside(self, work: Callable[..., Result], *arguments: Any) -> Result:
         """Call ``work`` in the simulation's thread, then deliver its output to the clients."""
@@ -77,9 +80,9 @@ class Driver:
 
     def apply(self, given: Input) -> Any:
         """Apply an input to the simulation and record it. One that raises has no effect or record."""
-        at = self.simulation.now
         result = self.inside(self.simulation.apply, given)
-        self._record((at, given))
+        self._record(*self.simulation.entries)
+        self.simulation.entries.clear()
         self._last_input_at = time.monotonic()
         self._wake_up.set()
         return result

@@ -39,7 +39,6 @@ class SimulatedEngine:
             return replace(head, talk=client.talk, close=client.close)
         client.close()
         if isinstance(head, Response) and lists_converging_services(request, head):
-            # Here and not in the simulation, where it would change the replay of stored recordings.
             await self._driver.wait(POLL_S)
         return head if isinstance(head, Response) else json_response({"message": "the node stops"}, 503)
 

@@ -21,6 +21,7 @@ COMMAND_S = 0.1
 """Virtual time added after each write, so that the next command sees its effect on the other hosts."""
 POLL_S = 1.0
 """Virtual time added after a read of services that are still converging, which the docker command polls."""
+READS = ("GET", "HEAD")
 _ATTACH = re.compile(r"/containers/([^/]+)/attach")
 _UPDATING = re.compile(rb'"State":"(updating|rollback_started)"')
 _AT_REST = {"running": ("running",), "complete": ("complete",)}
@@ -142,6 +143,11 @@ class ClientExchange:
         await asyncio.Event().wait()
 
 
+def status_of(answer: Answer) -> int:
+    """Return the HTTP status of an answer. A stream counts as 200."""
+    return answer.status if isinstance(answer, Response) else 200
+
+
 def lists_converging_services(request: Request, response: Response) -> bool:
     """Return whether a response is that of `docker service ls`, with a service that is still changing."""
     if request.method != "GET" or response.status != 200 or not request.path.endswith("/services"):
@@ -161,7 +167,7 @@ def _lacks_tasks(service: dict[str, Any]) -> bool:
 
 
 def _time_after(request: Request, response: Response) -> float:
-    if request.method not in ("GET", "HEAD"):
+    if request.method not in READS:
         return COMMAND_S
     if response.status == 200 and request.path.endswith("/tasks"):
         tasks = msgspec.json.decode(response.body)

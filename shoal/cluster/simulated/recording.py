@@ -1,7 +1,7 @@
 """Defines the external inputs of a simulated cluster, and logs them to a file for replay.
 
-The file has one JSON line for the initial configuration, and one for each input with its virtual time. The
-simulation is deterministic, so these lines determine its whole state.
+The file has one JSON line for the initial configuration, and one for each input with its virtual time.
+Between them are the results: the statuses of responses, and the ids, addresses and ports that nodes chose.
 """
 
 from __future__ import annotations
@@ -13,9 +13,11 @@ from typing import Literal
 import msgspec
 
 from shoal.cluster.record import ClusterError
+from shoal.node.model.choices import Values
 from shoal.stored_formats import FIRST, MARK, RECORDING, UnknownFormat
 
 RECORDING_BYTES_MAX = 64 << 20
+FIRST_WITH_RESULTS = 3
 
 
 class InitialState(msgspec.Struct, frozen=True, kw_only=True):
@@ -30,6 +32,8 @@ class InitialState(msgspec.Struct, frozen=True, kw_only=True):
     """The text of a scenario. The cluster starts in the state that its last step leaves."""
     is_sealed: bool = False
     """Containers run only simulated programs, and so cannot mount files of this machine."""
+    is_migrated: bool = False
+    """The recording began in format version 1 or 2, which hold no results (old_recordings/)."""
     earlier_inputs: int | None = None
     """How many inputs, after the start, are from format version 1. None if the start is not either."""
 
@@ -90,9 +94,31 @@ class Mark(msgspec.Struct, frozen=True, tag=True):
     """A no-op input, which only records the current virtual time."""
 
 
+class Answered(msgspec.Struct, frozen=True, tag=True):
+    """A request that is not a read has got its response, or the head of it."""
+
+    client: int
+    status: int
+
+
+class Ended(msgspec.Struct, frozen=True, tag=True):
+    """A client's stream has reached its end."""
+
+    client: int
+
+
+class Chosen(msgspec.Struct, frozen=True, tag=True):
+    """The values that nodes have chosen since the last input (node/model/choices.py)."""
+
+    values: Values
+    stored: tuple[str, ...]
+    """The keys of those ids whose objects exist now. The others were removed again, or never committed."""
+
+
 Input = Ask | Send | Read | Leave | Change | Inject | Heal | Mark
-Timed = tuple[float, Input]
-"""An input with its virtual time in seconds."""
+Result = Answered | Ended | Chosen
+Timed = tuple[float, Input | Result]
+"""An input or a result with its virtual time in seconds."""
 
 
 def begin(path: Path, initial: InitialState) -> None:
@@ -100,11 +126,11 @@ def begin(path: Path, initial: InitialState) -> None:
     path.write_bytes(RECORDING.marked(msgspec.json.encode(initial)) + b"\n")
 
 
-def append(path: Path, timed: Timed) -> None:
-    """Add an input, unless the file is full. Raises OSError."""
+def append(path: Path, *entries: Timed) -> None:
+    """Add inputs and results, unless the file is full. Raises OSError."""
     with path.open("ab") as file:
         if file.tell() < RECORDING_BYTES_MAX:
-            file.write(msgspec.json.encode(timed) + b"\n")
+            file.write(msgspec.json.Encoder().encode_lines(entries))
 
 
 def check_version(path: Path) -> None:
@@ -139,14 +165,7 @@ def read(path: Path) -> tuple[InitialState, list[Timed]]:
             f"line {number} of {path} is no input that this Shoal knows ({error}): "
             "use the Shoal that wrote it, or start a new cluster"
         ) from None
-    if int(msgspec.json.decode(first).get(MARK, FIRST)) == FIRST:
-        initial = msgspec.structs.replace(initial, earlier_inputs=len(inputs))
+    if (version := int(msgspec.json.decode(first).get(MARK, FIRST))) < FIRST_WITH_RESULTS:
+        earlier = len(inputs) if version == FIRST else initial.earlier_inputs
+        initial = msgspec.structs.replace(initial, is_migrated=True, earlier_inputs=earlier)
     return initial, inputs
-
-
-def copy(source: Path, target: Path) -> None:
-    """Copy a recording in today's format, so that inputs can be added. Raises ClusterError, OSError."""
-    initial, inputs = read(source)
-    begin(target, initial)
-    with target.open("ab") as file:
-        file.write(msgspec.json.Encoder().encode_lines(inputs))

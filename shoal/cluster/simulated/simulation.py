@@ -10,23 +10,31 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from collections.abc import Callable, Coroutine, Iterable
-from contextvars import copy_context
+from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from shoal.cluster.simulated import recording
-from shoal.cluster.simulated.exchange import COMMAND_S, ClientExchange, Demand, Notice, Output
-from shoal.node.api.http import Request, json_response
+from shoal.cluster.simulated import old_recordings, recording
+from shoal.cluster.simulated.exchange import (
+    COMMAND_S,
+    READS,
+    ClientExchange,
+    Demand,
+    Notice,
+    Output,
+    status_of,
+)
+from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.grpc.messages import injection
 from shoal.node.errors import Conflict, Failed
 from shoal.node.interfaces import HostPort, NoOutside
 from shoal.node.model.address import with_port
-from shoal.node.model.earlier_rules import IS_REPLAYING
+from shoal.node.model.choices import Choices, RecordedRng, Values
 from shoal.node.model.network import ANY_IPV4, ANY_IPV6, lan_address6
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
+from shoal.node.state.keys import ROOT
 from shoal.scenario.files.load import parse
 from shoal.scenario.play.sequence import prepare
 from shoal.simulator.latencies import Timing
@@ -59,29 +67,26 @@ class Unpublished(NoOutside):
 class Simulation:
     """Applies inputs to a world. ``outputs`` collects (client number, output) pairs."""
 
-    def __init__(self, initial: recording.InitialState, inputs: Iterable[recording.Timed] = ()) -> None:
-        """Create the world and replay ``inputs``. Raises ConfigError, ScenarioError, Failed."""
+    def __init__(self, initial: recording.InitialState, recorded: Values | None = None) -> None:
+        """Create the world, whose nodes get ``recorded`` back. Raises ConfigError, ScenarioError, Failed."""
         self.outputs: list[tuple[int, Output]] = []
+        self.entries: list[recording.Timed] = []
+        """The inputs and results that are not yet written to the recording."""
+        self.choices = Choices(recorded or {})
         self.exchanges: dict[int, tuple[ClientExchange, asyncio.Task[float], float]] = {}
         """By client number: the conversation, its task, and its virtual start time."""
         self.last_client = 0
         self._loop = SteppedLoop()
         self._runner = asyncio.Runner(loop_factory=lambda: self._loop)
         self._settled_at = 0.0
-        self._is_earlier = initial.earlier_inputs is not None
-        self._context = copy_context()
-        self._context.run(IS_REPLAYING.set, lambda: self._is_earlier)
+        self._applied = -1
+        """The number of inputs so far; -1 while the world starts."""
         try:
             self.run(self._begin(initial))
         except BaseException:
             self._runner.close()
             raise
-        for number, (at, given) in enumerate(inputs):
-            self._is_earlier = number < (initial.earlier_inputs or 0)
-            self._loop.run_until(at)
-            self.apply(given)
-            self.outputs.clear()
-        self._is_earlier = False
+        self._applied = 0
 
     async def _begin(self, initial: recording.InitialState) -> None:
         def configure(world: World) -> None:
@@ -89,13 +94,16 @@ class Simulation:
                 host.config = replace(host.config, role="manager" if number < initial.managers else "worker")
                 host.outside = Unpublished(host.config.lan_address)
                 host.has_python = not initial.is_sealed
+            world.new_rng = lambda node, part: RecordedRng(f"{world.seed}/{part}", self.choices, node)
+            if initial.is_migrated:
+                old_recordings.prepare(world, initial.earlier_inputs, lambda: self._applied)
 
         self.world, self.testbed = await open_world(
             initial.seed,
             initial.nodes,
             swarm=initial.swarm,
             settings=initial.settings,
-            timing=Timing(),  # the same for every seed: stored recordings replay only with these latencies
+            timing=Timing(),
             before_start=configure,
         )
         if initial.set_up and (problem := await prepare(parse(initial.set_up), self.testbed)):
@@ -120,7 +128,7 @@ class Simulation:
 
     def run(self, work: Coroutine[Any, Any, Result]) -> Result:
         """Run a coroutine in the world, however much virtual time it takes."""
-        task = self._runner.get_loop().create_task(work, context=self._context.copy())
+        task = self._runner.get_loop().create_task(work)
         self._loop.run_until(float("inf"), task.done)
         return task.result()
 
@@ -129,11 +137,30 @@ class Simulation:
         self._loop.run_until(self.now + seconds, is_enough)
         self._settle()
 
+    def run_until(self, at: float) -> None:
+        """Advance virtual time to ``at``, unless that is past."""
+        self._loop.run_until(at)
+
     def apply(self, given: recording.Input) -> Any:
         """Apply an input. Return the Fault of an Inject, or the ids of a Heal. Raises NodeError."""
+        self.note_choices()
+        place, at = len(self.entries), self.now
         result = self.run(self._apply(given))
+        self.entries.insert(place, (at, given))  # before its results, and only if it has not raised
         self._settle()
+        self._applied += 1
         return result
+
+    def note_choices(self) -> Values:
+        """Add what the nodes have chosen since the last call to ``entries``, and return it."""
+        choices, world = self.choices, self.world
+        if chosen := choices.chosen:
+            stores = *world.stores.by_address.values(), *(host.own for host in world.hosts.values())
+            ids = {item.key.rpartition("/")[2] for store in stores for item in store.listing(ROOT).items}
+            stored = tuple(what for what, value in chosen.items() if what in choices.ids and value in ids)
+            self.entries.append((self.now, recording.Chosen(chosen, stored)))
+            choices.chosen, choices.ids = {}, set()
+        return chosen
 
     def close(self) -> None:
         """End the world."""
@@ -173,20 +200,27 @@ class Simulation:
             self.outputs.append((ask.client, Notice.END))
             return
         request = Request(ask.method, ask.path, ask.query, ask.headers, ask.body)
-        exchange = ClientExchange(agent, request, lambda output: self.outputs.append((ask.client, output)))
+        exchange = ClientExchange(agent, request, partial(self._output, ask))
         task = self.world.inside(ask.node, exchange.run())
         self.exchanges[ask.client] = exchange, task, self.now
         task.add_done_callback(partial(self._ended, ask))
 
+    def _output(self, ask: recording.Ask, output: Output) -> None:
+        self.outputs.append((ask.client, output))
+        if isinstance(output, Answer) and ask.method not in READS:
+            self.entries.append((self.now, recording.Answered(ask.client, status_of(output))))
+
     def _ended(self, ask: recording.Ask, task: asyncio.Task[float]) -> None:
-        del self.exchanges[ask.client]
+        exchange, *_ = self.exchanges.pop(ask.client)
         if not task.cancelled():
             if (error := task.exception()) is None:
                 self._settled_at = max(self._settled_at, self.now + task.result())
+                if not isinstance(exchange.answer, Response):
+                    self.entries.append((self.now, recording.Ended(ask.client)))
             else:
                 self.world.log.emit(ask.node, "node.bug", {"task": ask.path, "error": repr(error)})
                 message = f"{ask.method} {ask.path} met a bug in the node: {error!r}"
-                self.outputs.append((ask.client, json_response({"message": message}, 500)))
+                self._output(ask, json_response({"message": message}, 500))
         self.outputs.append((ask.client, Notice.END))
 
     async def _change(self, change: recording.Change) -> None:

@@ -2,7 +2,7 @@
 
 Its files are those of a live cluster (shoal/cluster/record.py), and these:
 
-    recording.jsonl     all inputs so far
+    recording.jsonl     all inputs so far, and their results
     saved/NAME.jsonl    the inputs up to `shoal save NAME`
     node-1/engine.sock  in place of docker.sock
     node-1/rpc.sock     the node's gRPC services
@@ -18,6 +18,7 @@ import signal
 import sys
 from contextlib import AsyncExitStack, closing
 from functools import partial
+from pathlib import Path
 
 import msgspec
 from msgspec.structs import replace
@@ -60,18 +61,23 @@ class Supervisor:
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             asyncio.get_running_loop().add_signal_handler(number, self._stopping.set)
         self._cluster.supervisor = identify(os.getpid())
-        self._save(START)
         listening = unix_socket.listen(self._cluster.command_socket)
-        await self._begin()
+        await self._begin(self._recording)
+        self._save(START)
         with closing(await asyncio.start_unix_server(self._answer, sock=listening)):
             os.close(ready)
             await self._stopping.wait()
         await self._end()
 
-    async def _begin(self) -> None:
-        """Replay the recording, and open the sockets of the resulting world."""
-        record = partial(recording.append, self._recording)
-        self._driver = driver = Driver(*recording.read(self._recording), record, is_script=False)
+    async def _begin(self, path: Path, *, is_rewind: bool = False) -> None:
+        """Replay a recording, and open the sockets of the resulting world. Raises ClusterError, OSError."""
+        initial, entries = recording.read(path)
+        driver = Driver(initial, entries, partial(recording.append, self._recording), is_script=False)
+        if is_rewind:  # only now, so that the cluster goes on if the replay fails
+            await self._end()
+        self._driver = driver
+        recording.begin(self._recording, initial)
+        driver.apply(recording.Mark())  # writes all entries anew, in today's format
         world = driver.simulation.world
         self._logs: dict[str, LogTelemetry] = {}
         for entry in self._cluster.nodes:
@@ -149,11 +155,7 @@ class Supervisor:
                 self._driver.apply(recording.Mark())
                 self._save(command.moment)
             case "rewind":
-                path = saved_path(self._cluster, command.moment)
-                recording.read(path)  # validate it before the current state is discarded
-                await self._end()
-                recording.copy(path, self._recording)
-                await self._begin()
+                await self._begin(saved_path(self._cluster, command.moment), is_rewind=True)
             case "kill" | "pause" | "resume" | "restart" as verb:
                 entry = self._cluster.node(command.node)
                 await self._controls[command.node].aclose()

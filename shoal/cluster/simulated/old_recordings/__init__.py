@@ -1,0 +1,24 @@
+"""Rebuilds the world of recordings in format versions 1 and 2, which hold inputs but no results.
+
+Their inputs name ids and addresses that follow from the seed, the latencies and the node's rules. The first
+replay writes such a recording anew with its results, so later formats need nothing here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from shoal.cluster.simulated.old_recordings.first_rules import FirstRules
+from shoal.simulator.latencies import Timing
+from shoal.simulator.transport import Latency, Transport
+from shoal.simulator.world import World, rng_for
+
+TIMING = Timing(transport=Latency(0.000_05, 0.000_05), store=Latency(0.001, 0.0), watch=Latency(0.0, 0.0))
+
+
+def prepare(world: World, first_inputs: int | None, applied: Callable[[], int]) -> None:
+    """Pin the latencies of a world that has not started, and the rules for its inputs of version 1."""
+    world.timing = TIMING
+    world.transport = Transport(world.clock, rng_for(world.seed, "fabric"), TIMING.transport)
+    if first_inputs is not None:
+        world.listeners.append(FirstRules(lambda: applied() < first_inputs))

@@ -1,0 +1,236 @@
+"""Gives a simulated node the rules of Shoal 0.3.0, for the inputs of a recording in format version 1.
+
+Each function here wraps one method of one part of the node, and gets today's method as its first argument.
+Nobody reads the responses of a replay, so only the effect of a refusal matters, not its text.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import dataclasses
+import json
+import re
+from collections import ChainMap
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.kvstore.store import Put, Transaction
+from shoal.node.agent import Agent
+from shoal.node.api.http import Request
+from shoal.node.chaos.refusals import answer_to
+from shoal.node.errors import InvalidParameter, NotFound
+from shoal.node.model.container import ContainerSpec
+from shoal.node.model.network import EndpointSpec, NetworkSpec
+from shoal.node.model.service import ServiceRecord, TaskRecord
+from shoal.node.services.task_addresses import AddressBudget
+from shoal.node.services.virtual_addresses import lacks_address
+from shoal.node.state import codec, keys
+from shoal.node.state.view import View
+from shoal.node.wire import ethernet, ip
+from shoal.node.wire.super_frame import first_segment
+from shoal.simulator.world import WorldListener
+
+Today = Callable[..., Any]
+UNCHECKED = r"CpuShares|ShmSize|OomScoreAdj|IpcMode|PidMode|CgroupnsMode|Isolation|Annotations"
+"""The fields of HostConfig in which any value was accepted."""
+ACTION = re.compile(r'\{\{\s*((\.\w+)+|index\s+\.Service\.Labels\s+"[^"]*")\s*\}\}')
+"""The only actions that templates could have."""
+
+
+class FirstRules(WorldListener):
+    """Wraps the parts of each new node. The wrappers step aside once ``applies`` returns false."""
+
+    def __init__(self, applies: Callable[[], bool]) -> None:
+        self._applies = applies
+
+    def _wrap(self, part: object, name: str, earlier: Today) -> None:
+        today = getattr(part, name)
+
+        def wrapped(*given: object, **named: object) -> Any:
+            return earlier(today, *given, **named) if self._applies() else today(*given, **named)
+
+        setattr(part, name, wrapped)
+
+    def agent_created(self, node: str, agent: Agent) -> None:
+        if not self._applies():
+            return
+        wrap, containers, reservations = self._wrap, agent.containers, agent.endpoints._reservations
+        _without_ipv6(agent.host)
+        wrap(agent.simulated, "new_sandbox", lambda today, name: _without_ipv6(today(name)))
+        wrap(agent.underlay, "refusal", lambda *_: None)
+        wrap(agent.container_faults, "refusal", _unreachable)
+        wrap(agent.membership._roll_call, "reaches", partial(_at_once, True))
+        wrap(reservations, "_lanes", lambda *_: [])
+        wrap(reservations, "choose", partial(_unreserved_address, reservations._races))
+        for cache in agent.caches.values():
+            wrap(cache, "change", _ungrouped)
+            wrap(cache, "_commit", self._out_of_turn)
+        wrap(agent.controller, "create", partial(_create_network, agent))
+        wrap(agent.controller, "_scope", lambda today, spec, to: today(replace(spec, attachable=False), to))
+        wrap(agent.network_lifecycle, "_plan", _plan_network)
+        wrap(agent.port_mapper, "_proxy", _proxy)
+        wrap(agent.container_networks, "connect", partial(_connect, agent))
+        wrap(containers, "create", _create_container)
+        wrap(containers, "check_spec", _check_container)
+        wrap(containers, "arguments_of", _check_container)
+        wrap(containers, "check_resources", lambda today, given, **more: today(_checked(given), **more))
+        wrap(containers._sandboxes, "_find_network", _with_open_ingress)
+        wrap(
+            agent.services.leader,
+            "_decision_context",
+            lambda today: dataclasses.replace(today(), budget=_NoBudget),
+        )
+        wrap(agent, "_build_api", partial(self._build_api, agent))
+
+    def _build_api(self, agent: Agent, today: Today, identity: object) -> None:
+        today(identity)
+        self._wrap(agent.app, "handle", _handle)
+        self._wrap(agent.backend.services, "_first_tasks", partial(_at_once, None))
+        self._wrap(agent.backend.services, "_checked", _check_service)
+
+    def _out_of_turn(self, today: Today, plan: object, turn: object, commit: object) -> Any:
+        self._wrap(turn, "wait", partial(_at_once, False))
+        return today(plan, turn, commit)
+
+
+class _NoBudget(AddressBudget):
+    def admit(self, task: TaskRecord) -> bool:
+        return True
+
+
+async def _at_once(result: object, *_: object) -> object:
+    return result
+
+
+def _refuse_if(condition: object) -> None:
+    if condition:
+        raise InvalidParameter("the Shoal that recorded this request refused it")
+
+
+def _handle(today: Today, request: Request) -> Any:
+    """Accept a signal such as "SIG9", and an empty ListenAddr."""
+    if number := re.fullmatch(r"\s*(?:SIG)?(\d+)\s*", request.text("signal").upper()):
+        request = dataclasses.replace(request, query={**request.query, "signal": number[1]})
+    if request.path.endswith(("/swarm/init", "/swarm/join")):
+        with contextlib.suppress(ValueError, AttributeError):  # the node refuses a malformed body
+            body = {key: value for key, value in json.loads(request.body).items() if value != ""}
+            request = dataclasses.replace(request, body=json.dumps(body).encode())
+    return today(request)
+
+
+# -- packets and ports ----------------------------------------------------------------------------
+
+
+def _without_ipv6(sandbox: Any) -> Any:
+    sandbox.stack.interfaces["lo"].remove_address("::1/128")
+    return sandbox
+
+
+def _unreachable(today: Today, frame: bytes) -> bytes | None:
+    """Reject TCP with an ICMP error too, not with a reset."""
+    return today(frame) and answer_to(frame, ip.parse(first_segment(frame)[ethernet.HEADER_BYTES :]), None)
+
+
+def _proxy(today: Today, port: Any, target: object) -> Any:
+    """Accept any IPv6 address, also one that the host lacks."""
+    return today(dataclasses.replace(port, address="::") if ":" in port.address else port, target)
+
+
+# -- networks and services ------------------------------------------------------------------------
+
+
+def _ungrouped(today: Today, plan: Today, **_: bool) -> Any:
+    """Commit each change alone, and refuse a service that gets no virtual address."""
+
+    def strict(view: View) -> Transaction:
+        transaction: Transaction = plan(view)
+        for one in transaction.operations:
+            if isinstance(one, Put) and one.key.startswith(keys.SERVICES):
+                _refuse_if(lacks_address(view, codec.decode(one.value, ServiceRecord)))
+        return transaction
+
+    return today(strict if isinstance(plan, partial) else plan)  # the leader's decisions are no partials
+
+
+def _unreserved_address(races: Any, today: Today, view: View, network: Any, endpoint: str, *seen: Any) -> Any:
+    """Never try an address that a transaction in flight has reserved."""
+    race = races.get((network.id, seen[-1]))
+    reserved = {address: one for one, address in (race.addresses if race else {}).items() if one != endpoint}
+    return today(view, network, endpoint, ChainMap(reserved, seen[0]), *seen[1:])
+
+
+def _create_network(agent: Agent, today: Today, spec: NetworkSpec) -> Any:
+    """Refuse what came later, and a name that a worker does not show, before an id is drawn."""
+    is_new = "encrypted" in spec.options if spec.driver == "overlay" else spec.scope == "swarm"
+    is_taken = False
+    with contextlib.suppress(NotFound, InvalidParameter):
+        is_taken = agent.controller.find(spec.name).name == spec.name
+    _refuse_if(is_taken or is_new or spec.enable_ipv6 or spec.driver == "ipvlan")
+    return today(spec)
+
+
+def _plan_network(today: Today, view: View, spec: NetworkSpec, new: object) -> Any:
+    """Accept a second ingress network, and refuse an overlay while the pools are exhausted."""
+    if spec.ingress:
+        view = copy.copy(view)
+        view.networks = {identity: replace(one, ingress=False) for identity, one in view.networks.items()}
+    record, transaction = today(view, spec, new)
+    _refuse_if(record.is_unallocated)
+    return record, transaction
+
+
+def _with_open_ingress(today: Today, name: str) -> Any:
+    network = today(name)
+    return replace(network, attachable=True) if network.ingress else network
+
+
+def _check_service(today: Today, spec: object) -> Any:
+    checked = today(spec)
+    container = checked.task_template.container_spec
+    texts = [container.hostname, *(one.partition("=")[2] for one in container.env)]
+    texts.append(json.dumps(container.mounts).replace('\\"', '"'))
+    _refuse_if(any("{{" in ACTION.sub("", text) for text in texts))
+    return checked
+
+
+# -- containers -----------------------------------------------------------------------------------
+
+
+def _has_ipv6(endpoint: EndpointSpec) -> bool:
+    return any(":" in address for address in (endpoint.address6, *endpoint.link_local))
+
+
+def _connect(agent: Agent, today: Today, network: str, term: str, spec: EndpointSpec) -> Any:
+    """Refuse IPv6 addresses, and a second connect also if the container is stopped."""
+    _refuse_if(_has_ipv6(spec))
+    _refuse_if(agent.controller.find(network).name in agent.container_records.find(term).networks)
+    return today(network, term, spec)
+
+
+def _create_container(today: Today, name: str, spec: ContainerSpec, *more: object) -> Any:
+    """Refuse IPv6 addresses, read -1 as unset, and add the default bridge to the named networks."""
+    _refuse_if(any(map(_has_ipv6, spec.endpoints.values())))
+    kept = {
+        key: value
+        for key, value in spec.host_config.items()
+        if key not in ("CpuShares", "ShmSize") or value != -1
+    }
+    if spec.network_mode == "default" and spec.endpoints and not spec.task:
+        has_bridge = spec.endpoints.keys() & {"default", "bridge"}
+        spec = spec if has_bridge else replace(spec, endpoints={"default": EndpointSpec(), **spec.endpoints})
+    return today(name, replace(spec, host_config=kept), *more)
+
+
+def _checked(host_config: Any) -> dict[str, Any]:
+    return {key: value for key, value in host_config.items() if not re.fullmatch(UNCHECKED, key)}
+
+
+def _check_container(today: Today, spec: ContainerSpec, *more: object) -> Any:
+    """Hide the values from a check that it did not know."""
+    signal, uts_mode = spec.stop_signal.upper().removeprefix("SIG"), "host" * (spec.uts_mode == "host")
+    spec = replace(spec, host_config=_checked(spec.host_config), stop_signal=signal, uts_mode=uts_mode)
+    return today(spec, *more)

@@ -1,0 +1,175 @@
+"""Replays a recording to the ids, addresses and ports that it has stored.
+
+The first try gives the nodes only the inputs. If they choose the same values, the replay is exact, down to
+the retries of transactions. Otherwise a second try hands the recorded values back, and delays each input
+until the results before it have occurred. If that differs too, the recording is refused.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Sequence
+
+import msgspec
+from msgspec.structs import replace
+
+from shoal.cluster.record import ClusterError
+from shoal.cluster.simulated.exchange import COMMAND_S, status_of
+from shoal.cluster.simulated.recording import (
+    Answered,
+    Ask,
+    Change,
+    Chosen,
+    Ended,
+    Heal,
+    InitialState,
+    Inject,
+    Input,
+    Mark,
+    Timed,
+)
+from shoal.cluster.simulated.simulation import HURRY_S_MAX, Simulation
+from shoal.node.api.http import Answer, Response
+from shoal.node.errors import NodeError
+
+REFUSED = 400
+"""The lowest HTTP status of an error."""
+
+
+class Differs(ClusterError):
+    """A replay has not led to a recorded result."""
+
+
+class _AcceptedNow(Differs):
+    """A request that was refused when it was recorded has succeeded. The argument is its client."""
+
+
+def replay(initial: InitialState, entries: Sequence[Timed]) -> Simulation:
+    """Return the simulation at the end of a recording. Raises Differs, and as Simulation."""
+    with contextlib.suppress(Differs):
+        return _Replay(initial, entries, None).run()
+    left_out: set[int] = set()
+    while True:
+        try:
+            return _Replay(initial, entries, left_out).run()
+        except _AcceptedNow as error:
+            left_out.update(error.args)
+
+
+class _Replay:
+    """One try. It skips the requests of the clients ``left_out``; None makes it the exact try."""
+
+    def __init__(self, initial: InitialState, entries: Sequence[Timed], left_out: set[int] | None) -> None:
+        self._entries, self._is_exact, self._left_out = entries, left_out is None, left_out or set()
+        chosen = (one.values for _, one in entries if isinstance(one, Chosen) and not self._is_exact)
+        self._simulation = Simulation(initial, {what: one[what] for one in chosen for what in one})
+        self._statuses = {one.client: one.status for _, one in entries if isinstance(one, Answered)}
+        self._was_refused = False
+        """Whether the last input is a request that was refused when it was recorded."""
+        self._answers: dict[int, Answer] = {}
+        self._requests: dict[int, str] = {}
+        self._latest = "the start of the cluster"
+        """The last input, in words."""
+        self._lag_s = 0.0
+
+    def run(self) -> Simulation:
+        """Apply all inputs, and check all results. Raises Differs."""
+        simulation = self._simulation
+        with contextlib.ExitStack() as failing:
+            failing.callback(simulation.close)
+            for line, (at, entry) in enumerate(self._entries, 2):
+                simulation.run_until(at + self._lag_s)
+                match entry:
+                    case Answered(client):
+                        if client not in self._left_out:
+                            self._check_answer(entry)
+                    case Ended(client):
+                        if not self._wait(lambda: client not in simulation.exchanges):
+                            raise _differs(self._requests[client], "its stream", "closed", "still open")
+                    case Chosen():
+                        self._check_choices(entry)
+                    case _:
+                        self._apply(entry, f"line {line}")
+            failing.pop_all()
+        simulation.outputs.clear()
+        simulation.choices.is_replaying = False
+        return simulation
+
+    def _apply(self, given: Input, line: str) -> None:
+        self._was_refused = isinstance(given, Ask) and self._statuses.get(given.client, 0) >= REFUSED
+        if isinstance(given, Ask):
+            self._latest = f"{given.method} {given.path} on {given.node} ({line})"
+            self._requests[given.client] = self._latest
+            if given.client in self._left_out:
+                given = Mark()
+            elif "version" in given.query and not (self._is_exact or self._was_refused):
+                given = self._with_current_version(given)
+        elif isinstance(given, Change | Inject | Heal):
+            verb = given.verb if isinstance(given, Change) else type(given).__name__.lower()
+            self._latest = f"{verb} on {given.node} ({line})"
+        try:
+            self._simulation.apply(given)
+        except NodeError as error:
+            raise _differs(self._latest, "it", "accepted", f"refused ({error})") from None
+        self._collect()
+
+    def _with_current_version(self, ask: Ask) -> Ask:
+        """Return an update with its object's version. That is a store revision, which counts every write."""
+        simulation = self._simulation
+        if simulation.world.hosts[ask.node].agent is None:
+            return ask
+        found = simulation.run(simulation.world.request(ask.node, "GET", ask.path.removesuffix("/update")))
+        version = msgspec.json.decode(found.body).get("Version", {}).get("Index", 0)
+        return replace(ask, query={**ask.query, "version": str(version)})
+
+    def _collect(self) -> dict[int, Answer]:
+        outputs = self._simulation.outputs
+        self._answers |= {to: one for to, one in outputs if to in self._requests and isinstance(one, Answer)}
+        outputs.clear()
+        return self._answers
+
+    def _wait(self, has_occurred: Callable[[], bool]) -> bool:
+        """Give a recorded result time to occur, and delay all later inputs by that time."""
+        if not self._is_exact and not has_occurred():
+            before = self._simulation.now
+            self._simulation.advance(HURRY_S_MAX, has_occurred)
+            self._simulation.advance(COMMAND_S)
+            self._lag_s += self._simulation.now - before
+        return has_occurred()
+
+    def _check_answer(self, recorded: Answered) -> None:
+        request = self._requests[recorded.client]
+        if not self._wait(lambda: recorded.client in self._collect()):
+            raise _differs(request, "the status", recorded.status, "missing")
+        answer = self._answers.pop(recorded.client)
+        if status_of(answer) < REFUSED <= recorded.status:
+            raise _AcceptedNow(recorded.client)
+        if isinstance(answer, Response) and recorded.status < REFUSED <= answer.status:
+            reason = msgspec.json.decode(answer.body)["message"]
+            raise _differs(request, "the status", recorded.status, f"{answer.status} ({reason})")
+
+    def _check_choices(self, recorded: Chosen) -> None:
+        choices = self._simulation.choices
+        if self._is_exact:
+            if self._simulation.note_choices() != recorded.values:
+                raise Differs
+            return
+
+        def differing() -> list[str]:
+            got = choices.handed_back
+            due = (what for what in recorded.values if what in got or what in recorded.stored)
+            return [what for what in due if got.get(what) != choices.recorded[what]]
+
+        if not self._wait(lambda: not differing()):
+            what = differing()[0]
+            now = choices.handed_back.get(what, "missing")
+            raise _differs(self._latest, f"the {what}", choices.recorded[what], now)
+        if self._was_refused:  # it may have drawn fewer ids now, and the next request must not get them
+            choices.skip(recorded.values)
+
+
+def _differs(given: str, what: str, before: object, now: object) -> Differs:
+    return Differs(
+        f"the replay differs after {given}: {what} was {before}, and is {now} now. "
+        "Use the Shoal that made the recording, or rewind to an earlier moment"
+    )
