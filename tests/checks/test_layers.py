@@ -16,6 +16,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.waiting import TIMEOUT_S
+
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -52,7 +54,7 @@ def lint_imports(folder: Path) -> subprocess.CompletedProcess[str]:
         "--config",
         ROOT / "pyproject.toml",
     ]
-    return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=60)
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=TIMEOUT_S)
 
 
 def test_imports_follow_the_floor_plan() -> None:
@@ -139,7 +141,7 @@ def banned_in(path: str) -> list[str]:
         input=sample,
         capture_output=True,
         text=True,
-        timeout=60,
+        timeout=TIMEOUT_S,
     )
     return [finding["message"] for finding in json.loads(outcome.stdout)]
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.support import session as rules
+from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
 
@@ -54,7 +55,7 @@ def run(folder: Path, tests: str, **environment: str) -> subprocess.CompletedPro
         env=inherited | environment,
         capture_output=True,
         text=True,
-        timeout=60,
+        timeout=TIMEOUT_S,
     )
 
 

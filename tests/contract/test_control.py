@@ -18,8 +18,8 @@ from shoal.node.interfaces import Control, Unreachable
 from shoal.simulator.transport import Transport
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import serving
+from tests.support.waiting import TIMEOUT_S
 
-TIMEOUT_S = 5.0
 SHORT_S = 0.2
 
 

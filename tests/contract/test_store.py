@@ -21,8 +21,7 @@ from shoal.kvstore.store import (
     absent,
 )
 from tests.support.store_benches import Bench
-
-TIMEOUT_S = 10.0
+from tests.support.waiting import TIMEOUT_S
 
 
 async def put(store: Store, key: str, value: bytes = b"", lease: int = 0) -> int:

@@ -14,8 +14,8 @@ from shoal.kvstore.errors import Compacted, Rewound, StoreUnavailable
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Delete, Event, KeyValue, Put, Store, Transaction
 from tests.support.store_benches import Bench
+from tests.support.waiting import TIMEOUT_S
 
-TIMEOUT_S = 10.0
 Item = TypeVar("Item")
 
 

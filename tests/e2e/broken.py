@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from shoal.cluster.engine_client import Engine, EngineError
 from shoal.cluster.record import Cluster, existing
+from tests.support.waiting import TIMEOUT_S
 
 
 @dataclass(frozen=True)
@@ -20,7 +21,7 @@ class Broken:
         return existing(self.name)
 
     def engine(self, node: str) -> Engine:
-        return Engine(self.cluster.node(node).config.socket_path, 20.0)
+        return Engine(self.cluster.node(node).config.socket_path, TIMEOUT_S)
 
     def overlay(self, name: str, node: str = "node-1") -> None:
         self.engine(node).call(

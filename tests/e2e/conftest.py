@@ -14,8 +14,7 @@ from shoal.cluster.engine_client import Engine
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.record import Cluster, existing
-
-TIMEOUT_S = "20"
+from tests.support.waiting import TIMEOUT_S
 
 
 @dataclass(frozen=True)
@@ -55,7 +54,7 @@ def cluster(lab_home: Path) -> Iterator[Cluster]:
 @pytest.fixture
 def engine(cluster: Cluster) -> Callable[[str], Engine]:
     """A node's Engine API, by Shoal's own client."""
-    return lambda node: Engine(existing(cluster.name).node(node).config.socket_path, 20.0)
+    return lambda node: Engine(existing(cluster.name).node(node).config.socket_path, TIMEOUT_S)
 
 
 @pytest.fixture(scope="session")

@@ -19,6 +19,7 @@ from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.config import CONTROL_PORT, JOIN_PORT, METRICS_PORT
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.interfaces import Unreachable
+from tests.support.waiting import TIMEOUT_S
 
 KNOWN_PORTS = {ETCD_CLIENT_PORT, ETCD_PEER_PORT, CONTROL_PORT, JOIN_PORT, METRICS_PORT}
 """Each is knocked at below; another one has to come with a test of what strangers get there."""
@@ -49,13 +50,13 @@ async def test_nodes_and_store_hear_nobody_without_a_certificate(cluster: Cluste
     for untrusted in (grpc.aio.insecure_channel(config.store[0]), nameless):
         async with untrusted as channel:
             with pytest.raises(grpc.aio.AioRpcError) as refused:
-                await channel.unary_unary("/etcdserverpb.KV/Range")(b"\n\x01a", timeout=3)
+                await channel.unary_unary("/etcdserverpb.KV/Range")(b"\n\x01a", timeout=TIMEOUT_S)
             assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
 
 
 def said(address: str, port: int, method: str, path: str) -> int:
     """The status of an answer; 0 if there is none."""
-    connection = http.client.HTTPConnection(address, port, timeout=5)
+    connection = http.client.HTTPConnection(address, port, timeout=TIMEOUT_S)
     try:
         connection.request(method, path, headers={"X-Etcd-Cluster-Id": "1"})
         return connection.getresponse().status
@@ -98,7 +99,7 @@ def test_no_secret_stands_in_a_command_line(cluster: Cluster) -> None:
 def test_the_owner_needs_no_more_than_a_name(cluster: Cluster) -> None:
     def shoal(*words: str) -> subprocess.CompletedProcess[str]:
         command = [sys.executable, "-m", "shoal", *words, "--name", cluster.name]
-        return subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
+        return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
 
     assert "/shoal/v1/nodes/" in shoal("etcdctl", "get", "--prefix", "--keys-only", "/shoal/v1/").stdout
     assert shoal("etcdctl", "no-such-command").returncode == 1

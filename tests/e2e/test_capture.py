@@ -13,6 +13,7 @@ from scapy.layers.vxlan import VXLAN
 from scapy.utils import rdpcap, wrpcap
 
 from tests.e2e.conftest import Docker
+from tests.support.waiting import TIMEOUT_S
 
 FIELDS = ("vxlan.vni", "_ws.malformed", "_ws.expert.message")
 
@@ -25,7 +26,7 @@ def capture(tshark: str, path: Path, udp_port: int = 4789) -> subprocess.Popen[b
     while line := process.stderr.readline():
         if b"Capturing on" in line:
             break
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + TIMEOUT_S
     while not path.exists() and time.monotonic() < deadline:
         time.sleep(0.01)
     return process

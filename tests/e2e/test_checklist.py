@@ -18,6 +18,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
+from tests.support.waiting import TIMEOUT_S
 
 N1, N2 = "node-1", "node-2"
 SLEEP = ("alpine", "sleep", "100000")
@@ -62,7 +63,7 @@ def test_line_2_bridges_give_the_same_address_again_and_overlays_the_next(
 
 
 def test_line_3_the_order_of_the_local_pools(docker_at: Docker, alone: Path) -> None:
-    engine = Engine(alone, 20.0)
+    engine = Engine(alone, TIMEOUT_S)
     for number in range(1, 16):
         engine.call("POST", "/networks/create", {"Name": f"line3-{number}"})
     names = {n["Name"]: n["IPAM"]["Config"] for n in engine.call("GET", "/networks")}

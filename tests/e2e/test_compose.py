@@ -14,7 +14,7 @@ import pytest
 
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 APPLICATION = """
 services:
@@ -36,7 +36,6 @@ networks:
   front: {}
   back: {}
 """
-TIMEOUT_S = 60
 
 Compose = Callable[..., str]
 """compose("up", "-d"): what it printed on stdout; it must succeed."""
@@ -81,7 +80,7 @@ def test_an_application_comes_up_is_used_scaled_and_goes(
         "api": "running",
         "probe": "running",
     }
-    with urlopen(f"http://{cluster.nodes[0].config.underlay_address}:18090/", timeout=5) as answer:
+    with urlopen(f"http://{cluster.nodes[0].config.underlay_address}:18090/", timeout=TIMEOUT_S) as answer:
         assert b"GET / HTTP/1.1" in answer.read()
     assert "Name:\tbackend" in compose("exec", "-T", "probe", "nslookup", "backend")
 

@@ -12,13 +12,13 @@ from docker.models.services import Service
 from docker.types import IPAMConfig, IPAMPool, SecretReference
 
 from shoal.cluster.record import Cluster
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 
 @pytest.fixture
 def client(cluster: Cluster) -> Iterator[DockerClient]:
     """docker-py on node-2."""
-    made = docker.DockerClient(f"unix://{cluster.node('node-2').config.socket_path}", timeout=20)
+    made = docker.DockerClient(f"unix://{cluster.node('node-2').config.socket_path}", timeout=TIMEOUT_S)
     yield made
     made.close()
 

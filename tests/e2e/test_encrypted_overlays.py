@@ -12,7 +12,7 @@ import pytest
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.exhaustive
 
@@ -74,7 +74,7 @@ def test_tshark_reads_a_capture_only_with_the_keys(
 
     keys.chmod(0o644)
     refused = shoal.start("capture", "all", "-w", str(path), "--esp-keys", str(keys))
-    assert "others could read the keys" in refused.communicate(timeout=30)[1]
+    assert "others could read the keys" in refused.communicate(timeout=TIMEOUT_S)[1]
 
     try:
         shoal.run("chaos", "partition", "--port", "4789", "--protocol", "udp")

@@ -9,7 +9,7 @@ from urllib.request import urlopen
 from shoal.cluster.processes import port_problem
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 
 def test_two_web_servers_on_one_host_collide_and_on_two_hosts_do_not(
@@ -32,7 +32,7 @@ def test_two_web_servers_on_one_host_collide_and_on_two_hosts_do_not(
             if not is_reachable:
                 continue
             wait_until(lambda place=place: serves(place, 80))  # type: ignore[misc]
-            with urlopen(f"http://{place}", timeout=5) as answer:
+            with urlopen(f"http://{place}", timeout=TIMEOUT_S) as answer:
                 assert f"Server name: {node}" in answer.read().decode()
         taken = docker("node-1", "run", "-d", "--name", "h-port", "-p", "80:80", "nginx")
         assert taken.code == 125
@@ -106,7 +106,7 @@ def test_a_program_that_closes_its_port_goes_on_talking_with_who_has_come(
         for name, script in (("h-tcp", ONE_CALLER), ("h-udp", ONE_DATAGRAM)):
             options = ("-d", "--name", name, "--network", "host")
             assert docker("node-2", "run", *options, "python", "python", "-c", script).code == 0
-        with wait_for(lambda: socket.create_connection((host, 18099), timeout=5)) as caller:
+        with wait_for(lambda: socket.create_connection((host, 18099), timeout=TIMEOUT_S)) as caller:
             wait_until(lambda: not serves(host, 18099))
             caller.sendall(b"hello")
             wait_until(lambda: docker("node-2", "logs", "h-tcp").out == "hello\n")
@@ -139,7 +139,7 @@ def wait_for(connect: Callable[[], socket.socket]) -> socket.socket:
 def serves(host: str, port: int) -> bool:
     """Whether anybody takes connections there."""
     try:
-        socket.create_connection((host, port), timeout=5).close()
+        socket.create_connection((host, port), timeout=TIMEOUT_S).close()
     except ConnectionError:
         return False
     return True

@@ -11,11 +11,11 @@ import pytest
 
 from shoal.scenario.incidents.incident import Command, Page, incident, names
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
+from tests.support.waiting import TIMEOUT_S
 
 BIN = Path(__file__).parents[2] / ".venv" / "bin"
 FIRST_BLOCK = 200
 """Of addresses; the pages have one each from here on. Clusters with a name have smaller ones."""
-COMMAND_S = 60.0
 PAGES = {name: incident(name).page for name in names()}
 
 pytestmark = [pytest.mark.alone, pytest.mark.exhaustive]
@@ -146,7 +146,7 @@ class Shell:
             ["bash", "-c", line],
             capture_output=True,
             text=True,
-            timeout=COMMAND_S,
+            timeout=TIMEOUT_S,
             env=self._environment,
             check=False,
         )
@@ -179,7 +179,6 @@ def walks(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str) -> It
         yield coming
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize("name", PAGES)
 def test_an_incident_can_be_made_diagnosed_and_fixed(name: str, walks: Said) -> None:
     check_order(walks[name].result(), SEEN[name])

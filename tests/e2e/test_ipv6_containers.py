@@ -6,7 +6,7 @@ import contextlib
 import json
 from urllib.request import ProxyHandler, build_opener
 
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 
 def test_real_containers_use_ipv6(real) -> None:
@@ -15,7 +15,10 @@ def test_real_containers_use_ipv6(real) -> None:
         return page.partition("RemoteAddr: ")[2].partition("]")[0]
 
     def from_machine(url: str) -> str:
-        with contextlib.suppress(OSError), build_opener(ProxyHandler({})).open(url, timeout=5) as answer:
+        with (
+            contextlib.suppress(OSError),
+            build_opener(ProxyHandler({})).open(url, timeout=TIMEOUT_S) as answer,
+        ):
             return answer.read().decode()
         return ""
 

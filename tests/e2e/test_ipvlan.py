@@ -12,6 +12,7 @@ from shoal.cli.packet_trace import story, trace
 from shoal.cluster.record import Cluster, existing
 from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end, read
+from tests.support.waiting import TIMEOUT_S
 
 CONTAINERS = {"ipv-ann": "node-1", "ipv-amy": "node-1", "ipv-ben": "node-2"}
 
@@ -52,7 +53,9 @@ def test_tables_traces_and_captures_find_a_container_by_its_address(
     flat: None, docker: Docker, cluster: Cluster, tshark: str, tmp_path: Path
 ) -> None:
     shoal, path = Shoal(cluster.name), tmp_path / "amy.pcapng"
-    tables, _ = shoal.start("tables", "node-1", "ipv-flat", stdout=subprocess.PIPE).communicate(timeout=30)
+    tables, _ = shoal.start("tables", "node-1", "ipv-flat", stdout=subprocess.PIPE).communicate(
+        timeout=TIMEOUT_S
+    )
     assert [line.split()[2] for line in tables.splitlines() if " 10.81.0." in line] == ["ipv-ann", "ipv-amy"]
     capture = shoal.capture(path, "node-1", "--container", "ipv-amy", "icmp", nodes=1)
     assert docker("node-1", "exec", "ipv-ann", "ping", "-c", "1", "10.81.0.128").code == 0

@@ -33,6 +33,7 @@ from shoal.simulator.world import World
 from tests.e2e.test_kernel_vxlan import finish_checksums, ip
 from tests.node.stack.kernel_peer import KernelPeer
 from tests.shoal.simulator.play import macvlan, play, reaches, start
+from tests.support.waiting import TIMEOUT_S
 
 OUR_UNDERLAY, KERNEL_UNDERLAY = "10.232.0.1", "10.232.0.2"
 NEIGHBOUR = "192.168.65.200"
@@ -141,7 +142,7 @@ async def test_a_macvlan_of_the_kernel_and_one_of_ours_are_neighbours(
             with peer.open(socket.SOCK_DGRAM) as theirs:
                 theirs.bind((NEIGHBOUR, 9001))
                 loop = asyncio.get_running_loop()
-                async with asyncio.timeout(5):
+                async with asyncio.timeout(TIMEOUT_S):
                     await loop.sock_sendto(theirs, b"from the kernel", (ONE, 9000))
                     assert await ours.receive() == (b"from the kernel", (NEIGHBOUR, 9001))
                     ours.send(b"from the container", (NEIGHBOUR, 9001))

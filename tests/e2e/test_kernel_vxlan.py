@@ -34,6 +34,7 @@ from shoal.node.wire import icmp, ipv4
 from shoal.simulator.event_log import EventLog
 from shoal.simulator.transport import Transport
 from tests.node.stack.kernel_peer import KernelPeer
+from tests.support.waiting import TIMEOUT_S
 
 OUR_UNDERLAY, KERNEL_UNDERLAY = "10.231.0.1", "10.231.0.2"
 CONTAINER, KERNEL = "10.0.1.2", "10.0.1.200"
@@ -135,7 +136,7 @@ async def answered(raw: socket.socket, request: icmp.Echo) -> bool:
     loop = asyncio.get_running_loop()
     await loop.sock_sendto(raw, request.emit(), (CONTAINER, 0))
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(3):
+        async with asyncio.timeout(TIMEOUT_S):
             while True:
                 heard = icmp.parse(ipv4.parse(await loop.sock_recv(raw, 65535)).payload)
                 if heard == icmp.Echo(False, request.identifier, request.sequence, request.payload):
@@ -155,7 +156,7 @@ async def container_pings(tmp_path: Path) -> None:
         echo = standing.sandbox.echo_socket()
         for sequence in range(3):
             echo.send(KERNEL, sequence, bytes(56))
-            async with asyncio.timeout(3):
+            async with asyncio.timeout(TIMEOUT_S):
                 assert isinstance(await echo.receive(), EchoReply)
 
 
@@ -168,7 +169,7 @@ async def test_datagrams_go_both_ways(kernel: KernelPeer, tmp_path: Path) -> Non
         with kernel.open(socket.SOCK_DGRAM) as theirs:
             theirs.bind((KERNEL, 9001))
             loop = asyncio.get_running_loop()
-            async with asyncio.timeout(5):
+            async with asyncio.timeout(TIMEOUT_S):
                 await loop.sock_sendto(theirs, b"from the kernel", (CONTAINER, 9000))
                 assert await ours.receive() == (b"from the kernel", (KERNEL, 9001))
                 ours.send(b"from the container", (KERNEL, 9001))

@@ -66,4 +66,4 @@ def test_a_fault_and_its_end_are_told() -> None:
     def told() -> list[str]:
         return [line["event"] for line in logs("node-3") if line["event"].startswith("fault.")][-2:]
 
-    wait_until(lambda: told() == ["fault.injected", "fault.ended"], 5.0)
+    wait_until(lambda: told() == ["fault.injected", "fault.ended"])

@@ -24,7 +24,7 @@ from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.edge.tls.x509 import DAY_S, Subject
 from tests.e2e.conftest import Docker
 from tests.e2e.room import Machine, Program, Room, ip, open_room
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 LEASE_S = 2.0
 READY = "answers at"
@@ -190,7 +190,7 @@ def test_the_bench_breaks_and_heals_a_swarm_on_other_machines(
 
     def shoal(*words: str) -> tuple[int | None, str]:
         done = second.start("env", f"SHOAL_HOME={tmp_path}", "shoal", *words, "--name", "room")
-        done.process.wait(30)
+        done.process.wait(TIMEOUT_S)
         return done.process.returncode, done.log.read_text()
 
     assert "node-1, node-2, node-3" in shoal("connect", "10.231.0.1:2379", "--certificates", str(bench))[1]

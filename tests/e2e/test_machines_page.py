@@ -10,7 +10,7 @@ import pytest
 
 from shoal.cluster.live.etcd import find_binary
 from tests.e2e.room import Machine, Program, Room, open_room
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 PAGE = Path(__file__).parents[2] / "docs" / "machines.md"
 COMMANDS = re.compile(r"```sh\n(.*?)```", re.DOTALL)
@@ -25,7 +25,7 @@ def room(needs_root: None, docker_cli: str, tmp_path: Path) -> Iterator[Room]:
 def run(machine: Machine, *commands: str) -> str:
     """Type them into one terminal, and wait; what is printed."""
     done = machine.start("sh", "-ec", "\n".join(commands))
-    assert done.process.wait(60) == 0, done.log.read_text()
+    assert done.process.wait(TIMEOUT_S) == 0, done.log.read_text()
     return done.log.read_text()
 
 

@@ -20,6 +20,7 @@ from shoal.cluster.record import Cluster, existing
 from shoal.node.config import CABLE_PORT
 from tests.e2e.conftest import Docker
 from tests.e2e.test_capture import capture
+from tests.support.waiting import TIMEOUT_S
 
 VLAN = 10
 PINGS = 6
@@ -89,7 +90,7 @@ def test_the_frames_between_two_hosts_carry_the_tag(
     try:
         done = docker("node-1", "exec", "floor-1", "ping", "-c", "3", "-i", "0.2", "192.168.80.96")
         assert done.code == 0, done
-        deadline = time.monotonic() + 10
+        deadline = time.monotonic() + TIMEOUT_S
         while len(tagged_pings(tshark, path)) < PINGS and time.monotonic() < deadline:
             time.sleep(0.1)
     finally:

@@ -215,7 +215,6 @@ def pages(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl:
         yield coming
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize("page", sampled(SEEN, TOUR))
 def test_it_works_as_it_says(page: str, pages: Said) -> None:
     check_order(pages[page].result(), SEEN[page])

@@ -23,14 +23,14 @@ from shoal.scenario.files.load import load, parse
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator import play as simulated
 from tests.support.choice import sampled
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 SCENARIOS = sorted((Path(__file__).parent / "scenarios").glob("*.yaml"))
 
 
 def still_stops(entry: NodeEntry) -> bool:
     """Whether a node has a container of a service that is gone."""
-    engine = Engine(entry.config.socket_path)
+    engine = Engine(entry.config.socket_path, TIMEOUT_S)
     services = {service["ID"] for service in engine.call("GET", "/services")}
     containers = engine.call("GET", "/containers/json?all=1")
     return not {one["Labels"].get("com.docker.swarm.service.id") for one in containers} - {None} <= services
@@ -42,7 +42,7 @@ def left(cluster: Cluster) -> tuple[list[str], ...]:
     entries = existing(cluster.name).nodes
     wait_until(lambda: not any(map(still_stops, entries)), why="a task of a removed service does not end")
     for entry in entries:
-        engine = Engine(entry.config.socket_path)
+        engine = Engine(entry.config.socket_path, TIMEOUT_S)
         networks += [one["Name"] for one in engine.call("GET", "/networks")]
         containers += [one["Id"] for one in engine.call("GET", "/containers/json?all=1")]
     return (
@@ -133,7 +133,7 @@ def test_whoever_ends_a_play_finds_the_cluster_as_it_was(
         for line in playing.stdout:
             if "are lost on node-1" in line:
                 break
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + TIMEOUT_S
         while playing.poll() is None:  # somebody is impatient
             assert time.monotonic() < deadline
             playing.send_signal(ending)

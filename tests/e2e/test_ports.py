@@ -16,7 +16,7 @@ from shoal.cli.commands.status import gather, open_on_this_machine
 from shoal.cluster.record import Cluster
 from shoal.descriptor_limit import raise_limit
 from tests.e2e.conftest import Docker
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 OPEN_CONNECTIONS = 2000
 BUSY_SERVER = """
@@ -40,7 +40,7 @@ def address(cluster: Cluster, node: int = 0) -> str:
 
 
 def fetch(cluster: Cluster, port: int) -> str:
-    with urlopen(f"http://{address(cluster)}:{port}/?page", timeout=5) as answer:
+    with urlopen(f"http://{address(cluster)}:{port}/?page", timeout=TIMEOUT_S) as answer:
         return str(answer.read().decode())
 
 
@@ -75,7 +75,7 @@ def test_a_published_port_answers_the_machine_itself(cluster: Cluster, docker: D
         }
         logged = docker("node-1", "logs", "site").out
         assert '"GET /?page HTTP/1.1" 200' in logged
-        talking = socket.create_connection((address(cluster), 18080), timeout=5)
+        talking = socket.create_connection((address(cluster), 18080), timeout=TIMEOUT_S)
     finally:
         docker("node-1", "rm", "-f", "site")
     with talking, contextlib.suppress(ConnectionResetError):
@@ -152,7 +152,7 @@ def test_localhost_is_the_first_host_s_and_the_second_is_told(cluster: Cluster, 
         assert second.err == (
             f"WARNING: localhost:18085 belongs to another host or program: use {address(cluster, 1)}:18085\n"
         )
-        with urlopen("http://localhost:18085", timeout=5) as answer:
+        with urlopen("http://localhost:18085", timeout=TIMEOUT_S) as answer:
             assert docker("node-1", "exec", "one", "hostname").out.strip() in answer.read().decode()
         status = gather(cluster.name)
         assert f"  localhost:18085 -> node-1/one\n  {address(cluster, 1)}:18085 -> node-2/two" in "\n".join(
@@ -170,7 +170,7 @@ def test_localhost_is_the_first_host_s_and_the_second_is_told(cluster: Cluster, 
         assert [done.err for done in chosen] == ["", ""]
         for node in ("node-1", "node-2"):
             port = docker(node, "port", f"any-{node}", "80").out.split()[0].rpartition(":")[2]
-            with urlopen(f"http://localhost:{port}", timeout=5) as answer:
+            with urlopen(f"http://localhost:{port}", timeout=TIMEOUT_S) as answer:
                 assert docker(node, "exec", f"any-{node}", "hostname").out.strip() in answer.read().decode()
     finally:
         docker("node-1", "rm", "-f", "one", "any-node-1")
@@ -184,7 +184,7 @@ async def test_thousands_of_connections_through_one_port(cluster: Cluster, docke
         docker("node-1", *run, "python", "python", "-c", BUSY_SERVER)
         wait_until(lambda: "serving" in docker("node-1", "logs", "busy").out)
         opened: list[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = []
-        async with asyncio.timeout(60):
+        async with asyncio.timeout(TIMEOUT_S):
             for _ in range(OPEN_CONNECTIONS // 100):
                 opened += await asyncio.gather(
                     *(asyncio.open_connection(address(cluster), 18084) for _ in range(100))

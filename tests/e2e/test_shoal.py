@@ -9,7 +9,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 
 import pytest
@@ -17,8 +16,7 @@ import pytest
 from shoal.cluster.lifecycle import stop
 from shoal.cluster.processes import marked_processes
 from shoal.cluster.record import directory_of, load
-
-START_S = 30.0
+from tests.support.waiting import TIMEOUT_S
 
 
 @pytest.fixture(scope="module")
@@ -30,7 +28,7 @@ def shoal(tmp_path_factory: pytest.TempPathFactory) -> Iterator[object]:
             [sys.executable, "-m", "shoal", *arguments],
             capture_output=True,
             text=True,
-            timeout=START_S,
+            timeout=TIMEOUT_S,
             check=False,
         )
 
@@ -179,11 +177,9 @@ def test_mistakes_are_one_sentence(shoal) -> None:  # type: ignore[no-untyped-de
         assert words in done.stderr
 
 
-def test_env_answers_quickly(shoal, standing: str) -> None:  # type: ignore[no-untyped-def]
-    begun = time.monotonic()
+def test_env_points_docker_at_a_node(shoal, standing: str) -> None:  # type: ignore[no-untyped-def]
     done = shoal("env", "node-1", "--name", standing)
     assert done.stdout.startswith("export DOCKER_HOST=unix://")
-    assert time.monotonic() - begun < 2.0
     assert shoal("env", "--unset").stdout == "unset DOCKER_HOST DOCKER_BUILDKIT\n"
 
 

@@ -150,10 +150,10 @@ def test_traefik_follows_a_scaled_service(do, tmp_path):
             names.add(name)
         return len(names) == replicas
 
-    wait_until(lambda: is_answered_by(2), 90, "two tasks do not answer")
+    wait_until(lambda: is_answered_by(2), why="two tasks do not answer")
     for replicas in (4, 1):
         do("service", "scale", "--detach", f"proxy_whoami={replicas}")
-        wait_until(lambda count=replicas: is_answered_by(count), 90, f"{replicas} tasks do not answer")
+        wait_until(lambda count=replicas: is_answered_by(count), why=f"{replicas} tasks do not answer")
     do("stack", "rm", "proxy")
 
 

@@ -19,7 +19,7 @@ from shoal.cluster.processes import alive
 from shoal.cluster.record import Cluster, ClusterError, existing
 from shoal.cluster.testbed import play
 from shoal.scenario.files.load import parse
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ def three(lab_home: Path) -> Iterator[Cluster]:
 
 
 def test_one_member_of_three_is_lost_and_comes_back_and_changes_go_on(three: Cluster) -> None:
-    engine = Engine(three.nodes[0].config.socket_path, 10.0)
+    engine = Engine(three.nodes[0].config.socket_path, TIMEOUT_S)
     leader_or_not = three.etcd[0]
     done = CliRunner().invoke(shoal, ["chaos", "store", "lose", "1", "--for", "30s", "--name", "members"])
     assert done.exit_code == 0, done.exception

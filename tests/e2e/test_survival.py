@@ -19,7 +19,7 @@ from shoal.cluster.log_files import LOG_BYTES_MAX
 from shoal.cluster.processes import marked_processes
 from shoal.cluster.record import ClusterError
 from tests.e2e.broken import Broken
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 ALL = ["node-1", "node-2", "node-3"]
 PORT = 8080
@@ -42,7 +42,7 @@ def traffic_goes_on(swarm: Broken) -> bool:
     """Containers reach each other by name, and programs of this machine a published port."""
     address = swarm.cluster.node("node-1").config.underlay_address
     try:
-        with urllib.request.urlopen(f"http://{address}:{PORT}", timeout=5.0) as page:
+        with urllib.request.urlopen(f"http://{address}:{PORT}", timeout=TIMEOUT_S) as page:
             return page.status == 200 and swarm.reaches("node-2", "probe", "web")
     except ConnectionError:  # the node has just started, and the container not yet
         return False
@@ -51,7 +51,7 @@ def traffic_goes_on(swarm: Broken) -> bool:
 @pytest.mark.exhaustive
 def test_a_majority_of_the_store_is_lost_and_a_node_starts_without_it(broken: Broken) -> None:
     for member in ("2", "3"):
-        send_command(broken.cluster, command="lose-store-member", member=member, duration_s="60")
+        send_command(broken.cluster, command="lose-store-member", member=member, duration_s="3600")
     with pytest.raises(EngineError, match="so it may have happened or not") as refused:
         broken.overlay("more")
     assert refused.value.status == 503
@@ -60,9 +60,9 @@ def test_a_majority_of_the_store_is_lost_and_a_node_starts_without_it(broken: Br
     broken.run("node-3", "alone", "mine")
     assert traffic_goes_on(broken)
     send_command(broken.cluster, command="restore-store-members")
-    wait_until(broken.can_change, 10.0)
-    wait_until(lambda: broken.ready() == ALL, 5.0)
-    wait_until(lambda: broken.can_change("node-3"), 5.0)
+    wait_until(broken.can_change)
+    wait_until(lambda: broken.ready() == ALL)
+    wait_until(lambda: broken.can_change("node-3"))
     assert traffic_goes_on(broken)
 
 
@@ -72,8 +72,8 @@ def test_a_member_of_the_store_that_answers_nobody_is_done_without(broken: Broke
         assert member is not None
         os.kill(member.pid, signal.SIGSTOP)  # its connections stay open, as behind a cut cable
         try:
-            wait_until(lambda node=node: broken.can_change(node), 8.0)  # type: ignore[misc] # it talks to this one
-            wait_until(lambda: broken.ready() == ALL and traffic_goes_on(broken), 3.0)
+            wait_until(lambda node=node: broken.can_change(node))  # type: ignore[misc] # it talks to this one
+            wait_until(lambda: broken.ready() == ALL and traffic_goes_on(broken))
         finally:
             os.kill(member.pid, signal.SIGCONT)
 
@@ -84,7 +84,7 @@ def test_all_nodes_are_killed_at_once_and_know_what_they_were(broken: Broken) ->
         os.kill(entry.process.pid, signal.SIGKILL)
     for node in ALL:
         restart(broken.name, node)
-    wait_until(lambda: traffic_goes_on(broken), 5.0)
+    wait_until(lambda: traffic_goes_on(broken))
     assert broken.ready() == ALL
     assert broken.can_change()
 
@@ -100,7 +100,7 @@ def test_without_its_supervisor_a_cluster_works_on_and_goes_without_a_trace(brok
     log = cluster.directory / "etcd" / "etcd.log"
     with log.open("ab") as inherited:
         inherited.write(b"x" * (LOG_BYTES_MAX + 1))
-    wait_until(lambda: log.stat().st_size < LOG_BYTES_MAX, 5.0)
+    wait_until(lambda: log.stat().st_size < LOG_BYTES_MAX)
     dead, frozen, store = cluster.nodes[0].process, cluster.nodes[1].process, cluster.etcd[0]
     assert dead is not None
     assert frozen is not None

@@ -18,6 +18,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from tests.e2e.conftest import Docker
 from tests.e2e.overheard import Overheard, overheard
+from tests.support.waiting import TIMEOUT_S
 
 TABLE = tomllib.loads((Path(__file__).parents[1] / "data" / "swarm-errors.toml").read_text())["mistake"]
 STACK = "services: {web: {image: nginx, container_name: x, networks: [front]}}\nnetworks: {front: {}}\n"
@@ -32,7 +33,6 @@ STANDING = (
     "service create -d --name host --publish mode=host,target=80,published=8081 nginx",
     "service create -d --name s --secret pw --config cf nginx",
 )
-TIMEOUT_S = 25
 
 Places = dict[str, Overheard]
 

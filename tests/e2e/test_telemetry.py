@@ -25,10 +25,9 @@ from shoal.cluster.live.etcd import find_binary
 from shoal.cluster.processes import alive, send_signal
 from shoal.cluster.record import Cluster, existing
 from tests.support.real_broker import RealBroker
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 ROOT = Path(__file__).parents[2]
-TIMEOUT_S = 15.0
 NAME = "watched"
 
 Message = tuple[str, dict[str, Any]]
@@ -92,7 +91,7 @@ def subscriber(watched: Cluster, mosquitto_sub: str) -> Iterator[Subscriber]:
 
 def typed(*arguments: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "shoal", *arguments]
-    return subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
+    return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
 
 
 def shoal(*arguments: str) -> str:
@@ -103,7 +102,7 @@ def shoal(*arguments: str) -> str:
 
 
 def engine(node: str) -> Engine:
-    return Engine(existing(NAME).node(node).config.socket_path, 20.0)
+    return Engine(existing(NAME).node(node).config.socket_path, TIMEOUT_S)
 
 
 def test_a_container_a_fault_and_drops_are_seen(subscriber: Subscriber) -> None:
@@ -206,7 +205,7 @@ def test_prometheus_gets_in_by_the_configuration_that_is_printed_for_it(watched:
     for target in targets:
         url = f"http://{target}/metrics"
         asked = urllib.request.Request(url, headers={"Authorization": f"Basic {basic}"})
-        assert urllib.request.urlopen(asked, timeout=5).status == 200
+        assert urllib.request.urlopen(asked, timeout=TIMEOUT_S).status == 200
 
 
 async def test_an_insecure_cluster_uses_the_broker_that_is_there_already_and_leaves_it_alone(
@@ -240,7 +239,7 @@ def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(l
     store, _, port = cluster.broker.partition(":")
     assert port == "1883"
     node = cluster.nodes[0].config.underlay_address
-    assert urllib.request.urlopen(f"http://{node}:9323/metrics", timeout=5).status == 200
+    assert urllib.request.urlopen(f"http://{node}:9323/metrics", timeout=TIMEOUT_S).status == 200
     asked = [find_binary("etcdctl"), f"--endpoints={store}:2379", "get", "--prefix", "/shoal/v1/nodes/"]
     assert "node-1" in subprocess.run(asked, capture_output=True, text=True, check=True).stdout
     assert "node.ready" in shoal("events", "--name", "brief")

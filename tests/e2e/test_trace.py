@@ -16,6 +16,7 @@ from shoal.cluster.record import Cluster, existing
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.model.capture import CapturedFrames
 from tests.e2e.conftest import Docker
+from tests.support.waiting import TIMEOUT_S
 
 
 def shoal(*arguments: str) -> subprocess.CompletedProcess[str]:
@@ -24,7 +25,7 @@ def shoal(*arguments: str) -> subprocess.CompletedProcess[str]:
         [sys.executable, "-m", "shoal", *arguments],
         capture_output=True,
         text=True,
-        timeout=30,
+        timeout=TIMEOUT_S,
         check=False,
     )
 

@@ -11,7 +11,7 @@ import pytest
 from shoal.cluster.engine_client import Engine
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 NODE = "node-2"
 CONNECTED = "03"
@@ -37,7 +37,7 @@ def steady(cluster: Cluster, docker_on: Docker) -> Path:
 def begin(path: Path, request: str, headers: str, body: str = "") -> socket.socket:
     """A connection on which this was asked, and whose answer has begun where one is to come at once."""
     client = socket.socket(socket.AF_UNIX)
-    client.settimeout(5.0)
+    client.settimeout(TIMEOUT_S)
     client.connect(str(path))
     length = f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n" if body else ""
     ending = "" if "HTTP" in request else f" HTTP/1.1\r\nHost: x\r\n{headers}{length}\r\n{body}"
@@ -55,7 +55,7 @@ def connections(path: Path) -> int:
 
 @pytest.mark.parametrize("kind", STREAMS)
 def test_who_vanishes_leaves_nothing_open(steady: Path, kind: str) -> None:
-    engine = Engine(steady, 20.0)
+    engine = Engine(steady, TIMEOUT_S)
     listening = engine.call("GET", "/info")["NEventsListener"]
     clients = [begin(steady, *STREAMS[kind]) for _ in range(20)]
     wait_until(lambda: connections(steady) == 20)
@@ -70,7 +70,7 @@ def test_who_vanishes_leaves_nothing_open(steady: Path, kind: str) -> None:
 
 
 def test_who_vanishes_from_an_exec_ends_nothing_else(steady: Path, docker: Docker) -> None:
-    engine = Engine(steady, 20.0)
+    engine = Engine(steady, TIMEOUT_S)
     for _ in range(10):
         body = {"Cmd": ["cat"], "AttachStdin": True, "AttachStdout": True}
         identity = engine.call("POST", "/containers/steady/exec", body)["Id"]

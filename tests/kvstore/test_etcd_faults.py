@@ -20,11 +20,11 @@ from shoal.kvstore.etcd_watch import EtcdWatch
 from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.store import Batch, Put, Transaction, absent
 from tests.support.real_etcd import free_ports, pause, resume, running_etcd, writes_lost_max
+from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
 
 CALL_TIMEOUT_S = 0.3
-TIMEOUT_S = 15.0
 
 
 @pytest.fixture

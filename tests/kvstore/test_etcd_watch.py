@@ -10,6 +10,7 @@ import pytest
 from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import VALUE_BYTES_MAX, Put, Transaction
+from tests.support.waiting import TIMEOUT_S
 
 
 @pytest.fixture
@@ -29,7 +30,7 @@ async def test_a_big_history_that_etcd_cuts_up_arrives_whole(store: EtcdStore) -
         puts = tuple(Put(f"big/{turn}/{part}", bytes(size)) for part, size in enumerate(sizes))
         result = await store.commit(Transaction(operations=puts))
         expected.append((result.revision, [(put.key, len(put.value)) for put in puts]))
-    async with asyncio.timeout(10), store.watch("big/", expected[0][0]) as batches:
+    async with asyncio.timeout(TIMEOUT_S), store.watch("big/", expected[0][0]) as batches:
         arrived = [await anext(batches) for _ in expected]
     assert [
         (batch.revision, [(event.key, len(event.item.value)) for event in batch.events if event.item])
@@ -43,7 +44,7 @@ async def test_a_long_history_arrives_in_order(store: EtcdStore) -> None:
     results = await asyncio.gather(
         *(store.commit(Transaction(operations=(Put("long", b""),))) for _ in range(2500))
     )
-    async with asyncio.timeout(10), store.watch("long", first) as batches:
+    async with asyncio.timeout(TIMEOUT_S), store.watch("long", first) as batches:
         arrived = [(await anext(batches)).revision for _ in range(2501)]
     assert arrived == [first, *sorted(result.revision for result in results)]
 

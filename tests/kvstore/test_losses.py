@@ -16,6 +16,7 @@ from shoal.kvstore.follow import Snapshot, follow
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Put, Transaction, absent
 from tests.support.real_etcd import pause, resume, some_member, writes_lost_max
+from tests.support.waiting import TIMEOUT_S
 
 WRITES = 60
 
@@ -74,7 +75,7 @@ async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_t
                 else:
                     certain.append(key)
                     break
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(TIMEOUT_S):
             while certain[-1] not in seen:
                 await asyncio.sleep(0.02)
     finally:

@@ -15,6 +15,7 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.mvcc import Mvcc
 from shoal.kvstore.store import Batch, Compare, Delete, Event, KeyValue, Put, Transaction
 from tests.support.store_benches import empty
+from tests.support.waiting import TIMEOUT_S
 
 KEYS = ("a", "a/", "a/1", "a/é", "a0", "b")
 PREFIXES = ("", "a", "a/", "b")
@@ -161,7 +162,7 @@ class Play:
     async def watched(self, prefix: str, revision: int, last: int) -> list[Batch] | int:
         """The batches up to this revision, or the one that is compacted."""
         batches = []
-        async with asyncio.timeout(10), self.store.watch(prefix, revision) as watch:
+        async with asyncio.timeout(TIMEOUT_S), self.store.watch(prefix, revision) as watch:
             try:
                 async for batch in watch:
                     batches.append(batch)

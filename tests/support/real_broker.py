@@ -21,7 +21,6 @@ from tests.support.addresses import free_port, some_address
 from tests.support.waiting import TIMEOUT_S
 
 KINDS = ("amqtt", "mosquitto")
-START_S = 15.0
 
 
 @dataclass
@@ -60,10 +59,10 @@ class RealBroker:
         """Return when it listens."""
         self.launch()
         assert self.process is not None
-        async with asyncio.timeout(START_S):
+        async with asyncio.timeout(TIMEOUT_S):
             while True:
                 try:
-                    await check_there(self.address, START_S)
+                    await check_there(self.address, TIMEOUT_S)
                 except OSError:
                     assert self.process.poll() is None, f"{self.kind} has ended"
                     await asyncio.sleep(0.01)

@@ -13,8 +13,8 @@ from pathlib import Path
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
 from shoal.cluster.live.etcd_binary import find_binary, is_sound
 from shoal.cluster.live.versions import version_of
+from tests.support.waiting import TIMEOUT_S
 
-STOP_S = 5.0
 """The timeout for all threads to stop after SIGSTOP."""
 
 
@@ -48,7 +48,7 @@ async def running_etcd(directory: Path) -> AsyncIterator[EtcdProcess]:
 def pause(etcd: EtcdProcess) -> None:
     """Freeze it with SIGSTOP, and wait until all threads have stopped. Its connections stay open."""
     os.kill(etcd.pid, signal.SIGSTOP)
-    deadline = time.monotonic() + STOP_S
+    deadline = time.monotonic() + TIMEOUT_S
     while etcd.pid is not None and not _is_stopped(etcd.pid) and time.monotonic() < deadline:
         time.sleep(0.01)  # a thread may still run on another processor
 

@@ -15,6 +15,7 @@ from types import TracebackType
 
 from shoal.node.edge.veth.wire import End
 from shoal.node.stack.interface import Interface, Transmit
+from tests.support.waiting import TIMEOUT_S
 
 ROOT = Path(__file__).parents[2]
 ANSWER_BYTES_MAX = 4096
@@ -91,7 +92,7 @@ class Containers:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._line.close()
-        self._keeper.wait(10)
+        self._keeper.wait(TIMEOUT_S)
 
 
 def _start(enter: list[str], command: tuple[str, ...]) -> subprocess.Popen[str]:

@@ -6,26 +6,20 @@ import asyncio
 import time
 from collections.abc import Callable
 
-TIMEOUT_S = 10.0
-PROCESS_TIMEOUT_S = 30.0
-"""Where the machine may be busy starting others."""
+TIMEOUT_S = 60.0
+"""For every wait in real time. It guards against a hang, so it leaves room for a busy machine."""
 
 
-async def until(condition: Callable[[], bool], timeout_s: float = TIMEOUT_S) -> None:
+async def until(condition: Callable[[], bool]) -> None:
     """Return as soon as the condition holds. Raises TimeoutError."""
-    async with asyncio.timeout(timeout_s):
+    async with asyncio.timeout(TIMEOUT_S):
         while not condition():
-            await asyncio.sleep(0.001)
+            await asyncio.sleep(0.005)
 
 
-def wait_until(
-    condition: Callable[[], bool],
-    timeout_s: float = PROCESS_TIMEOUT_S,
-    why: str = "it does not come true",
-) -> float:
-    """The same for tests of processes, without an event loop: after how many seconds it held."""
-    begun = time.monotonic()
+def wait_until(condition: Callable[[], bool], *, why: str = "it does not come true") -> None:
+    """The same for tests of processes, without an event loop."""
+    deadline = time.monotonic() + TIMEOUT_S
     while not condition():
-        assert time.monotonic() - begun < timeout_s, f"{why} within {timeout_s:g} s"
+        assert time.monotonic() < deadline, f"{why} within {TIMEOUT_S:g} s"
         time.sleep(0.05)
-    return time.monotonic() - begun

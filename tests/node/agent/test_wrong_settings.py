@@ -12,6 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
+from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
 
@@ -30,7 +31,7 @@ def refused(directory: Path, file: object, environment: dict[str, str], *flags: 
         env={**os.environ, "PYTHONPATH": str(ROOT), **environment},
         capture_output=True,
         text=True,
-        timeout=60,
+        timeout=TIMEOUT_S,
     )
     assert (done.returncode, done.stdout) == (2, "")
     assert not place.exists()

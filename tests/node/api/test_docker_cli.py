@@ -18,8 +18,7 @@ from pathlib import Path
 import pytest
 
 from tests.node.api.serving import HOSTS, docker_host
-
-TIMEOUT_S = 20.0
+from tests.support.waiting import TIMEOUT_S
 
 
 @dataclass(frozen=True)
@@ -345,7 +344,7 @@ async def test_events_are_told_as_they_happen(
         assert input_task.stdout is not None
         await docker("network", "create", "cli-events")
         await docker("network", "rm", "cli-events")
-        async with asyncio.timeout(10.0):
+        async with asyncio.timeout(TIMEOUT_S):
             lines: list[str] = []
             while lines[-2:] != ["create cli-events", "destroy cli-events"]:
                 lines.append((await input_task.stdout.readline()).decode().strip())

@@ -12,9 +12,9 @@ import pytest
 from docker.errors import APIError, ContainerError, ImageNotFound, NotFound
 
 from tests.node.api.serving import HOSTS, docker_host
+from tests.support.waiting import TIMEOUT_S
 
 Result = TypeVar("Result")
-TIMEOUT_S = 20
 
 
 @pytest.fixture(params=HOSTS)

@@ -59,9 +59,9 @@ def test_patterns(pattern: str, text: str, matches: bool) -> None:
 
 
 def test_no_pattern_takes_long() -> None:
-    began = time.perf_counter()
+    began = time.process_time()
     assert not by.matches({"name": (".*" * 100 + "x$",)}, "name", "a" * 20_000)
-    assert time.perf_counter() - began < 1.0
+    assert time.process_time() - began < 1.0
 
 
 def happened(kind: str = "container", action: str = "start", **attributes: str) -> EngineEvent:

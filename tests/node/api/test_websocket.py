@@ -9,6 +9,7 @@ import pytest
 from aiohttp import WSMsgType
 
 from tests.node.api.serving import HOSTS, docker_host
+from tests.support.waiting import TIMEOUT_S
 
 
 @pytest.mark.parametrize("host", HOSTS)
@@ -25,9 +26,9 @@ async def test_a_program_is_talked_to_in_messages(host: str, tmp_path: Path) -> 
         async with client.ws_connect(f"/v1.50/containers/ws/attach/ws?{streams}") as socket:
             await client.post("/containers/ws/start")
             await socket.send_str("typed\n")
-            assert await socket.receive_bytes(timeout=10) == b"typed\n"
+            assert await socket.receive_bytes(timeout=TIMEOUT_S) == b"typed\n"
             await client.post("/containers/ws/kill")
-            ended = await socket.receive(timeout=10)
+            ended = await socket.receive(timeout=TIMEOUT_S)
             assert (ended.type, ended.data) == (WSMsgType.CLOSE, 1000)
         plain = await client.get(f"/containers/ws/attach/ws?{streams}")
         assert (plain.status, await plain.json()) == (400, {"message": "not websocket protocol"})

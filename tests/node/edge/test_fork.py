@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.addresses import free_port, some_address
+from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
 
@@ -24,6 +25,7 @@ from shoal.node.edge.grpc.control import GrpcControl
 from shoal.node.interfaces import Unreachable
 from tests.contract.test_control import Answers
 from tests.support.rpc_nodes import serving
+from tests.support.waiting import TIMEOUT_S
 
 assert len(os.listdir("/proc/self/task")) == 1, "importing has started a thread"
 here, there, port = sys.argv[1], sys.argv[2], int(sys.argv[3])
@@ -32,7 +34,7 @@ here, there, port = sys.argv[1], sys.argv[2], int(sys.argv[3])
 async def meet(mine, other):
     control, answers = GrpcControl(SystemClock()), Answers()
     control.serve(answers)
-    async with asyncio.timeout(10), serving(mine, port, control) as server:
+    async with asyncio.timeout(TIMEOUT_S), serving(mine, port, control) as server:
         reached = False
         while not (reached and answers.probes):
             try:
@@ -58,5 +60,5 @@ def test_forked_nodes_serve_and_call_each_other_and_imports_start_nothing() -> N
     here, there = some_address(), some_address()
     port = free_port(here, socket.SOCK_STREAM)
     command = [sys.executable, "-c", FORKED, here, there, str(port)]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stderr

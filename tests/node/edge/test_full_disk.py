@@ -13,7 +13,7 @@ import pytest
 
 from shoal.cluster.engine_client import Engine, EngineError
 from tests.support.addresses import some_address
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 ROOT = Path(__file__).parents[3]
 DISK, LARGER_DISK = "4m", "16m"
@@ -52,10 +52,10 @@ def place(tmp_path: Path, needs_root: None, request: pytest.FixtureRequest) -> I
     assert process.stdout is not None
     try:
         assert "answers at" in process.stdout.readline()
-        yield Place(Engine(socket, 20.0), Path(f"/proc/{process.pid}/root{directory}"))
+        yield Place(Engine(socket, TIMEOUT_S), Path(f"/proc/{process.pid}/root{directory}"))
     finally:
         process.terminate()
-        process.communicate(timeout=10.0)
+        process.communicate(timeout=TIMEOUT_S)
 
 
 def refusal(place: Place) -> EngineError:
@@ -92,9 +92,9 @@ def test_what_runs_goes_on_what_would_be_kept_is_refused_and_room_is_all_it_take
 
     (place.disk / "filler").unlink()
     engine.call("POST", "/networks/create", {"Name": "more"})
-    wait_until(lambda: engine.call("GET", "/containers/web/json")["State"]["Status"] == "exited", 5.0)
+    wait_until(lambda: engine.call("GET", "/containers/web/json")["State"]["Status"] == "exited")
     engine.call("POST", "/containers/web/start")
-    wait_until(lambda: engine.execute("probe", ["nc", "once", "99"])[0] == 0, 10.0)
+    wait_until(lambda: engine.execute("probe", ["nc", "once", "99"])[0] == 0)
 
 
 @pytest.mark.parametrize("place", [LARGER_DISK], indirect=True)

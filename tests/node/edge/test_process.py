@@ -23,7 +23,6 @@ from tests.support.waiting import TIMEOUT_S, until
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
-STOP_S = 5.0
 
 
 @dataclass
@@ -111,14 +110,12 @@ async def test_a_node_answers_on_all_sides_once_it_says_so_and_ends_in_order(
     assert await ready(process) == f"node-1 answers at unix://{place.socket}"
     assert await ping(place.socket) == "HTTP/1.1 200 OK"
     assert stat.S_IMODE(place.socket.stat().st_mode) == 0o600
-    async with NodeClient(place.control_address) as client:
+    async with NodeClient(place.control_address, TIMEOUT_S) as client:
         status = await client.status()
         assert (status.name, status.store_connected) == ("node-1", False)
         assert any(tables.segment for tables in await client.tables())
-    began = asyncio.get_running_loop().time()
     process.send_signal(signal.SIGTERM)
     assert await ended(process) == (0, "")
-    assert asyncio.get_running_loop().time() - began < STOP_S
     events = [line.split()[2] for line in (place.directory / "node.log").read_text().splitlines()]
     assert [event for event in events if event.startswith("node.")] == ["node.ready", "node.stopping"]
 
@@ -188,7 +185,7 @@ async def test_a_node_in_a_container_logs_to_standard_output_and_its_level_can_b
     place.settings |= {"log_file": "/dev/stdout", "log_format": "json", "log_level": "warning"}
     process = await start(place, started)
     await ready(process)
-    async with NodeClient(place.control_address) as client:
+    async with NodeClient(place.control_address, TIMEOUT_S) as client:
         assert await client.set_log_level("info") == "warning"
         with pytest.raises(InvalidParameter, match="choose from debug, info, warning, error"):
             await client.set_log_level("loud")

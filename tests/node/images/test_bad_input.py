@@ -16,7 +16,7 @@ from shoal.node.edge.keeper.layers import FILES_MAX
 from tests.node.images.making import Made, archive, busybox, digest, entry, image, link
 from tests.node.images.registries import PASSWORD, USER, Asked, FaultyRegistry
 from tests.node.images.terminal import Terminal
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.slow
 LIMIT = "You have reached your unauthenticated pull rate limit. https://www.docker.com/increase-rate-limit"
@@ -171,7 +171,7 @@ def test_the_next_pull_goes_on_after_a_registry_has_stalled(sh: Terminal) -> Non
 def test_two_pulls_at_once_fetch_a_layer_once(sh: Terminal, second: str) -> None:
     go, log = threading.Event(), sh.folder / f"pulls-{second}"
     log.touch()
-    with FaultyRegistry(fresh(), lambda asked: asked.is_layer and not go.wait(60)) as registry:
+    with FaultyRegistry(fresh(), lambda asked: asked.is_layer and not go.wait(TIMEOUT_S)) as registry:
         pull = f"pull {registry.address}/twice >>{log}"
         with sh.start(f"docker {pull} & on {second} {pull}; wait $!") as both:
             wait_until(lambda: "Waiting" in log.read_text())

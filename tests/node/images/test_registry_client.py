@@ -26,6 +26,7 @@ from shoal.node.model.reference import parse_reference
 from tests.node.images.making import image
 from tests.node.images.registries import FaultyRegistry
 from tests.support.session import need_command
+from tests.support.waiting import TIMEOUT_S
 
 
 @pytest.fixture(autouse=True)
@@ -112,8 +113,8 @@ async def test_the_first_byte_may_take_longer_than_a_stall(connect, monkeypatch,
     def slow(asked):
         if asked.is_layer and sends_headers_first:
             asked.answer(200, asked.data, 0)
-            return go.wait(60) and asked.wfile.write(asked.data)
-        return asked.is_layer and not go.wait(60)
+            return go.wait(TIMEOUT_S) and asked.wfile.write(asked.data)
+        return asked.is_layer and not go.wait(TIMEOUT_S)
 
     async def notify(text):
         told.append(text)

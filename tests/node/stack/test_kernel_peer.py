@@ -14,6 +14,7 @@ from shoal.node.stack.echo import EchoError, EchoReply
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.wire import icmp, ipv4
 from tests.node.stack.kernel_peer import KERNEL, OUR_MAC, OURS, KernelPeer, kernel_peer
+from tests.support.waiting import TIMEOUT_S
 
 
 @pytest.fixture
@@ -41,7 +42,7 @@ async def test_the_kernel_answers_our_pings(answers: None, ours: tuple[Sandbox, 
     sandbox, counters = ours
     ping = sandbox.echo_socket()
     payload = bytes(n & 0xFF for n in range(size))
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(TIMEOUT_S):
         for sequence in (1, 2, 3):
             ping.send(KERNEL, sequence, payload)
             reply = await ping.receive()
@@ -60,7 +61,7 @@ async def test_we_answer_the_kernels_pings(
     payload = bytes(n & 0xFF for n in range(size))
     with kernel.open(socket.SOCK_RAW, socket.IPPROTO_ICMP) as raw:
         raw.connect((OURS, 0))
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(TIMEOUT_S):
             for sequence in (1, 2, 3):
                 await loop.sock_sendall(raw, icmp.Echo(True, 77, sequence, payload).emit())
                 reply = ipv4.parse(await loop.sock_recv(raw, 65_535))
@@ -82,7 +83,7 @@ async def test_datagrams_travel_both_ways(
     server.bind(OURS, 5000)
     with kernel.open(socket.SOCK_DGRAM) as theirs:
         theirs.connect((OURS, 5000))
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(TIMEOUT_S):
             theirs.send(data)
             received, sender = await server.receive()
             assert (received, sender) == (data, theirs.getsockname())
@@ -98,7 +99,7 @@ async def test_the_kernel_hears_that_nobody_listens_here(
         theirs.connect((OURS, 5001))
         theirs.send(b"anyone?")
         with pytest.raises(ConnectionRefusedError):
-            async with asyncio.timeout(5):
+            async with asyncio.timeout(TIMEOUT_S):
                 await asyncio.get_running_loop().sock_recv(theirs, 100)
 
 
@@ -107,7 +108,7 @@ async def test_we_hear_that_nobody_listens_there(answers: None, ours: tuple[Sand
     client.connect(KERNEL, 5001)
     client.send(b"anyone?")
     with pytest.raises(ConnectionRefusedError):
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(TIMEOUT_S):
             await client.receive()
 
 
@@ -121,7 +122,7 @@ async def test_the_kernel_finds_our_other_addresses_and_no_foreign_ones(
     with kernel.open(socket.SOCK_DGRAM) as theirs:
         theirs.sendto(b"x", ("10.99.0.3", 5000))
         theirs.sendto(b"x", ("10.99.0.4", 5000))
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(TIMEOUT_S):
             await server.receive()
     assert "10.99.0.4" in kernel.run("ip", "neigh", "show", "nud", "incomplete")
     assert "10.99.0.4" not in kernel.run("ip", "neigh", "show", "nud", "reachable")
@@ -136,7 +137,7 @@ async def test_an_announcement_moves_our_address_in_the_kernels_table(
     sandbox.announce("eth0")
     ping = sandbox.echo_socket()
     ping.send(KERNEL, 1, b"")
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(TIMEOUT_S):
         await ping.receive()
     assert OUR_MAC in kernel.run("ip", "neigh", "show", OURS)
 
@@ -155,7 +156,7 @@ async def test_the_kernel_as_router_tells_where_packets_end(
 
     async def error(destination: str, size: int = 8, *, ttl: int = 64) -> tuple[int, int, int | None]:
         ping.send(destination, 1, bytes(size), ttl=ttl, dont_fragment=True)
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(TIMEOUT_S):
             event = await ping.receive()
         assert isinstance(event, EchoError)
         assert event.source == KERNEL
@@ -179,7 +180,7 @@ async def test_the_kernel_believes_our_router(kernel: KernelPeer, ours: tuple[Sa
         async def error(destination: str, size: int, *, ttl: int = 64) -> tuple[int, int, int]:
             raw.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, ttl)
             await loop.sock_sendto(raw, icmp.Echo(True, 7, 1, bytes(size)).emit(), (destination, 0))
-            async with asyncio.timeout(5):
+            async with asyncio.timeout(TIMEOUT_S):
                 heard = icmp.parse(ipv4.parse(await loop.sock_recv(raw, 2000)).payload)
             assert isinstance(heard, icmp.Error)
             return heard.kind, heard.code, heard.mtu

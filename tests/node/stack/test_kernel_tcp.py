@@ -15,10 +15,9 @@ from shoal.node.datapath.drops import Drop
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.streams import TcpStream
 from tests.node.stack.kernel_peer import KERNEL, OURS, KernelPeer, Trouble, kernel_peer
+from tests.support.waiting import TIMEOUT_S
 
 BULK_BYTES = 3_000_000
-SHORT_S = 5.0
-LONG_S = 30.0
 
 
 @pytest.fixture
@@ -98,7 +97,7 @@ BOTH = pytest.mark.parametrize("begin", [called, answered])
 async def test_bulk_goes_both_ways_at_once(kernel: KernelPeer, ours, begin) -> None:  # type: ignore[no-untyped-def]
     sandbox, counters = ours
     there, back = Random(1).randbytes(BULK_BYTES), Random(2).randbytes(BULK_BYTES)
-    async with asyncio.timeout(LONG_S):
+    async with asyncio.timeout(TIMEOUT_S):
         stream, theirs = await begin(sandbox, kernel)
         with theirs:
             heard, received = await exchange(stream, theirs, there, back)
@@ -119,7 +118,7 @@ TROUBLES = {
 async def test_a_bad_link_loses_nothing(kernel: KernelPeer, begin, trouble: str) -> None:  # type: ignore[no-untyped-def]
     sandbox, counters = kernel.join(trouble=TROUBLES[trouble])
     there, back = Random(3).randbytes(400_000), Random(4).randbytes(400_000)
-    async with asyncio.timeout(LONG_S):
+    async with asyncio.timeout(TIMEOUT_S):
         stream, theirs = await begin(sandbox, kernel)
         with theirs:
             heard, received = await exchange(stream, theirs, there, back)
@@ -139,7 +138,7 @@ async def test_a_bad_link_loses_nothing(kernel: KernelPeer, begin, trouble: str)
 async def test_one_way_may_end_before_the_other(kernel: KernelPeer, ours, begin) -> None:  # type: ignore[no-untyped-def]
     sandbox, _ = ours
     loop = asyncio.get_running_loop()
-    async with asyncio.timeout(SHORT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         stream, theirs = await begin(sandbox, kernel)
         with theirs:
             stream.finish()
@@ -155,7 +154,7 @@ async def test_one_way_may_end_before_the_other(kernel: KernelPeer, ours, begin)
 @BOTH
 async def test_the_kernel_resets(kernel: KernelPeer, ours, begin) -> None:  # type: ignore[no-untyped-def]
     sandbox, _ = ours
-    async with asyncio.timeout(SHORT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         stream, theirs = await begin(sandbox, kernel)
         theirs.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         theirs.close()
@@ -167,7 +166,7 @@ async def test_the_kernel_resets(kernel: KernelPeer, ours, begin) -> None:  # ty
 async def test_we_reset(kernel: KernelPeer, ours, begin) -> None:  # type: ignore[no-untyped-def]
     sandbox, _ = ours
     loop = asyncio.get_running_loop()
-    async with asyncio.timeout(SHORT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         stream, theirs = await begin(sandbox, kernel)
         with theirs:
             stream.abort()
@@ -178,7 +177,7 @@ async def test_we_reset(kernel: KernelPeer, ours, begin) -> None:  # type: ignor
 async def test_closing_with_something_unread_resets(kernel: KernelPeer, ours) -> None:  # type: ignore[no-untyped-def]
     sandbox, _ = ours
     loop = asyncio.get_running_loop()
-    async with asyncio.timeout(SHORT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         stream, theirs = await called(sandbox, kernel)
         with theirs:
             await loop.sock_sendall(theirs, b"x" * 2000)
@@ -190,7 +189,7 @@ async def test_closing_with_something_unread_resets(kernel: KernelPeer, ours) ->
 
 async def test_nobody_listens_on_either_side(kernel: KernelPeer, ours) -> None:  # type: ignore[no-untyped-def]
     sandbox, _ = ours
-    async with asyncio.timeout(SHORT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         with pytest.raises(ConnectionRefusedError):
             await sandbox.connect_tcp(KERNEL, 9)
         with kernel.open(socket.SOCK_STREAM) as theirs, pytest.raises(ConnectionRefusedError):
@@ -201,7 +200,7 @@ async def test_who_does_not_read_is_not_flooded_and_loses_nothing(kernel: Kernel
     """Both windows close, are probed while they stand at zero, and open again."""
     sandbox, counters = ours
     there, back = Random(5).randbytes(6_000_000), Random(6).randbytes(6_000_000)
-    async with asyncio.timeout(LONG_S):
+    async with asyncio.timeout(TIMEOUT_S):
         stream, theirs = await called(sandbox, kernel)
         with theirs:
             writing = asyncio.create_task(write_and_finish(stream, there))
@@ -223,7 +222,7 @@ async def test_a_full_backlog_takes_no_more(kernel: KernelPeer, ours) -> None:  
     loop = asyncio.get_running_loop()
     listener = sandbox.listen_tcp(OURS, 80, backlog=2)
     callers = [kernel.open(socket.SOCK_STREAM) for _ in range(3)]
-    async with asyncio.timeout(SHORT_S):
+    async with asyncio.timeout(TIMEOUT_S):
         for caller in callers[:2]:
             await loop.sock_connect(caller, (OURS, 80))
         third = asyncio.create_task(loop.sock_connect(callers[2], (OURS, 80)))

@@ -41,6 +41,13 @@ def test_the_help_is_that_of_click_without_importing_it(words, program, columns)
     assert not modules & {"click", "msgspec"}
 
 
+def test_env_imports_no_client_of_the_network():
+    """A shell runs it for every change of host."""
+    _, modules = started(SCRIPT, "env", "--unset")
+    assert "shoal.cluster.record" in modules
+    assert not modules & {"grpc", "aiohttp"}
+
+
 def test_a_narrow_terminal_gets_wrapped_lines():
     output, _ = started(SCRIPT, "--help", columns="60")
     assert output == of_click("shoal", 60) != of_click("shoal", 80)

@@ -9,6 +9,7 @@ from email.message import Message
 from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import Put, Transaction
+from tests.support.waiting import TIMEOUT_S
 
 FOREIGN = "http://evil.example"
 EVERYTHING = b'{"key":"Lw==","range_end":"MA=="}'
@@ -17,7 +18,7 @@ EVERYTHING = b'{"key":"Lw==","range_end":"MA=="}'
 def asked(url: str, body: bytes | None = None, **headers: str) -> tuple[int, Message]:
     request = urllib.request.Request(url, body, headers)
     try:
-        with urllib.request.urlopen(request, timeout=5) as answer:
+        with urllib.request.urlopen(request, timeout=TIMEOUT_S) as answer:
             return answer.status, answer.headers
     except urllib.error.HTTPError as error:
         return error.code, error.headers

@@ -27,6 +27,7 @@ from shoal.node.errors import Unavailable
 from shoal.node.interfaces import Unreachable
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import serving
+from tests.support.waiting import TIMEOUT_S
 
 
 def connected(cluster: Cluster) -> LiveTestbed:
@@ -114,7 +115,7 @@ async def test_a_node_that_is_being_frozen_is_resumed_afterwards(
 
     def freeze(_: NodeEntry) -> bool:
         begun.set()
-        may_end.wait(10)
+        may_end.wait(TIMEOUT_S)
         done.append("frozen")
         return True
 

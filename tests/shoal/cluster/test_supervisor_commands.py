@@ -13,6 +13,7 @@ import pytest
 from shoal.cluster.command import COMMAND_BYTES_MAX, Command
 from shoal.cluster.live.supervisor_commands import UNFINISHED_MAX, CommandServer
 from shoal.cluster.record import ClusterError
+from tests.support.waiting import TIMEOUT_S
 
 
 class Desk:
@@ -42,7 +43,7 @@ class Desk:
 
     def connect(self, said: bytes = b"") -> socket.socket:
         connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        connection.settimeout(5.0)
+        connection.settimeout(TIMEOUT_S)
         connection.connect(str(self.path))
         connection.sendall(said)
         self.work()

@@ -20,6 +20,7 @@ from shoal.course.load import find, load
 from shoal.course.students import seed_of
 from shoal.course.submissions import write_files
 from tests.shoal.course.handing_in import GRADE, answer, contents, grade, hand_in
+from tests.support.waiting import TIMEOUT_S
 from tests.tools.machines import on
 
 pytestmark = pytest.mark.slow
@@ -105,7 +106,7 @@ def test_ctrl_c_ends_the_grader_and_gives_no_grade(
             while grader.poll() is None and not (tmp_path / "grades" / "ada" / "grade.json").exists():
                 time.sleep(0.02)
             send(grader.pid, number)
-            told = grader.communicate(timeout=30)[1]
+            told = grader.communicate(timeout=TIMEOUT_S)[1]
         finally:
             grader.kill()
     assert (grader.returncode, told.strip()) == (130, b"shoal: interrupted")

@@ -10,7 +10,7 @@ import pytest
 from shoal.course.load import find
 from tests.shoal.course.handing_in import answer, contents, grade, hand_in
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300), pytest.mark.usefixtures("jails")]
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 ESCAPES = r"\033]0;owned\007<script>alert(1)</script>"
 SHARED_FILE = """
 from node import Node

@@ -19,6 +19,7 @@ from pathlib import Path
 import pytest
 
 from shoal.linux import crun
+from tests.support.waiting import TIMEOUT_S
 from tests.tools.machines import on
 
 pytestmark = pytest.mark.slow
@@ -80,7 +81,7 @@ def run(container: Path, is_root: bool) -> Run:
             "PYTHONPATH": str(container.parent / "library"),
             "PYTHONDONTWRITEBYTECODE": "1",
         }
-        start = partial(subprocess.run, env=environment, capture_output=True, text=True, timeout=60)
+        start = partial(subprocess.run, env=environment, capture_output=True, text=True, timeout=TIMEOUT_S)
         done = start(on(machine, *command) if machine else command)
         if done.returncode == NO_JAIL:
             refusal = done.stderr

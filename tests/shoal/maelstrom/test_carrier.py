@@ -5,6 +5,7 @@ from __future__ import annotations
 import queue
 
 from shoal.maelstrom.containers.carrier import DATAGRAM_BYTES_MAX, Wire
+from tests.support.waiting import TIMEOUT_S
 
 
 def test_long_messages_arrive_like_short_ones_and_those_for_nobody_are_lost() -> None:
@@ -16,4 +17,4 @@ def test_long_messages_arrive_like_short_ones_and_those_for_nobody_are_lost() ->
     sender.send("nobody.invalid", b"hello\n")
     for line in (b"short\n", b"x" * DATAGRAM_BYTES_MAX + b"\n"):
         sender.send("127.70.0.2", line)
-        assert came.get(timeout=10) == ("n1", line)
+        assert came.get(timeout=TIMEOUT_S) == ("n1", line)

@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.waiting import TIMEOUT_S
+
 pytestmark = pytest.mark.slow
 
 COUNTER = """\
@@ -31,7 +33,6 @@ lasts: 9s
 judge:
   - {printed: number 3, at_most: 0}
 """
-TIMEOUT_S = 60
 
 
 def talk(command: list[str], typed: list[str]) -> str:

@@ -6,11 +6,12 @@ import asyncio
 from contextlib import closing
 
 from shoal.simulator.loop import VirtualClock, VirtualLoop
+from tests.support.waiting import TIMEOUT_S
 
 
 async def test_a_sleep_outside_the_world_ends_and_leaves_its_time_alone() -> None:
     with closing(VirtualLoop()) as world:
         clock = VirtualClock(world)
         before = clock.now()
-        await asyncio.wait_for(clock.sleep(0.001), 30)
+        await asyncio.wait_for(clock.sleep(0.001), TIMEOUT_S)
         assert clock.now() == before

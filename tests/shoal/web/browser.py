@@ -14,7 +14,7 @@ from playwright.sync_api import Locator, Page, expect, sync_playwright
 
 from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
-from tests.support.waiting import PROCESS_TIMEOUT_S
+from tests.support.waiting import TIMEOUT_S
 
 EVIL = "<img src=x onerror=alert(1)>"
 TABS_MAX = 150
@@ -24,7 +24,7 @@ TABS_MAX = 150
 def opened(address: str, **options: Any) -> Iterator[Page]:
     """Playwright holds the event loop of this thread, so it ends with each test."""
     chromium = need_command("chromium", "chromium")
-    expect.set_options(timeout=1000 * PROCESS_TIMEOUT_S)
+    expect.set_options(timeout=1000 * TIMEOUT_S)
     errors: list[str] = []
     asked: list[str] = []
     with sync_playwright() as playwright:

@@ -12,6 +12,7 @@ from shoal.node.errors import Conflict
 from shoal.node.model.container import ContainerRecord, ContainerSpec, ContainerState
 from shoal.node.rpc.v1 import chaos_pb2, chaos_pb2_grpc
 from tests.support.rpc_nodes import Bench
+from tests.support.waiting import TIMEOUT_S
 
 EVERYTHING = Injection(
     Partition(Mode.REJECT),
@@ -69,7 +70,7 @@ async def test_messages_that_no_client_of_ours_would_send_are_refused(
 ) -> None:
     async with grpc.aio.insecure_channel(bench.address) as channel:
         with pytest.raises(grpc.aio.AioRpcError) as refusal:
-            await chaos_pb2_grpc.ChaosServiceStub(channel).Inject(request_message, timeout=5)
+            await chaos_pb2_grpc.ChaosServiceStub(channel).Inject(request_message, timeout=TIMEOUT_S)
     assert refusal.value.code() is grpc.StatusCode.INVALID_ARGUMENT
     assert reason in refusal.value.details()
 

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+from tests.support.waiting import TIMEOUT_S
+
 INTERRUPTED = """
 import ctypes, os, signal
 from pathlib import Path
@@ -22,4 +24,4 @@ sync_relay.relay(listener, Path())
 
 
 def test_a_sync_counts_although_a_signal_ends_it_before_the_relay_sees_it() -> None:
-    assert subprocess.run([sys.executable, "-c", INTERRUPTED], timeout=60, check=False).returncode == 7
+    assert subprocess.run([sys.executable, "-c", INTERRUPTED], timeout=TIMEOUT_S, check=False).returncode == 7

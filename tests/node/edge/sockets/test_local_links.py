@@ -18,7 +18,7 @@ from shoal.node.wire import vxlan
 from shoal.node.wire.super_frame import cut, segments
 from tests.support.addresses import free_port, some_address
 from tests.support.super_frames import flat, whole
-from tests.support.waiting import until
+from tests.support.waiting import TIMEOUT_S, until
 
 DEFAULT_MEM_MAX = 212_992
 """Linux's default of net.core.rmem_max and wmem_max."""
@@ -69,7 +69,9 @@ async def test_an_older_release_gets_wire_frames_also_in_place_of_a_newer_one(en
         older.bind((ends.there, ends.port))
         await until(lambda: ends.send(SMALL))
         for one in cut(SMALL):
-            assert await asyncio.wait_for(asyncio.get_running_loop().sock_recv(older, 65_535), 30) == one
+            assert (
+                await asyncio.wait_for(asyncio.get_running_loop().sock_recv(older, 65_535), TIMEOUT_S) == one
+            )
 
 
 async def test_the_socket_of_another_user_gets_nothing(ends: SimpleNamespace, monkeypatch) -> None:
@@ -80,7 +82,7 @@ async def test_the_socket_of_another_user_gets_nothing(ends: SimpleNamespace, mo
     assert ends.heard == cut(SMALL)
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK) as stranger:
         stranger.connect(local_links.socket_name((ends.there, ends.port)))
-        assert await asyncio.wait_for(asyncio.get_running_loop().sock_recv(stranger, 1), 30) == b""
+        assert await asyncio.wait_for(asyncio.get_running_loop().sock_recv(stranger, 1), TIMEOUT_S) == b""
 
 
 async def test_a_false_super_frame_of_a_peer_is_malformed(ends: SimpleNamespace) -> None:

@@ -18,7 +18,7 @@ from shoal.node.errors import Unavailable
 from shoal.node.interfaces import Channel
 from tests.support.addresses import free_port, some_address
 from tests.support.session import need_command
-from tests.support.waiting import until
+from tests.support.waiting import TIMEOUT_S, until
 
 ROOT = Path(__file__).parents[4]
 NOBODY = 65534
@@ -47,7 +47,7 @@ def untrusted(address: str) -> Iterator[tuple[str, UdpUnderlay, socket.socket]]:
     there = some_address()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as plain:
         plain.bind((there, 0))
-        plain.settimeout(5)
+        plain.settimeout(TIMEOUT_S)
         opened = UdpUnderlay(address, ports(address) | {Channel.DATA: plain.getsockname()[1]})
         yield there, opened, plain
         opened.close()
@@ -101,7 +101,7 @@ async def test_a_node_that_starts_again_is_believed_at_once(address: str) -> Non
             underlay.listen(lambda _channel, _source, datagram: heard.append(datagram))
             await until(lambda: heard == [b"of another node"])
         with send(b"here again", port):
-            await until(lambda: heard[1:] == [b"here again"], 1.0)
+            await until(lambda: heard[1:] == [b"here again"])
     finally:
         underlay.close()
 
@@ -148,7 +148,7 @@ def test_a_full_send_buffer_is_a_refusal_and_never_a_wait(namespaces: None) -> N
         f' && {{ "$0" -c "$1"; code=$?; {tc} qdisc del dev lo root; exit $code; }}'
     )
     command = ["unshare", "--map-root-user", "--net", "sh", "-c", slow, sys.executable, CROWDED]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=30, check=False)
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stderr
 
 

@@ -21,6 +21,7 @@ from shoal.node.edge.telemetry.event_log import LEVEL_OF, LogTelemetry
 from shoal.node.edge.telemetry.log_lines import UNREADABLE, json_line, read, text_line
 from shoal.node.edge.telemetry.log_output import STANDARD_OUTPUT, LogOutput
 from shoal.node.errors import InvalidParameter
+from tests.support.waiting import TIMEOUT_S
 
 ROOT = Path(__file__).parents[4]
 
@@ -162,7 +163,9 @@ while not output.lost:
 """
     reader, writer = os.pipe()
     try:
-        subprocess.run([sys.executable, "-c", program], cwd=ROOT, stdout=writer, check=True, timeout=60)
+        subprocess.run(
+            [sys.executable, "-c", program], cwd=ROOT, stdout=writer, check=True, timeout=TIMEOUT_S
+        )
     finally:
         os.close(reader)
         os.close(writer)

@@ -35,8 +35,6 @@ from tests.support.real_etcd import some_member
 from tests.support.rpc_nodes import Told, serving
 from tests.support.waiting import TIMEOUT_S
 
-CALL_TIMEOUT_S = 5.0
-
 
 @pytest.fixture
 def authority(tmp_path: Path) -> Path:
@@ -65,7 +63,7 @@ class Served:
         told = Told()
         control = GrpcControl(SystemClock(), caller, told)
         try:
-            await control.probe(self.address, sender=sender, timeout_s=CALL_TIMEOUT_S)
+            await control.probe(self.address, sender=sender, timeout_s=TIMEOUT_S)
         except Unreachable:
             assert self.answers.probes == []
             reasons = [str(fields["reason"]) for event, fields in told.events if event == "call.refused"]
@@ -143,7 +141,7 @@ async def test_a_node_cannot_pose_as_a_host_by_its_name(authority: Path, name: s
         options = [("grpc.ssl_target_name_override", expected)]
         async with grpc.aio.secure_channel(one.address, caller.for_calls(), options) as channel:
             with pytest.raises(grpc.aio.AioRpcError) as refused:
-                await channel.unary_unary("/etcdserverpb.KV/Range")(b"", timeout=CALL_TIMEOUT_S)
+                await channel.unary_unary("/etcdserverpb.KV/Range")(b"", timeout=TIMEOUT_S)
             assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
 
 
@@ -151,10 +149,10 @@ async def test_only_the_bench_breaks_and_inspects_nodes(authority: Path) -> None
     host = some_address()
     bench = Credentials(issue(authority, Subject("bench", "client"), time.time()))
     async with served(node(authority, "node-1", host), host) as one:
-        async with NodeClient(one.address, CALL_TIMEOUT_S, bench) as client:
+        async with NodeClient(one.address, TIMEOUT_S, bench) as client:
             assert await client.faults() == ()
             assert (await client.status()).name == "node-1"
-        async with NodeClient(one.address, CALL_TIMEOUT_S, node(authority, "node-2")) as client:
+        async with NodeClient(one.address, TIMEOUT_S, node(authority, "node-2")) as client:
             with pytest.raises(
                 Failed, match="answers a client, and the certificate is for the manager node-2"
             ):
@@ -169,12 +167,12 @@ async def test_new_files_count_without_a_restart(authority: Path) -> None:
     async with served(mine, host) as one:
         control = GrpcControl(SystemClock(), theirs, Told())
         with pytest.raises(Unreachable):
-            await control.probe(one.address, sender="node-2", timeout_s=CALL_TIMEOUT_S)
+            await control.probe(one.address, sender="node-2", timeout_s=TIMEOUT_S)
         node(authority, "node-1", host)
         with pytest.raises(Unreachable):  # the caller's own has still ended
-            await control.probe(one.address, sender="node-2", timeout_s=CALL_TIMEOUT_S)
+            await control.probe(one.address, sender="node-2", timeout_s=TIMEOUT_S)
         node(authority, "node-2")
-        await control.probe(one.address, sender="node-2", timeout_s=CALL_TIMEOUT_S)
+        await control.probe(one.address, sender="node-2", timeout_s=TIMEOUT_S)
         await control.close()
 
 
