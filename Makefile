@@ -8,12 +8,14 @@ MAKEFLAGS += --no-print-directory
 bench differential explore maelstrom nemesis: export SHOAL_NODE_INTERNET = false
 PYTHON_HERE := .venv/bin/python
 SIDE_BY_SIDE := --dist loadgroup --no-loadscope-reorder --numprocesses
-# $1 is the number of processes, and $2 narrows the choice. Most tests wait for something, so two cores can run three.
-# The exhaustive ones compute more. Tests in real time run last, and alone, also if others have failed.
+LEFT_OUT := long or exhaustive
+WITH_ENGINES := differential compose-test
+# $1 narrows the choice by markers, and $2 by paths. Many tests wait for something, so two cores can run three.
+# Tests in real time run last, and alone, also if others have failed.
 # With PASSED_LIST=FILE, the tests in that file are left out, and those that pass are added.
 PYTEST = $(PYTHON_HERE) -m pytest $(if $(CI),--durations=25) $(if $(PASSED_LIST),--passed-list=$(PASSED_LIST))
-in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) $1 -m "not alone $2"; first=$$?; \
-	$(PYTEST) -m "alone $2" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
+in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone $1" $2; first=$$?; \
+	$(PYTEST) -m "alone $1" $$(grep -rlF mark.alone tests --include='test_*.py') && exit $$first
 
 help: ## show this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | while IFS="$$(printf '\t')" read -r target words; do \
@@ -23,21 +25,21 @@ help: ## show this list
 demo: runtime ## take the guided tour; with a pause after each part: make demo ARGS=--step
 	@.venv/bin/shoal demo $(ARGS)
 
-test: dev ## test every part, in about ten minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
+test: dev ## test every part, in five minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(ARGS)
 else
-	@$(call in_two_phases,3,and not exhaustive)
+	@$(call in_two_phases,and not ($(LEFT_OUT)),--ignore tests/checks)
 endif
 
 test-all: dev ## run all tests: also every live scenario, every lab with more seeds, the browser and, as root, real engines
-	@failed=0; ($(call in_two_phases,2)) || failed=1; \
-	if [ "$$(id -u)" = 0 ]; then make --keep-going differential compose-test || failed=1; \
+	@failed=0; ($(call in_two_phases)) || failed=1; \
+	if [ "$$(id -u)" = 0 ]; then make --keep-going $(WITH_ENGINES) || failed=1; \
 	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
 	exit $$failed
 
 quick: dev ## run the quick tests, in about two minutes
-	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not slow and not exhaustive" $(ARGS)
+	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not (slow or $(LEFT_OUT))" --ignore tests/checks $(ARGS)
 
 bench: dev ## run all benchmarks; only one: make bench ONLY=datapath; to update docs/: make bench DOCS=1
 	@PATH="$(CURDIR)/.venv/bin:$$PATH" $(PYTHON_HERE) -m tests.tools.bench $(ONLY) $(if $(DOCS),--docs)
@@ -66,12 +68,13 @@ docs: ## build the documentation as a website, and check all links
 	@sh requirements/setup.sh docs
 	@$(PYTHON_HERE) docs/build.py
 
-check: dev ## check formatting, types, imports and generated code
+check: dev ## check formatting, types, imports, generated code, pages and wording
 	@echo "ruff check";        $(PYTHON_HERE) -m ruff check --quiet .
 	@echo "ruff format";       $(PYTHON_HERE) -m ruff format --quiet --diff .
 	@echo "mypy --strict";     $(PYTHON_HERE) -m mypy --no-error-summary
 	@echo "import-linter";     .venv/bin/lint-imports --no-logo
 	@echo "generated code";    $(PYTHON_HERE) proto/generate.py --check
+	@echo "tests/checks";      $(PYTEST) --quiet $(SIDE_BY_SIDE) 2 -m "not exhaustive" tests/checks
 
 lint-fix: dev ## format the code, and correct simple mistakes
 	@$(PYTHON_HERE) -m ruff check --fix .

@@ -1,4 +1,4 @@
-"""The committed node/rpc is what proto/ says, and the comparison finds every way to differ."""
+"""`make check` compares node/rpc with proto/. The comparison finds every way to differ."""
 
 from __future__ import annotations
 
@@ -36,10 +36,6 @@ def sample(tmp_path: Path) -> Path:
 
 def differences(folder: Path) -> list[str]:
     return generate.differences(folder / "proto", folder)
-
-
-def test_committed_code_is_current() -> None:
-    assert differences(ROOT) == [], "run `make proto` and commit what it writes"
 
 
 def test_generated_code_is_found_current(sample: Path) -> None:

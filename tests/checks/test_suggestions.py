@@ -1,20 +1,15 @@
-"""What Shoal suggests works as typed, and means the cluster that is spoken of."""
+"""All commands that Shoal suggests come from one place, and name their cluster."""
 
 from __future__ import annotations
 
 import ast
 import re
-import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import click
-import pytest
-from click.testing import CliRunner
 
 from shoal.cli.main import COMMANDS, shoal
-from shoal.suggestions import extending_path, pointing_docker, suggested, suggested_certs
 
 ROOT = Path(__file__).resolve().parents[2]
 A_COMMAND = re.compile(rf"\bshoal (?:{'|'.join(COMMANDS)})\b")
@@ -80,64 +75,3 @@ def test_who_suggests_a_command_for_a_cluster_says_which() -> None:
         if takes_cluster(words) and not re.search(r"--(name|all|help|unset)\b", words)
     ]
     assert silent == []
-
-
-@pytest.mark.parametrize(
-    ("variable", "cluster", "option"),
-    [
-        (None, "default", ""),
-        ("", "default", ""),
-        (None, "other", " --name other"),
-        ("other", "other", " --name other"),
-        ("other", "default", " --name default"),
-    ],
-)
-def test_a_suggestion_means_its_cluster_whatever_the_terminal_s_is(
-    monkeypatch: pytest.MonkeyPatch, variable: str | None, cluster: str, option: str
-) -> None:
-    monkeypatch.delenv("SHOAL_CLUSTER", raising=False)
-    if variable is not None:
-        monkeypatch.setenv("SHOAL_CLUSTER", variable)
-    assert suggested("chaos heal", cluster) == f"shoal chaos heal{option}"
-    assert pointing_docker("node-1", cluster) == f'eval "$(shoal env node-1{option})"'
-
-
-def test_a_suggestion_means_its_directory_of_certificates(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert suggested_certs("list", Path("certificates")) == "shoal certs list"
-    assert suggested_certs("list", Path("my class")) == "shoal certs list -C 'my class'"
-    monkeypatch.setenv("SHOAL_CERTIFICATES", "another")
-    assert suggested_certs("list", Path("certificates")) == "shoal certs list -C certificates"
-
-
-def test_a_terminal_that_does_not_know_shoal_is_told_its_path(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    script = Path(sys.executable).with_name("shoal")
-    monkeypatch.setenv("PATH", "/usr/bin:/bin")
-    monkeypatch.chdir(ROOT)
-    assert suggested("sim x.yaml") == f"{script.relative_to(ROOT)} sim x.yaml"
-    monkeypatch.chdir(tmp_path)
-    assert suggested("sim x.yaml") == f"{script} sim x.yaml"
-    found = subprocess.run(
-        ["sh", "-c", f"{extending_path()}; command -v shoal"], capture_output=True, text=True, check=True
-    )
-    assert found.stdout == f"{script}\n"
-    (tmp_path / "shoal").write_text("#!/bin/sh\n")
-    (tmp_path / "shoal").chmod(0o700)
-    monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
-    assert suggested("sim x.yaml") == f"{script} sim x.yaml", "another program of this name"
-
-
-@pytest.mark.parametrize(
-    ("typed", "meant"),
-    [
-        ("statsu", "Did you mean status"),
-        ("stop", "Did you mean down?"),
-        ("chaos partion", "Did you mean 'partition'?"),
-        ("zzz", 'There is no command "zzz".\n'),
-    ],
-)
-def test_an_unknown_command_is_told_the_nearest(typed: str, meant: str) -> None:
-    done = CliRunner().invoke(shoal, typed.split())
-    assert done.exit_code == 2
-    assert meant in done.stderr

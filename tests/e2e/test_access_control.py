@@ -96,6 +96,7 @@ def test_no_secret_stands_in_a_command_line(cluster: Cluster) -> None:
         assert password not in Path(f"/proc/{process.pid}/cmdline").read_bytes()
 
 
+@pytest.mark.long
 def test_the_owner_needs_no_more_than_a_name(cluster: Cluster) -> None:
     def shoal(*words: str) -> subprocess.CompletedProcess[str]:
         command = [sys.executable, "-m", "shoal", *words, "--name", cluster.name]

@@ -22,6 +22,8 @@ from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.long
+
 NAME = "direct"
 PATTERN = "import random, socket, time; PATTERN = random.Random(1).randbytes(65_521)"
 RECEIVE = f"""

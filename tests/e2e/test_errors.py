@@ -119,6 +119,7 @@ def test_a_beginning_of_two_ids_is_ambiguous(others: Nodes) -> None:
         engine.call("GET", f"/networks/{prefix}")
 
 
+@pytest.mark.long
 def test_what_cannot_occur_here_has_its_reason() -> None:
     assert all(row["what"] and row["why"] for row in TABLE["cannot"])
     assert len({row["what"] for row in TABLE["mistake"]}) == len(TABLE["mistake"])

@@ -19,6 +19,8 @@ from shoal.cluster.processes import wait_gone
 from shoal.cluster.record import Cluster, existing, store_name
 from tests.support.waiting import TIMEOUT_S, wait_until
 
+pytestmark = pytest.mark.long
+
 NAME = "losses"
 
 

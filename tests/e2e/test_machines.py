@@ -26,6 +26,8 @@ from tests.e2e.conftest import Docker
 from tests.e2e.room import Machine, Program, Room, ip, open_room
 from tests.support.waiting import TIMEOUT_S, wait_until
 
+pytestmark = pytest.mark.long
+
 LEASE_S = 2.0
 READY = "answers at"
 RECORD = """

@@ -82,6 +82,7 @@ def tagged_pings(tshark: str, path: Path) -> list[list[str]]:
     return [line.split("\t") for line in read.stdout.splitlines()]
 
 
+@pytest.mark.long
 def test_the_frames_between_two_hosts_carry_the_tag(
     vlan: None, docker: Docker, tshark: str, needs_root: None, tmp_path: Path
 ) -> None:

@@ -13,6 +13,8 @@ from tests.shoal.course.handing_in import GRADE, answer, hand_in
 from tests.shoal.maelstrom.runs import PROGRAMS
 from tests.tools.machines import on
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 TWO_LEADERS = ROOT / "examples" / "election" / "two-leaders.yaml"
 SHOAL = (sys.executable, "-m", "shoal")

@@ -86,7 +86,10 @@ def test_ps_lists_the_containers_of_all_nodes(engine: Callable[[str], Engine]) -
 
 @pytest.mark.usefixtures("cluster")
 def test_the_last_lines_of_all_logs() -> None:
-    whole = run("logs", "--level", "info").stdout.splitlines()
-    assert len(whole) > 3
-    assert run("logs", "--level", "info", "--tail", "3").stdout.splitlines() == whole[-3:]
+    def tail_is_the_end() -> bool:
+        whole = run("logs", "--level", "info").stdout.splitlines()
+        assert len(whole) > 3
+        return run("logs", "--level", "info", "--tail", "3").stdout.splitlines() == whole[-3:]
+
+    wait_until(tail_is_the_end)  # the nodes may write between the two commands
     assert run("logs", "--tail", "0").stdout == ""

@@ -43,7 +43,7 @@ LOOPBACK_UP = ":" if os.geteuid() else "ip link set lo up"
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 ERASED = re.compile(r"[^\n]*\x1b\[G\x1b\[K")
 
-pytestmark = pytest.mark.alone
+pytestmark = [pytest.mark.alone, pytest.mark.long]
 
 SEEN = {
     TOUR: (

@@ -202,6 +202,7 @@ def test_what_no_cluster_can_play_starts_none(lab_home: Path) -> None:
     assert not [name for name in cluster_names() if name.startswith("play-")]
 
 
+@pytest.mark.long
 def test_the_image_python_is_the_environment_that_the_user_names(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(tmp_path / "own")], check=True)
     file = tmp_path / "own.yaml"

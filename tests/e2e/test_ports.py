@@ -177,6 +177,7 @@ def test_localhost_is_the_first_host_s_and_the_second_is_told(cluster: Cluster, 
         docker("node-2", "rm", "-f", "two", "any-node-2")
 
 
+@pytest.mark.long
 async def test_thousands_of_connections_through_one_port(cluster: Cluster, docker: Docker) -> None:
     raise_limit()  # for the sockets of this process
     try:

@@ -88,6 +88,7 @@ def test_devices_are_refused_in_words(real: Docker) -> None:
     assert "cannot give /dev/mem to a container" in refused.err
 
 
+@pytest.mark.long
 def test_a_fork_bomb_leaves_the_others_working(real: Docker) -> None:
     real("node-1", "run", "-d", "--name", "e2e-calm", "host", "sleep", "1000")
     bomb = "for n in {1..1000}; do sleep 1000 & done; wait"  # it ends also if no limit holds
@@ -195,6 +196,7 @@ def test_containers_of_root_see_no_file_of_the_machine(real: Docker, needs_root:
     real("node-1", "rm", "-f", "e2e-curious")
 
 
+@pytest.mark.long
 def test_whatever_a_container_does_with_its_files_others_go_on(real: Docker, tmp_path: Path) -> None:
     real("node-1", "run", "-d", "--name", "e2e-odd", "host", "sleep", "1000")
     deep = "for i in $(seq 1500); do mkdir d; cd -P d; done"

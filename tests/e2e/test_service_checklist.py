@@ -20,7 +20,7 @@ from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 NAME = "services"
 NODES = ("node-1", "node-2", "node-3")

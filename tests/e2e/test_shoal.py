@@ -73,6 +73,7 @@ def test_a_cluster_comes_up_and_goes_without_a_trace(shoal) -> None:  # type: ig
     assert "Cluster one is not running." in shoal("down", "--name", "one").stderr
 
 
+@pytest.mark.long
 def test_closing_the_terminal_stops_the_cluster_in_it(shoal) -> None:  # type: ignore[no-untyped-def]
     pid, terminal = pty.fork()
     if pid == 0:
@@ -130,6 +131,7 @@ def test_down_ends_everything_when_the_record_is_broken(shoal) -> None:  # type:
     assert list(marked_processes(cluster.directory)) == []
 
 
+@pytest.mark.long
 def test_kill_pause_resume_and_restart(shoal, standing: str) -> None:  # type: ignore[no-untyped-def]
 
     def state() -> str:
@@ -148,6 +150,7 @@ def test_kill_pause_resume_and_restart(shoal, standing: str) -> None:  # type: i
     assert state() == "ready"
 
 
+@pytest.mark.long
 def test_a_partition_is_listed_and_healed(shoal, standing: str) -> None:  # type: ignore[no-untyped-def]
     done = shoal("chaos", "partition", "node-1", "node-2", "--for", "60s", "--name", standing)
     assert done.returncode == 0, done.stderr

@@ -131,6 +131,7 @@ def test_a_ping_between_hosts_is_seen_at_every_place(
     assert tunnelled["icmp.type"] == "8"
 
 
+@pytest.mark.long
 def test_a_request_to_a_published_port_is_seen_before_and_behind_the_translation(
     shoal: Shoal, docker: Docker, tshark: str, tmp_path: Path
 ) -> None:
@@ -151,6 +152,7 @@ def test_a_request_to_a_published_port_is_seen_before_and_behind_the_translation
     assert {row["frame.interface_name"] for row in requests} >= {"node-1 site eth0", "node-2 lan"}
 
 
+@pytest.mark.long
 def test_what_a_fault_swallows_is_a_packet_with_a_comment_and_so_is_the_fault(
     shoal: Shoal, docker: Docker, far: None, tshark: str, tmp_path: Path
 ) -> None:
@@ -183,6 +185,7 @@ def test_a_program_that_does_not_read_keeps_nobody_from_ending_the_capture(shoal
     os.close(reading)
 
 
+@pytest.mark.long
 def test_a_file_is_whole_though_a_node_dies_and_comes_back(
     shoal: Shoal, docker: Docker, tshark: str, tmp_path: Path
 ) -> None:
@@ -199,6 +202,7 @@ def test_a_file_is_whole_though_a_node_dies_and_comes_back(
     assert places.index("node-3 events") < places.index("node-3 host docker0")
 
 
+@pytest.mark.long
 def test_a_node_that_is_dead_from_the_beginning_is_named(shoal: Shoal, tmp_path: Path) -> None:
     shoal.run("kill", "node-3")
     try:
@@ -213,6 +217,7 @@ def test_a_full_disk_ends_a_capture_with_a_sentence(shoal: Shoal) -> None:
     assert said.endswith("\nshoal: cannot write /dev/full: No space left on device\n")
 
 
+@pytest.mark.long
 def test_limits_end_a_capture(shoal: Shoal, docker: Docker, far: None, tshark: str, tmp_path: Path) -> None:
     path = tmp_path / "five.pcapng"
     capture = shoal.capture(path, "all", "--count", "5", "icmp")

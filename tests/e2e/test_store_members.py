@@ -21,6 +21,8 @@ from shoal.cluster.testbed import play
 from shoal.scenario.files.load import parse
 from tests.support.waiting import TIMEOUT_S, wait_until
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture
 def three(lab_home: Path) -> Iterator[Cluster]:

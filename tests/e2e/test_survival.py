@@ -21,6 +21,8 @@ from shoal.cluster.record import ClusterError
 from tests.e2e.broken import Broken
 from tests.support.waiting import TIMEOUT_S, wait_until
 
+pytestmark = pytest.mark.long
+
 ALL = ["node-1", "node-2", "node-3"]
 PORT = 8080
 LEASE_S = 3.0

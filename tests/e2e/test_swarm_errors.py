@@ -20,6 +20,8 @@ from tests.e2e.conftest import Docker
 from tests.e2e.overheard import Overheard, overheard
 from tests.support.waiting import TIMEOUT_S
 
+pytestmark = pytest.mark.long
+
 TABLE = tomllib.loads((Path(__file__).parents[1] / "data" / "swarm-errors.toml").read_text())["mistake"]
 STACK = "services: {web: {image: nginx, container_name: x, networks: [front]}}\nnetworks: {front: {}}\n"
 STANDING = (

@@ -132,6 +132,7 @@ def test_a_container_a_fault_and_drops_are_seen(subscriber: Subscriber) -> None:
     assert metrics["frames"]["transmitted_bytes"] > 0
 
 
+@pytest.mark.long
 def test_a_node_that_dies_is_missed_by_the_broker_at_once_and_by_its_peers_when_its_lease_ends(
     subscriber: Subscriber,
 ) -> None:
@@ -145,6 +146,7 @@ def test_a_node_that_dies_is_missed_by_the_broker_at_once_and_by_its_peers_when_
     subscriber.until(lambda topic, state: topic.endswith("/node-3/state") and state["status"] == "online")
 
 
+@pytest.mark.long
 def test_a_fault_of_its_plane_keeps_telemetry_from_getting_out(subscriber: Subscriber) -> None:
     assert "shoal_members" in shoal("metrics", "node-2", "--name", NAME)
     shoal("chaos", "loss", "100%", "--on", "node-2", "--plane", "telemetry", "--name", NAME)
@@ -208,6 +210,7 @@ def test_prometheus_gets_in_by_the_configuration_that_is_printed_for_it(watched:
         assert urllib.request.urlopen(asked, timeout=TIMEOUT_S).status == 200
 
 
+@pytest.mark.long
 async def test_an_insecure_cluster_uses_the_broker_that_is_there_already_and_leaves_it_alone(
     lab_home: Path, tmp_path: Path, mosquitto: str
 ) -> None:
@@ -225,6 +228,7 @@ async def test_an_insecure_cluster_uses_the_broker_that_is_there_already_and_lea
         broker.kill()
 
 
+@pytest.mark.long
 def test_a_broker_that_was_named_is_the_one_that_is_listened_to(lab_home: Path, watched: Cluster) -> None:
     start(ClusterOptions(name="guest", nodes=1, broker=watched.broker), lambda _: None)
     try:
@@ -234,6 +238,7 @@ def test_a_broker_that_was_named_is_the_one_that_is_listened_to(lab_home: Path, 
         stop("guest")
 
 
+@pytest.mark.long
 def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(lab_home: Path) -> None:
     cluster = start(ClusterOptions(name="brief", nodes=1, insecure=True), lambda _: None)
     store, _, port = cluster.broker.partition(":")
@@ -249,6 +254,7 @@ def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(l
     assert not alive(broker)
 
 
+@pytest.mark.long
 def test_a_broker_that_is_killed_comes_back_and_is_told_anew(watched: Cluster) -> None:
     assert "node-1 " in shoal("events", "--name", NAME)
     killed = existing(NAME).broker_process

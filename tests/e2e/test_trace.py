@@ -67,6 +67,7 @@ def test_an_answered_ping_is_followed_there_and_back(cluster: Cluster, far: str)
     assert echoes[1]["outer"]["source"] == cluster.nodes[0].config.underlay_address
 
 
+@pytest.mark.long
 def test_a_ping_that_a_fault_swallows_names_the_fault(cluster: Cluster, far: str) -> None:
     cut = shoal("chaos", "partition", "node-1", "node-2", "--plane", "data", "--name", cluster.name)
     assert cut.returncode == 0, cut.stderr
@@ -128,6 +129,7 @@ async def test_a_trace_waits_for_busy_nodes_and_says_who_has_not_told_all(
     ]
 
 
+@pytest.mark.long
 def test_a_published_port_is_followed_through_both_translations(cluster: Cluster, docker: Docker) -> None:
     docker("node-1", "run", "-d", "--name", "seeker", "alpine", "sleep", "100000")
     docker("node-2", "run", "-d", "--name", "shop", "-p", "8098:80", "nginx")

@@ -74,6 +74,7 @@ def test_a_mark_that_is_no_version_is_refused(mark):
     ],
     ids=["file", "record"],
 )
+@pytest.mark.long
 def test_a_node_does_not_start_on_a_newer_store(place, change):
     place.unpack("c56313d1")
 
@@ -161,6 +162,7 @@ async def test_a_newer_joined_swarm_is_refused(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_newer_layer_is_refused_and_survives_a_prune(place, layers):
     (file,) = layers.glob("layer-*/layer.json")
     content = make_newer(file)

@@ -66,6 +66,7 @@ def file_of(socket, name, path):
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.long
 async def test_a_swarm_goes_on_from_its_stores(place, release):
     place.unpack(release)
     async with running_etcd(place.path / "etcd") as etcd:
@@ -142,6 +143,7 @@ async def test_a_node_stays_in_the_swarm_that_it_has_joined(place, release):
 
 
 @pytest.mark.parametrize("release", ["c56313d1", "8940870e"])
+@pytest.mark.long
 def test_recordings_and_saved_moments_play_to_the_same_state(place, release):
     place.unpack(release)
     shutil.rmtree(place.path / "home/old")
@@ -167,6 +169,7 @@ def test_a_kept_run_has_the_same_files_and_fields(place):
     assert [one for one in changed if one.endswith("is '(missing)'")] == []
 
 
+@pytest.mark.long
 def test_layers_and_the_files_of_real_containers_open(place, layers):
     with place.nodes(1) as (socket,):
         assert file_of(socket, "real", "/one") == b"layer\n"

@@ -31,6 +31,7 @@ def changes(checkout, part, folder):
     # The doctor fetches the programs of images that this machine lacks.
     sampled(["declared", "simulated", "live", "labs", "doctor"], "declared"),
 )
+@pytest.mark.long
 def test_nothing_of_the_last_release_is_gone(part, tmp_path):
     assert changes(ROOT, part, tmp_path) == [], "keep the old name as an alias"
 

@@ -45,6 +45,7 @@ def test_a_low_hard_limit_is_no_error():
 
 
 @pytest.mark.parametrize(("fixtures", "limit"), [("swarm", RAISED), ("", LOW)])
+@pytest.mark.long
 def test_the_pytest_plugin_raises_it_only_when_it_is_used(tmp_path, fixtures, limit):
     (tmp_path / "test_mine.py").write_text(f"def test_mine({fixtures}): pass\n")
     assert limit_after("import pytest; assert not pytest.main([])", cwd=tmp_path) == limit

@@ -82,6 +82,7 @@ def test_wrong_seeds_are_refused(pytester: pytest.Pytester, text: str, reason: s
     told.stderr.fnmatch_lines([f"*--seeds: *{reason}*"])
 
 
+@pytest.mark.long
 def test_a_debugger_finds_the_world_standing_still(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(ONE_SEED_FAILS)
     commands = b"""\
@@ -104,6 +105,7 @@ def test_an_error_shows_only_lines_of_the_test(pytester: pytest.Pytester) -> Non
     told.stdout.no_fnmatch_line("*session.py*")
 
 
+@pytest.mark.long
 def test_an_asynchronous_test_is_told_to_be_a_plain_one(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -120,6 +122,7 @@ def test_an_asynchronous_test_is_told_to_be_a_plain_one(pytester: pytest.Pyteste
     told.stdout.fnmatch_lines(["*a swarm does not work inside async functions*a plain function with def*"])
 
 
+@pytest.mark.long
 def test_several_processes_share_the_seeds(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(ONE_SEED_FAILS)
     told = pytester.runpytest_subprocess("--seeds", "2-4", "-n", "2")

@@ -235,9 +235,15 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--passed-list", type=Path, metavar="FILE", help=text)
 
 
-def pytest_collection_finish() -> None:
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
     """Keep the garbage collector from looking again and again at modules and thousands of tests."""
-    gc.freeze()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.hookimpl(wrapper=True)

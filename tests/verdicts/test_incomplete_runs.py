@@ -79,6 +79,7 @@ def test_a_script_on_other_machines_ends_with_a_warning_and_no_pass():
         swarm._session._crashes = Verdict()
 
 
+@pytest.mark.long
 def test_a_passing_test_with_an_idle_random_fault_has_no_error_in_its_teardown(pytester):
     pytester.makepyfile(f"def test_it(swarm): {PAIR + DRAWS + CUT + IDLE}")
     pytester.runpytest_subprocess("-p", "no:asyncio", "-W", "error::UserWarning").assert_outcomes(passed=1)
@@ -130,6 +131,7 @@ def test_a_script_with_an_idle_fault_ends_with_a_warning_and_no_pass():
 @pytest.mark.parametrize(
     ("body", "more", "code"), [("pass", [], 13), ("pass", ["-n1"], 13), ("1 / 0", [], 1)]
 )
+@pytest.mark.long
 def test_only_undecided_tests_give_pytest_its_own_exit_code(pytester, body, more, code):
     pytester.makepyfile(f"import shoal\ndef test_a(): raise shoal.Undecided('why')\ndef test_b(): {body}")
     assert pytester.runpytest_subprocess("-p", "no:asyncio", *more).ret == code

@@ -217,6 +217,7 @@ JSON = st.recursive(
 
 
 @given(path=PATHS, value=JSON)
+@pytest.mark.long
 async def test_whatever_is_asked_is_answered(path: str, value: object) -> None:
     state = Node(SystemClock())
     app = App(memory_backend(state), state.clock)

@@ -156,6 +156,7 @@ def test_bodies_that_are_none_on_every_route() -> None:
     play(scenario, nodes=1)
 
 
+@pytest.mark.long
 def test_parameters_that_make_no_sense_on_every_route() -> None:
     async def scenario(world: World) -> None:
         await prepared(world)

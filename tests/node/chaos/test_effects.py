@@ -108,6 +108,7 @@ def test_a_fraction_is_reordered() -> None:
 
 @pytest.mark.slow
 @given(st.floats(1e5, 1e8), st.integers(100, 1500))
+@pytest.mark.long
 def test_no_more_gets_through_than_the_bandwidth(bits_per_s: float, size: int) -> None:
     faults = table(Bandwidth(bits_per_s, queue_bytes=100_000))
     gap_s = size * 8 / bits_per_s / 2  # twice as fast as the link

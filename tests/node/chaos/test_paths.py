@@ -206,6 +206,7 @@ async def warm(world: World) -> list[Path]:
     return paths
 
 
+@pytest.mark.long
 def test_a_delay_applies_once_on_every_path_in_the_directions_that_it_names() -> None:
     async def scenario(world: World) -> None:
         wrong = []

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import random
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -315,6 +316,7 @@ def test_every_frame_is_accounted_for_and_none_crosses_segments(script, flood, a
     assert len(unknown) <= foreign + sum(kind == "junk" for kind, _, _ in script)
 
 
+@pytest.mark.long
 def test_a_long_run_of_junk_changes_nothing_but_the_counters() -> None:
     rng = random.Random(4)
     node = Node("127.0.0.2")

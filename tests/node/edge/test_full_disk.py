@@ -98,6 +98,7 @@ def test_what_runs_goes_on_what_would_be_kept_is_refused_and_room_is_all_it_take
 
 
 @pytest.mark.parametrize("place", [LARGER_DISK], indirect=True)
+@pytest.mark.long
 def test_what_fills_the_disk_can_be_removed(place: Place) -> None:
     for name in ("one", "two"):
         place.engine.call("POST", "/networks/create", {"Name": name})

@@ -120,6 +120,7 @@ async def test_a_node_answers_on_all_sides_once_it_says_so_and_ends_in_order(
     assert [event for event in events if event.startswith("node.")] == ["node.ready", "node.stopping"]
 
 
+@pytest.mark.long
 async def test_in_a_container_it_answers_over_tcp_and_tells_what_happens_on_its_output(
     place: Place, started: list[asyncio.subprocess.Process]
 ) -> None:
@@ -138,6 +139,7 @@ async def test_in_a_container_it_answers_over_tcp_and_tells_what_happens_on_its_
     assert not (place.directory / "node.log").exists()
 
 
+@pytest.mark.long
 async def test_a_node_that_was_killed_starts_again(
     place: Place, started: list[asyncio.subprocess.Process]
 ) -> None:
@@ -152,6 +154,7 @@ async def test_a_node_that_was_killed_starts_again(
     assert await ended(second) == (0, "")
 
 
+@pytest.mark.long
 async def test_a_signal_while_it_starts_ends_it_too(
     place: Place, started: list[asyncio.subprocess.Process]
 ) -> None:
@@ -165,6 +168,7 @@ async def test_a_signal_while_it_starts_ends_it_too(
     assert await ended(process) == (0, "")
 
 
+@pytest.mark.long
 async def test_a_node_whose_port_is_taken_says_so_in_a_sentence(
     place: Place, started: list[asyncio.subprocess.Process]
 ) -> None:
@@ -179,6 +183,7 @@ async def test_a_node_whose_port_is_taken_says_so_in_a_sentence(
     assert "node.failed_to_start" in (place.directory / "node.log").read_text()
 
 
+@pytest.mark.long
 async def test_a_node_in_a_container_logs_to_standard_output_and_its_level_can_be_changed(
     place: Place, started: list[asyncio.subprocess.Process]
 ) -> None:
@@ -206,6 +211,7 @@ async def test_a_wrong_setting_is_a_wrong_use(
     assert not place.directory.exists()
 
 
+@pytest.mark.long
 async def test_a_store_that_cannot_be_reached_as_it_is_written_is_a_sentence(
     place: Place, started: list[asyncio.subprocess.Process]
 ) -> None:

@@ -12,7 +12,7 @@ from tests.node.images.internet import LAPTOP, SERVER
 from tests.node.images.making import digest
 from tests.node.images.terminal import Terminal
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 HELLO = f"hello {LAPTOP}"
 
 

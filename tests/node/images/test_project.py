@@ -128,6 +128,7 @@ def played(sh: Terminal, folder: Path, services: str, more: str = "", shoal: str
     return sh(f"{shoal} play s.yaml --name default", folder)
 
 
+@pytest.mark.long
 def test_services_use_the_images_names_and_networks_of_others(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "Dockerfile").write_text('FROM alpine:built-in\nCMD ["sleep", "99"]')
     services = """
@@ -141,6 +142,7 @@ def test_services_use_the_images_names_and_networks_of_others(sh: Terminal, tmp_
     assert "Building db on node-1\nBuilding db on node-2\nStarting db on node-1\n" in said
 
 
+@pytest.mark.long
 def test_a_build_that_fails_shows_its_output(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "Dockerfile").write_text("FROM base\nRUN echo lacks $((6 * 7)) >&2; false")
     said = played(sh, tmp_path, "{web: {build: .}}")
@@ -156,6 +158,7 @@ def test_a_service_that_always_ends_is_given_up(sh: Terminal, tmp_path: Path) ->
     assert re.search(r"Waiting for db.*has ended \d+ times with exit code 3.*NO PASSWORD", said, re.DOTALL)
 
 
+@pytest.mark.long
 def test_a_service_without_restart_does_not_come_back(sh: Terminal, tmp_path: Path) -> None:
     services = """
       db: {image: "alpine:built-in", command: [sleep, "99"]}
@@ -169,6 +172,7 @@ def test_a_service_without_restart_does_not_come_back(sh: Terminal, tmp_path: Pa
     assert "has recovered" not in said
 
 
+@pytest.mark.long
 def test_a_service_that_may_not_ping_counts_as_recovered(sh: Terminal, tmp_path: Path) -> None:
     services = '{db: {image: base, command: [sleep, "99"], user: app, cap_drop: [ALL]}}'
     step = "{at: 0s, do: pause, container: db, for: 10ms}"

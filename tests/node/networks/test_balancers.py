@@ -150,6 +150,7 @@ def test_without_a_swarm_there_is_none() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_it_can_be_removed_from_a_swarm_of_any_size() -> None:
     async def scenario(world: World) -> None:
         assert (await world.request("node-1", "DELETE", "/networks/ingress")).status == 204

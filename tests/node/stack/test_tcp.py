@@ -310,6 +310,7 @@ def test_the_path_s_mtu_makes_segments_smaller() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_thousands_of_connections_and_none_is_left() -> None:
     link = Link()
     listener = link.listen(backlog=4096)

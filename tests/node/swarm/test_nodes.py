@@ -195,6 +195,7 @@ def tell_a_story(seed: int) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_same_seed_tells_the_same_story_in_another_process() -> None:
     stories = [
         subprocess.run(

@@ -20,6 +20,7 @@ IMAGES_S = 100.0
 """How long it may take to make all images; some packages may have to be downloaded."""
 
 
+@pytest.mark.long
 def test_it_names_what_is_missing_and_leaves_nothing_behind(tmp_path: Path) -> None:
     commands, home = tmp_path / "bin", tmp_path / "home"
     commands.mkdir()
@@ -98,6 +99,7 @@ def test_it_says_why_traffic_is_slow(monkeypatch, reason, is_wsl, words):
     assert words in doctor.CHECKS["traffic"]().text
 
 
+@pytest.mark.long
 def test_it_finds_that_a_machine_permits_no_jails(namespaces):
     """In a user namespace whose own limits forbid further namespaces. No program runs there."""
     forbid = 'for kind in user mnt pid; do echo 0 >/proc/sys/user/max_${kind}_namespaces; done; exec "$@"'

@@ -117,6 +117,7 @@ def test_a_grade_always_includes_the_students_seed(tmp_path: Path, monkeypatch: 
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_an_incident_is_played_with_all_seeds() -> None:
     result = run("incident run address-exhaustion --seeds 7,3")
     assert "Played 2 of 2 seeds. The last was 3:" in result.output
@@ -126,6 +127,7 @@ def test_an_incident_is_played_with_all_seeds() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", ["--seeds 4,2", "--seed 3 --seeds 1"])
+@pytest.mark.long
 def test_reconvergence_suggests_the_same_seeds_again(options: str) -> None:
     assert (
         f"{SCENARIO} {options} --reconvergence --report"

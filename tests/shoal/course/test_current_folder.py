@@ -10,7 +10,7 @@ import pytest
 from shoal.suggestions import SCRIPT
 from tests.shoal.course.handing_in import answer, hand_in
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 
 @pytest.mark.parametrize(

@@ -22,6 +22,7 @@ SEEDS = range(5)
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 
 
+@pytest.mark.long
 def test_the_course_has_fourteen_whole_labs_and_a_hundred_points() -> None:
     labs = {folder: load(folder).lab(0) for folder in built_in()}
     assert (len(labs), sum(lab.points for lab in labs.values())) == (14, 100)
@@ -33,13 +34,14 @@ def test_the_course_has_fourteen_whole_labs_and_a_hundred_points() -> None:
 
 
 @pytest.mark.parametrize("seed", sampled(SEEDS, "0"))
-@pytest.mark.parametrize("name", NAMES[:8])
+@pytest.mark.parametrize("name", sampled(NAMES[:8], "01-pieces", "05-overlay", others="long"))
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
     assert verify(find(name), seed) == []
 
 
 @pytest.mark.parametrize("seed", sampled(range(2), "0"))
 @pytest.mark.parametrize("name", sampled(NAMES[8:13], "11-counter"))
+@pytest.mark.long
 def test_each_program_gets_its_grade(name: str, seed: int) -> None:
     """Lab 14 has too many planted mistakes for one test: see test_programs.py."""
     assert verify(find(name), seed) == []
@@ -55,6 +57,7 @@ def test_each_program_gets_its_grade(name: str, seed: int) -> None:
         ),
     ],
 )
+@pytest.mark.long
 def test_a_student_types_the_text_and_then_the_solution(
     name: str, option: str, tmp_path: Path, docker_cli: str
 ) -> None:
@@ -67,6 +70,7 @@ def test_a_student_types_the_text_and_then_the_solution(
         type_in(f"{there} cp ../right/* .; source answer.sh; shoal lab check")
 
 
+@pytest.mark.long
 def test_a_hidden_fault_is_not_listed_logged_or_healed(tmp_path: Path, docker_cli: str) -> None:
     near = load(find("5")).values(seed_of("Ada", "05-overlay"))["near"]
     with terminal(tmp_path) as type_in:

@@ -136,6 +136,7 @@ def shoal_in(folder: Path, lab: LabFile, *words: str) -> subprocess.CompletedPro
     return subprocess.run(command, cwd=folder / "class" / "ada", capture_output=True, text=True)
 
 
+@pytest.mark.long
 def test_a_replay_ends_at_the_first_wrong_answer(tmp_path: Path) -> None:
     lab = lab_with(WRONG % ", at: 1s, within: 30s")
     shown = json.loads(shoal_in(tmp_path, lab, "lab", "replay", "--json").stdout)

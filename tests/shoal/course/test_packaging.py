@@ -148,6 +148,7 @@ def test_only_a_question_that_was_never_asked_is_excused(tmp_path, begun, facts,
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_teacher_hears_of_everybody_and_gets_the_ids(tmp_path):
     right = answer("9", "Ada")
     files = {

@@ -22,10 +22,12 @@ def play_twice(workload: str, program: str) -> None:
     assert once(4).figures != first.figures
 
 
+@pytest.mark.long
 def test_a_python_program_replays_exactly() -> None:
     play_twice("broadcast", "gossip.py")
 
 
+@pytest.mark.long
 def test_a_javascript_program_replays_exactly(node_js: str) -> None:
     play_twice("pn-counter", "counter.js")
 

@@ -49,6 +49,7 @@ def test_an_option_with_long_dashes_is_refused() -> None:
     assert message.endswith('begins with a long dash, as on some web pages: type "--nemesis"')
 
 
+@pytest.mark.long
 def test_a_failed_run_says_how_to_play_it_again() -> None:
     code, output = typed("-w echo --bin {here}/echo.py --time-limit 2 --seeds 2 --seed=5 -- shout")
     assert code == 1

@@ -47,6 +47,7 @@ def test_a_script_finds_nothing_of_the_machine(
     assert said.endswith(f"found:{found}.")
 
 
+@pytest.mark.long
 def test_javascript_plays_the_same_run_in_jails(node_js: str) -> None:
     arguments = ("pn-counter", "counter.js", "crash", "partition")
     assert run(*arguments, jail=SMALL) == run(*arguments)

@@ -75,6 +75,7 @@ def test_a_right_program_passes(workload: str, program: str, faults: tuple[str, 
 
 
 @pytest.mark.parametrize(("workload", "program", "faults"), RIGHT_IN_JAVASCRIPT)
+@pytest.mark.long
 def test_a_right_program_in_javascript_passes(
     node_js: str, workload: str, program: str, faults: tuple[str, ...]
 ) -> None:
@@ -82,6 +83,7 @@ def test_a_right_program_in_javascript_passes(
 
 
 @pytest.mark.parametrize(("workload", "program", "faults", "reason"), WRONG)
+@pytest.mark.long
 def test_a_wrong_program_is_told_its_reason(
     workload: str, program: str, faults: tuple[str, ...], reason: str
 ) -> None:

@@ -211,6 +211,7 @@ def test_quantiles_are_those_of_the_seeds_that_recovered() -> None:
     assert (reachable.never, reachable.quantile(0.5), reachable.quantile(0.9)) == (1, 5.0, 9.0)
 
 
+@pytest.mark.long
 def test_a_large_run_makes_a_page_of_bounded_size() -> None:
     loss = "  - {at: 1s, do: loss, rate: 0.1, for: 1s}\n"
     wishes = "nodes: 200\nnetworks: {app: {}}\ncontainers: {a: {on: node-1, network: app}}\n"
@@ -228,6 +229,7 @@ def test_a_large_run_makes_a_page_of_bounded_size() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_command_writes_them(tmp_path: Path) -> None:
     file, html, xml = tmp_path / "s.yaml", tmp_path / "r.html", tmp_path / "r.xml"
     file.write_text(STORY)

@@ -146,6 +146,7 @@ judge:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_failure_shows_the_messages_and_becomes_smaller(tmp_path: Path) -> None:
     (tmp_path / "fruit").mkdir()
     (tmp_path / "fruit" / "receiver.py").write_text(RECEIVER)

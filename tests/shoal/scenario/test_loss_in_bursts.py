@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import pytest
-from shoal.scenario.files.load import ScenarioError, parse
 
 import shoal
 from shoal.node.chaos.kinds import Loss
 from shoal.node.edge.grpc.messages import injection
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
+from shoal.scenario.files.load import ScenarioError, parse
 
 REFUSAL = "bursts of 2 can lose at most 66.6% of packets: for 90%, give a burst of at least 9"
 

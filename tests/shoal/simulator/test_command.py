@@ -58,6 +58,7 @@ def test_a_mistyped_file_name_gets_a_suggestion(here: Path) -> None:
     assert run(str(here / "nowhere" / "x.yaml")).output.endswith("there is no such file\n")
 
 
+@pytest.mark.long
 def test_a_run_that_fails_says_why_and_how_to_see_it_again(here: Path) -> None:
     result = run("bad.yaml", "--seed", "5", "--shrink")
     assert result.return_value == 1

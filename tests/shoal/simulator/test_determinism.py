@@ -70,6 +70,7 @@ def test_a_trace_tells_what_nodes_asked_and_what_they_were_told(played: Played, 
     assert re.search(rf"^ *\d+\.\d{{6}} {line}$", played.trace, re.MULTILINE)
 
 
+@pytest.mark.long
 def test_tracing_changes_nothing(played: Played) -> None:
     assert play(load(RICH), 3).result == played.result
 

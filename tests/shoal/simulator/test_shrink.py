@@ -46,6 +46,7 @@ def test_only_what_is_needed_to_fail_is_left() -> None:
     assert (again.kind, again.name) == (failure.kind, failure.name)
 
 
+@pytest.mark.long
 def test_many_seeds_are_played_in_processes_of_their_own() -> None:
     text = FAILS.replace("reachable: true", "reachable: false")
     passed = list(explore(parse(text), range(2), processes=2))

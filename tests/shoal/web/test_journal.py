@@ -22,6 +22,7 @@ console.log(JSON.stringify([sizes, journal.at("host", journal.begin).get("quiet"
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_an_hour_does_not_grow_and_what_still_holds_is_kept(node_js: str) -> None:
     journal, messages, sizes = Journal(KEPT_S), [], []
     updates: list[Record | None] = []

@@ -81,6 +81,7 @@ async def test_tables_are_told_whole_or_by_segment(bench: Bench) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 async def test_tables_of_many_thousand_rows_arrive(bench: Bench) -> None:
     rows = tuple(
         ForwardingRow(mac="02:42:0a:00:01:03", port="tunnel", vtep="127.0.0.3") for _ in range(150_000)

@@ -59,6 +59,7 @@ def test_without_certificates_only_simulated_programs_run(tmp_path: Path, docker
         assert "engine_address lets everybody" in refused.stderr
 
 
+@pytest.mark.long
 def test_with_certificates_only_clients_that_have_one_get_in(tmp_path: Path, docker_cli: str) -> None:
     now, address = time.time(), some_address()
     make_authority(tmp_path, "test", now)
@@ -73,6 +74,7 @@ def test_with_certificates_only_clients_that_have_one_get_in(tmp_path: Path, doc
         assert docker("ps", certificates=client).stderr == ""
 
 
+@pytest.mark.long
 def test_attached_output_arrives_over_tls(tmp_path: Path, docker_cli: str) -> None:
     """Without -i, the docker command closes its sending side before the program has printed anything."""
     now, address = time.time(), some_address()

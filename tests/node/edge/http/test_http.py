@@ -204,6 +204,7 @@ def nobody_is_connected() -> bool:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 async def test_many_clients_come_and_go_and_leave_nothing(path: Path, bench: Bench) -> None:
     async def visit(number: int) -> None:
         async with client(path) as caller:

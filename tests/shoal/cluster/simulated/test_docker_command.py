@@ -76,6 +76,7 @@ def test_a_rewind_brings_back_files_faults_hosts_and_time(type_in: Type) -> None
     assert "choose from start, saved, later" in type_in("! shoal rewind nothing")
 
 
+@pytest.mark.long
 def test_trace_and_capture_see_its_packets(type_in: Type, tshark: str) -> None:
     said = type_in(f"""{BUILD}
         shoal trace node-2/probe web
@@ -87,6 +88,7 @@ def test_trace_and_capture_see_its_packets(type_in: Type, tshark: str) -> None:
     assert "Echo (ping) request" in said
 
 
+@pytest.mark.long
 def test_what_needs_the_real_machine_names_a_way(type_in: Type) -> None:
     warning = type_in("docker run -d -p 8080:80 nginx").splitlines()[0]
     assert "your browser does not reach port 8080" in warning
@@ -102,6 +104,7 @@ def test_what_needs_the_real_machine_names_a_way(type_in: Type) -> None:
     assert "leave out --insecure" in type_in("! shoal up -d --simulated --insecure --name other")
 
 
+@pytest.mark.long
 def test_a_loop_over_the_list_of_services_sees_them_converge(type_in: Type) -> None:
     for service, last in (
         ("--health-cmd true --health-interval 2s nginx", "1/1"),

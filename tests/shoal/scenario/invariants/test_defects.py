@@ -43,6 +43,7 @@ def test_every_other_planted_defect_is_found(name: str) -> None:
     assert found.by, f"{name} was not found in {defect.seeds} seeds of {defect.scenario}"
 
 
+@pytest.mark.long
 def test_in_ordinary_use_a_race_shows_only_in_some_seeds() -> None:
     assert 0 < len(showing(ordinary(DEFECTS["network-without-compare"]), range(1, 13))) < 12
 

@@ -59,6 +59,7 @@ def test_an_interrupted_start_prints_no_traceback(jails, monkeypatch, capfd, is_
     assert capfd.readouterr().err == ""
 
 
+@pytest.mark.long
 def test_no_program_outlives_a_simulation_that_is_killed(jails: None) -> None:
     with subprocess.Popen([sys.executable, "-c", BUSY]) as simulation:
 

@@ -40,6 +40,7 @@ SPEAKS_BY_ITSELF = """
 """
 
 
+@pytest.mark.long
 def test_the_simulation_survives_whatever_a_program_tells_it(play_programs: Play) -> None:
     async def story(computers: Computers) -> list[Outcome]:
         return [await computers.run("node-1", SPEAKS_BY_ITSELF, str(seed)) for seed in range(10)]
@@ -90,6 +91,7 @@ def test_a_program_is_told_what_it_may_not_do(
     assert next_one == Outcome(0, "fine\n")
 
 
+@pytest.mark.long
 def test_a_program_that_fills_the_disk_is_told_and_harms_no_other(play_programs: Play) -> None:
     program = """
         import itertools

@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 import shoal
 from shoal.simulator.kernel.fork_server import end_fork_servers
 
@@ -56,6 +58,7 @@ def run(hash_seed: int, times: int) -> str:
     ).stdout
 
 
+@pytest.mark.long
 def test_the_same_seed_gives_the_same_bytes_in_other_processes() -> None:
     once = run(hash_seed=1, times=1)
     assert "Traceback" not in once

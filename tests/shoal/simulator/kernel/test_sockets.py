@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.shoal.simulator.kernel.conftest import Computers, Play
 from tests.shoal.simulator.play import Outcome
 
@@ -42,6 +44,7 @@ FORGETTER = """
 """
 
 
+@pytest.mark.long
 def test_much_data_arrive_whole(play_programs: Play) -> None:
     async def story(computers: Computers) -> Outcome:
         await computers.start("node-1", "receiver", RECEIVER)

@@ -75,7 +75,7 @@ def test_the_help_imports_no_command() -> None:
 
 def test_no_line_of_make_help_breaks_either() -> None:
     said = subprocess.run(
-        ["make", "help"], cwd=Path(__file__).parents[2], capture_output=True, text=True, check=True
+        ["make", "help"], cwd=Path(__file__).parents[3], capture_output=True, text=True, check=True
     ).stdout
     assert "make demo " in said
     assert [line for line in said.splitlines() if len(line) > COLUMNS] == []
