@@ -64,7 +64,7 @@ def docker_at(docker_cli: Path, tmp_path_factory: pytest.TempPathFactory) -> Doc
 
     def run(socket: Path, *arguments: str, stdin: bytes = b"") -> Done:
         # The CLI forwards SIGTERM to the container, so only SIGKILL surely ends one that hangs.
-        command = ["timeout", "-k", "2", TIMEOUT_S, str(docker_cli), *arguments]
+        command = ["timeout", "-k", "2", str(TIMEOUT_S), str(docker_cli), *arguments]
         environment = {"DOCKER_HOST": f"unix://{socket}", "PATH": os.environ["PATH"], "HOME": str(home)}
         done = subprocess.run(command, input=stdin, capture_output=True, env=environment, check=False)
         return Done(done.returncode, done.stdout.decode(), done.stderr.decode())
